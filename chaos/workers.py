@@ -4,194 +4,200 @@ This happens at each place that an undisturbed worker comes to: "COMMIT #2" is t
 worker begins. In the end, each job must have been done as often as it was promised.
 """
 
-import contextlib
 import json
 import os
+import re
 import signal
+import time
 from collections.abc import Sequence
-from pathlib import Path
+from typing import cast
 
 import psutil
 
 from fencepost.errors import NoSystem, NotHere, Wrong
-from fencepost.places import JOBS
+from fencepost.program.deployment import EVENTS, GRACE_S, Deployment, send
+from fencepost.program.inside import JOBS
 from fencepost.storage.files import Files
+from fencepost.system.contract import Clause
 from fencepost.system.instance import BUSY
-from fencepost.system.jobs import LOG, Effects, Jobs, Place, Worker
-from fencepost.system.load import System
+from fencepost.system.jobs import PROMISES, Jobs
+from fencepost.system.stopwatch import Stopwatch
 from fencepost.system.work import Explored, Work
 
-PATIENCE_S = (1.5, 6)
-"""Once nothing has happened for so long, a worker has done what it can. What is wrong then is tried again with the
-second one: the worker may only have been slow.
-"""
-GRACE_S = 10
-"""So long, a worker may take to stop. Kubernetes kills it after 30 s."""
-FIRST_S = 0.4
-"""So long, a thread stands still after a signal: the main thread gets it, and may be asleep."""
-WORKERS = 3
-LATER_S = 3600
-"""So much later, the next worker begins if this one could not give its job back: then, its lease is over."""
+QUIET_S, PATIENCE_S = 1.5, 6
+"""So much longer than usual, workers have to do what they can; and so much before a job is said to wait."""
+WORKERS, OFTEN = 3, 4
+"""So many places of one name are tried; three times as many while jobs are not done."""
+LOST, TWICE, WAITS, LEFT = range(4)
+"""What is found is told in this order."""
+TIDY = Clause("left", "advice", "When all jobs are done, none is stored as if it were not.", "It piles up.", ())
+OF_JOBS, UNSEEN = ("did ", "the start of job "), "its storage"
 
 
 def parts(technique: str, explored: Explored) -> list[str]:
     """The places at which this technique has something to do."""
-    places = explored.system.model.places if isinstance(explored.system.model, Jobs) else {}
-    return [place.name for place in places.values() if technique in place.techniques]
+    return [place for place, fit in cast(Jobs, explored.system.model).places.items() if technique in fit]
 
 
-def _techniques(place: Place, storage: object, *, written: bool) -> list[str]:
-    """Those that try this place. A killed worker leaves only what it has written; a stopped one may do more."""
-    asks = not isinstance(storage, Files) and not place.name.startswith(("did ", "the answer to "))
-    fits = {
-        "killed": written,
-        "held_up": written,
-        "stopped": written or place.name.endswith("#1"),
-        "limited": place.limit,
-        "unanswered": written and asks,  # only a server can fail to answer
-    }
-    return [technique for technique, there in fits.items() if there]
+class Run(Deployment):
+    """On a new storage, in which these jobs are. It knows the promise, and waits no longer than it must."""
+
+    def __init__(self, work: Work, technique: str = "", names: str = JOBS[:2]) -> None:
+        self.jobs, self.names = cast(Jobs, work.explored.system.model), names
+        super().__init__(work.folder, *self.jobs.settings)
+        self.least, self.most = PROMISES[self.jobs.promises.get(technique, "exactly once")]
+        self.now, self.storage = Stopwatch(os.getpid()).look, self.jobs.storage
+        self.has_clock, self.ready = self.storage.shift(0), list[psutil.Popen]()
+        for _ in range(WORKERS * self.jobs.sets_up):  # each imports the file on a new storage, and waits for its turn
+            self._begin(f"os.kill(os.getpid(), signal.SIGSTOP); os.chdir({str(self.jobs.home)!r})")
+            self.ready.append(super().start())
+            self.wait(PATIENCE_S, lambda: self.ready[-1].status() in ("stopped", "zombie"))
+        self._begin()
+        if not self.put(names):
+            does = f"raises {self.said(self.processes[-1])}" if self.processes[-1].poll() else "does not return"
+            raise NoSystem(f"{self.name}: put(job) or make() {does}")
+
+    def _begin(self, after_import: str = "") -> None:
+        for storage in (Files(), self.storage):
+            storage.load(self.jobs.home, {})
+        os.chdir(self.jobs.home)
+        (self.folder / "sitecustomize.py").write_text(f"{self.jobs.site}\n{after_import}")
+
+    def start(self, *calls: Sequence[str]) -> psutil.Popen:
+        if calls or not self.ready:
+            return super().start(*calls)
+        send(signal.SIGCONT, self.ready[-1])
+        return self.ready.pop()
+
+    def said(self, process: psutil.Popen) -> str:
+        """The last error that it has printed, or its last line."""
+        text = (self.folder / f"log {self.processes.index(process)}").read_text(errors="replace").strip()
+        return str([text.rpartition("\n")[2], *re.findall(r"^[\w.]+Error: .*", text, re.MULTILINE)][-1])
+
+    def missing(self, least: float = 1) -> str:
+        return next((f"job {name!r}" for name in self.names if self.count[f"did {name}"] < least), "")
+
+    def too_often(self) -> str:
+        count, name = max((self.count[f"did {name}"], name) for name in self.names)
+        return f"job {name!r} is done {count} times" if count > self.most else ""
+
+    def left(self) -> str:
+        return min(_words(self.storage.rows(self.jobs.home)) & {*self.jobs.words}, default="")
+
+    def another(self, seconds: float) -> None:
+        self.storage.shift(self.later_s + seconds)
+        super().another(seconds)
+
+    def settle(self) -> None:
+        def over() -> bool:  # where a job may be done only once, a later moment can still be wrong
+            return bool(self.too_often()) or not (self.most == 1 or self.missing() or self.left())
+
+        self.wait(self.jobs.usual_s + QUIET_S, over)
+
+    def waiting(self) -> str:
+        """A job that must be done, and is not for a long time."""
+        while (job := self.missing(self.least)) and self.wait(PATIENCE_S, lambda: self.missing() != job):
+            self.settle()
+        return job
+
+    def judge(self, found: dict[int, str], *steps: str) -> None:
+        """Raise the worst that was found. ``steps``: what has happened, as lines of a program."""
+        for harm, headline in sorted(each for each in ({TWICE: self.too_often()} | found).items() if each[1]):
+            command = getattr(self.jobs.subject, "WORKER", "worker()")
+            put = "; ".join(f"put({name!r})" for name in self.names)
+            done = ", ".join(f"{name} {self.count[f'did {name}']} x" for name in self.names)
+            wrong = Wrong(headline, [put, *(f"{command}  # {each}" for each in self.story), f"# done: {done}"])
+            wrong.harm, wrong.clauses, wrong.script = (
+                harm,
+                [TIDY] * (harm == LEFT),
+                self.jobs.script(self.names, *steps),
+            )
+            raise wrong
+
+
+def _words(rows: set[tuple[str, str]]) -> set[str]:
+    """What these rows say, without numbers, times and ids."""
+    words = re.compile(r"(?<![\w+/=-])[A-Za-z_]{3,}(?![\w+/=-])").findall
+    return {f"{word} in {':'.join(words(table))}" for table, row in rows for word in words(row)}
+
+
+class Walk(Run):
+    """Nobody disturbs the worker: at each of its places, we look whether it has written something."""
+
+    seen: Sequence[tuple[float, set[tuple[str, str]]]] = ()
+
+    def came(self, place: str, address: bytes, asked: float, _process: int, _thread: int, limit: int) -> None:
+        number, of_job = int(place.rpartition("#")[2]), place.startswith(OF_JOBS)
+        if self.seen and number <= OFTEN * (3 if self.missing() else 1):
+            if (rows := self.storage.rows(self.jobs.home)) != self.seen[-1][1]:
+                self.seen = [*self.seen, (time.monotonic(), rows)]
+            written = self.seen[-1][0] > asked or of_job  # another thread may have come to its place first
+            fits = {
+                "killed": written,  # a killed worker leaves only what it has written
+                "stopped": written or number == 1,
+                "held_up": written or (number == 1 and self.jobs.promises["held_up"] != "at least once"),
+                "limited": limit and (written or number == 1) and not place.startswith("the start"),
+                "unanswered": written and not of_job and not isinstance(self.storage, Files),
+            }
+            self.jobs.places[place] = [technique for technique, fit in fits.items() if fit]
+        self.go_on(address=address)
 
 
 def walk(work: Work) -> None:
-    """Let the worker do all jobs undisturbed, and show its places."""
-    places, before = list[Place](), None
-    with Effects(work.explored.system) as effects, Worker(effects.system, "") as worker:
-        while effects.wait(PATIENCE_S[bool(effects.broken("exactly once"))], worker.pipe):
-            if worker.pipe.poll():
-                if (place := worker.hear()) is None:  # it ends by itself once nothing is left to do
-                    break
-                now = [effects.count.total(), *(each.written(effects.jobs.home) for each, _ in effects.jobs.images)]
-                techniques = _techniques(place, effects.system.storage, written=now != before)
-                places.append(place._replace(techniques=techniques))
-                before = now
-                worker.pipe.send("go on")
-    promise = getattr(effects.system.subject, "PROMISE", "")
-    if unknown := {*promise} - {*vars(Run), "together"} if isinstance(promise, dict) else set[str]():
-        raise NoSystem(f"PROMISE: there is no technique {min(unknown)}")
-    if wrong := effects.broken("exactly once"):
-        last = Path(LOG).read_text(errors="replace").strip().rpartition("\n")[2]
-        said = f"it has said last: {last!r}" if last else "does the job call did(job)?"
-        raise NoSystem(f"although nobody disturbs the worker, {wrong}; {said}")
-    work.shows = [json.dumps(place) for place in places]
+    """Let the worker do all jobs undisturbed, and show what ``Jobs`` has to know."""
+    with Walk(work) as run:
+        run.seen, began, worker = [(0, run.storage.rows(run.jobs.home))], run.now(), run.start()
+        run.wait(2 * PATIENCE_S, lambda: not run.missing() or worker.poll() is not None)
+        usual_s, places = run.now() - began, run.jobs.places
+        run.wait(QUIET_S, lambda: worker.poll() is not None)
+        if wrong := run.too_often() or (run.missing() and f"{run.missing()} is never done"):
+            ends = (
+                f"it ends with status {worker.poll()}" if worker.poll() is not None else "does the job call did(job)?"
+            )
+            said = run.said(worker) and f" (it has said: {run.said(worker)})"
+            raise NoSystem(f"although nobody disturbs the worker, {wrong}; {ends}{said}")
+        words = _words(set().union(*(rows for _, rows in run.seen))) - _words(run.storage.rows(run.jobs.home))
+    if all(place.startswith(OF_JOBS) for place in places):
+        places[UNSEEN] = ["killed", "stopped"]
+    work.shows = [json.dumps({"places": places, "words": [*words], "usual_s": usual_s})]
 
 
 def together(work: Work) -> None:
     """Several workers at full speed: what no place shows."""
-    system = work.explored.system
-    with Effects(system, JOBS) as effects, contextlib.ExitStack() as stack:
-        workers = [stack.enter_context(Worker(system)) for _ in range(WORKERS)]
-        wrong = effects.settle(_promise(system, "together"), PATIENCE_S[-1]) or _ended(effects, workers)
-    if wrong:
-        raise Wrong(wrong, _program(effects, f"{WORKERS} at the same time"))
+    with Run(work, "together", JOBS) as run:
+        workers, run.story = [run.start() for _ in range(WORKERS)], [f"{WORKERS} at the same time"]
+        run.wait(run.jobs.usual_s + QUIET_S)  # one may do all before the others have begun
+        job, ended = run.waiting(), [run.said(each) for each in workers if each.poll()]
+        ends = next((f"beside others, a worker ends: {said}" for said in ended if not BUSY.search(said)), "")
+        steps = f"workers = [run.start() for _ in range({WORKERS})]", "run.settle()", "print(workers)"
+        run.judge({LOST: job and f"{job} is never done", WAITS: ends}, *steps)
     work.did["jobs done by several workers"] += len(JOBS)
 
 
-def _ended(effects: Effects, workers: Sequence[Worker]) -> str:
-    """The error that has ended one of them; not that of a lock, for which it may have waited too long here."""
-    effects.wait(PATIENCE_S[0], *(worker.pipe for worker in workers))  # one may have done all before others began
-    for worker in workers:
-        try:
-            if worker.pipe.poll():
-                worker.hear()
-        except Exception as error:  # noqa: BLE001 - whatever it is, nobody works any more
-            if not BUSY.search(str(error)):
-                return f"beside others, a worker ends: {type(error).__name__}: {error}"
-    return ""
-
-
-def disturb(technique: str, work: Work, patience_s: float = PATIENCE_S[0]) -> None:
-    """Wrong unless all is as promised once the method of ``Run`` of this name has disturbed a worker at the place."""
-    system = work.explored.system
-    with Effects(system) as effects, Worker(system, work.part, loses=technique == "unanswered") as worker:
-        while not worker.pipe.poll():
-            if not effects.wait(PATIENCE_S[1], worker.pipe):
-                raise NotHere("the worker does not always come there")
-        run = Run(effects, worker, work.part, _promise(system, technique), patience_s)
-        what = getattr(run, technique)()
-    if not run.wrong:
+def disturb(technique: str, work: Work) -> None:
+    """Wrong unless all is as promised once this has happened to a worker at the place."""
+    if work.part == UNSEEN:
+        raise NotHere("no statement is seen, as with a driver in C")
+    with Run(work, technique) as run:
+        if not run.start_until(work.part, run.jobs.usual_s + PATIENCE_S) or (
+            technique == "limited" and not run.there[3]
+        ):
+            raise NotHere("the worker does not always come there")
+        run.story.insert(0, f"{EVENTS[technique](run)} {work.part}")
+        steps, found = [f"assert run.start_until({work.part!r})", f"{technique}(run)"], dict[int, str]()
+        if not run.ends:
+            found[WAITS] = f"the worker does not end within {GRACE_S} s: a deployment kills it"
+            steps.append("print('it ends in time:', run.ends)")
+        elif technique == "stopped" and (job := run.waiting()):
+            found[WAITS] = f"{job} is not given back: it waits until its lease is over"
+        if run.missing(run.least):  # some clean up in two steps
+            run.another(run.lease_s)
+            if job := run.missing() if found else run.waiting():
+                if not (run.has_clock or found):
+                    raise NotHere("a job may wait for its lease, and the clock of this server cannot be set")
+                found[LOST] = f"{job} is never done" * run.has_clock
+            steps += ["run.another(run.lease_s)"] * bool(job or run.too_often())
         work.did["workers disturbed"] += 1
-    elif patience_s < PATIENCE_S[1] and not effects.too_often(run.promise):
-        disturb(technique, work, PATIENCE_S[1])
-    else:
-        later = f"{run.later_s:g} s later" if run.later_s else "at once"
-        raise Wrong(run.wrong, _program(effects, f"{what} {work.part}", f"the next one, {later}"))
-
-
-class Run:
-    """A worker that stands still at its place, and those that come after it. Each technique has a method here, which
-    returns in words what has happened.
-    """
-
-    def __init__(self, effects: Effects, worker: Worker, place: str, promise: str, patience_s: float) -> None:
-        self.effects, self.worker, self.place = effects, worker, place
-        self.promise, self.patience_s = promise, patience_s
-        self.process, self.in_main = worker.hear()
-        self.wrong, self.later_s = "", 0.0
-
-    def killed(self) -> str:
-        self.worker.kill()
-        self._another(LATER_S)
-        return "killed after"
-
-    def stopped(self) -> str:
-        by = signal.Signals(getattr(self.effects.system.subject, "STOP", signal.SIGTERM))
-        self._signal(by, self.worker.pid)
-        if self._ends(GRACE_S):
-            self._another(0)  # this one has given its job back
-        else:
-            self.wrong = f"the worker does not end within {GRACE_S} s"
-        return f"gets {by.name} after"
-
-    def limited(self) -> str:
-        by = signal.Signals[self.effects.jobs.places[self.place].limit]
-        self._signal(by, self.process)
-        self._settle()
-        self.killed()
-        return f"gets {by.name}, its time limit, after"
-
-    def unanswered(self) -> str:
-        self._settle()
-        self.killed()
-        return "does not get the answer to"
-
-    def held_up(self) -> str:
-        self.worker.signal(signal.SIGSTOP)
-        self.worker.pipe.close()
-        self._another(LATER_S)
-        self.worker.signal(signal.SIGCONT)
-        self._settle()
-        return "stands still while the next one works, after"
-
-    def _signal(self, number: int, process: int) -> None:
-        """The process gets it, and the worker goes on."""
-        os.kill(process, number)
-        if not self.in_main:
-            self._ends(FIRST_S)
-        self.worker.pipe.close()
-
-    def _ends(self, seconds: float) -> bool:
-        ended, _ = psutil.wait_procs([self.worker.process], seconds)
-        return bool(ended)
-
-    def _settle(self) -> None:
-        self.wrong = self.effects.settle(self.promise, self.patience_s)
-
-    def _another(self, later_s: float) -> None:
-        """So much later, somebody starts the next worker."""
-        self.later_s = later_s and getattr(self.effects.system.subject, "LEASE_S", later_s)
-        with Worker(self.effects.system, later_s=self.later_s):
-            self._settle()
-
-
-def _promise(system: System, technique: str) -> str:
-    promise = getattr(system.subject, "PROMISE", "at least once")
-    return promise if isinstance(promise, str) else str(promise.get(technique, "at least once"))
-
-
-def _program(effects: Effects, *remarks: str) -> list[str]:
-    """How the jobs were put in, a line for each worker, and what was done."""
-    command = getattr(effects.system.subject, "WORKER", "worker()")
-    put = "; ".join(f"put({name!r})" for name in effects.names)
-    done = ", ".join(f"{name} {effects.count[name]} x" for name in effects.names)
-    return [put, *(f"{command}  # {remark}" for remark in remarks), f"# done: {done}"]
+        run.judge(
+            found | {LEFT: f"something is left: {left}" if not run.missing() and (left := run.left()) else ""}, *steps
+        )

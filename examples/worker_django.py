@@ -20,7 +20,7 @@ from django_tasks import task  # noqa: E402 - it needs the settings
 
 @task()  # type: ignore[untyped-decorator]
 def letter(job: str) -> None:
-    did(job)
+    did(job)  # here goes your own job
 
 
 def make() -> None:

@@ -6,7 +6,7 @@ from huey import SqliteHuey
 
 from fencepost import did
 
-WORKER = "huey_consumer worker_huey.huey -w 1"
+WORKER = f"huey_consumer {__name__}.huey --workers 2"
 STOP = signal.SIGINT
 PROMISE = {"killed": "at most once", "held_up": "at most once", "stopped": "exactly once", "together": "exactly once"}
 
@@ -15,4 +15,4 @@ huey = SqliteHuey(filename="queue.db")
 
 @huey.task()  # type: ignore[untyped-decorator]
 def put(job: str) -> None:
-    did(job)
+    did(job)  # here goes your own job

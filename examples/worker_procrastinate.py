@@ -4,14 +4,14 @@ import procrastinate
 
 from fencepost import did
 
-WORKER = "procrastinate --app=worker_procrastinate.app worker"
+WORKER = f"procrastinate --app={__name__}.app worker"
 
 app = procrastinate.App(connector=procrastinate.PsycopgConnector())
 
 
 @app.task(name="letter")
 def letter(job: str) -> None:
-    did(job)
+    did(job)  # here goes your own job
 
 
 @app.periodic(cron="*/10 * * * *")

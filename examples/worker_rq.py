@@ -1,9 +1,9 @@
-"""rq's own worker."""
+"""rq's own worker. Without ``retry``, a job whose worker was killed is not done again."""
 
 import os
 
 from redis import Redis
-from rq import Queue
+from rq import Queue, Retry
 
 from fencepost import did
 
@@ -11,8 +11,8 @@ WORKER = f"rq worker --url {os.environ.get('REDIS_URL')}"
 
 
 def letter(job: str) -> None:
-    did(job)
+    did(job)  # here goes your own job
 
 
 def put(job: str) -> None:
-    Queue(connection=Redis.from_url(os.environ["REDIS_URL"])).enqueue("worker_rq.letter", job)
+    Queue(connection=Redis.from_url(os.environ["REDIS_URL"])).enqueue(letter, job, retry=Retry(3))

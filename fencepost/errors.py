@@ -31,13 +31,13 @@ class Wrong(Exception):
     ``must``: it counts, even if they are advice. ``variants``: the models that explain what was seen.
     For the report: ``lanes`` has the steps, each with the number of its handle, or -1 for a remark; ``rows`` has what
     is there, part by part, beside what must be. ``files``: the storage that shows it, to be kept. ``calls``: all that
-    were made, in their order.
+    were made, in their order. ``script``: if the program is only a story, one that runs. ``harm``: 0 is the worst.
     """
 
     def __init__(self, headline: str, program: list[str]) -> None:
         super().__init__(headline, program)
         self.headline, self.program = headline, program
-        self.operation, self.must = "", False
+        self.operation, self.must, self.harm, self.script = "", False, 0, list[str]()
         self.clauses: Sequence[Clause] = ()
         self.variants: Sequence[str] = ()
         self.lanes: list[tuple[int, str]] = []

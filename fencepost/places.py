@@ -4,16 +4,11 @@ system names by itself. Whoever watches a storage calls ``reach``.
 
 import contextlib
 import itertools
-import os
 from collections.abc import Callable, Iterator
 from threading import get_ident
 
 OURS = "fencepost"
 """How the names of the threads begin that are not the library's own."""
-JOBS = "abcdefghijklmnopqrst"
-"""The names of the jobs that a worker gets, mostly the first two."""
-EFFECTS = "FENCEPOST_EFFECTS"
-"""The environment variable that says where ``did`` writes."""
 PATIENCE = 500
 """Whoever asks the same so often in a row waits for somebody else."""
 
@@ -53,15 +48,6 @@ def reach(place: str) -> None:
             reached(place)
         finally:
             watch.reached = reached
-
-
-def did(*given: object) -> None:
-    """To be called by the job that stands in ``given``: it has done what cannot be taken back, as to send a letter."""
-    for job in filter(lambda job: repr(job) in repr(given), JOBS):
-        if effects := os.environ.get(EFFECTS):
-            with open(effects, "ab", buffering=0) as file:
-                file.write(f"{job}\n".encode())
-        reach(f"did {job}")
 
 
 def wait_for_others() -> None:

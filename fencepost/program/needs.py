@@ -23,6 +23,16 @@ def helpers(subject: Any, lines: Iterable[str]) -> list[str]:
     return [line for source in found.values() for line in source]
 
 
+def brought(modules: Iterable[ModuleType], lines: list[str]) -> list[str]:
+    """What these lines need of our own modules, with the imports. A module may need those that come after it."""
+    imported, found = list[str](), list[str]()
+    for module in modules:
+        known = {getattr(node, "name", "") for node in ast.parse("\n".join(found)).body}
+        found[:0] = helpers(module, names_in(ast.parse("\n".join([*lines, *found]))) - known)
+        imported += [line for line in imports(module, [*lines, *found]) if "fencepost" not in line]
+    return [*dict.fromkeys(imported), *found]
+
+
 def defined(subject: Any, name: str) -> list[str]:
     """How the subject's own file defines it; nothing if it does not."""
     value: Any = vars(subject).get(name)

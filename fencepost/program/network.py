@@ -102,8 +102,8 @@ def unanswered(call: Callable[[], object], number: int) -> None:
 
 def hang_up(line: socket.socket) -> None:
     """Once the answer has come, which nobody gets."""
-    select.select([line], [], [])
-    line.recv(2**20)
+    if select.select([line], [], [], 5)[0]:  # a command may wait for ever
+        line.recv(2**20)
     line.shutdown(socket.SHUT_RDWR)
 
 

@@ -9,14 +9,13 @@ import inspect
 import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.model.base import LOCKED, Call, Done, Raised, Ticket
 from fencepost.program import network, tools
 from fencepost.program.inline import Name, called, inlined, names_in, parameters, returns_nothing
-from fencepost.program.needs import helpers, imports
+from fencepost.program.needs import brought, helpers, imports
 
 FILE = "queue.db"
 IMPORTS = {network: "from fencepost.program.network import ", tools: "from fencepost import "}
@@ -141,16 +140,11 @@ def printing(program: list[str]) -> list[str]:
 
 def alone(program: Sequence[str]) -> list[str]:
     """The program for somebody who has no Fencepost: it brings along the tools that it would import."""
-    lines, brought = [*program], list[str]()
-    for module, start in IMPORTS.items():
-        tree = ast.parse("\n".join(brought))
-        wanted = names_in(tree) - {getattr(node, "name", "") for node in tree.body}
-        wanted |= {line.removeprefix(start) for line in lines if line.startswith(start)} & vars(module).keys()
-        lines = [line for line in lines if line.removeprefix(start) not in wanted]
-        brought = [*helpers(module, wanted), *brought]
-    modules = [line for module in IMPORTS for line in imports(module, brought) if "fencepost" not in line]
-    own = [*takewhile(lambda line: line.startswith(("import ", "from ")), lines)]
-    return [*dict.fromkeys([*modules, *own]), *brought, *lines[len(own) :]]
+    ours = {start + name: module for module, start in IMPORTS.items() for name in vars(module)}
+    modules = IMPORTS if any(ours.get(line) is network for line in program) else [tools]
+    lines = brought(modules, [line.split()[-1] for line in program if line in ours])
+    lines += [line for line in program if line not in ours and not (line.startswith("import ") and line in lines)]
+    return lines
 
 
 def _step(subject: Any, step: Step, *, shows: bool = False) -> list[str]:

@@ -60,6 +60,8 @@ class Result:
     hints: list[str] = field(default_factory=list)
     followed: str = ""
     program: list[str] = field(default_factory=list)
+    script: list[str] = field(default_factory=list)
+    harm: int = 0
     lanes: list[tuple[int, str]] = field(default_factory=list)
     rows: list[tuple[str, str]] = field(default_factory=list)
     files: dict[str, str] = field(default_factory=dict)
@@ -73,7 +75,7 @@ class Result:
 
 
 class Runner(contextlib.AbstractContextManager["Runner"]):
-    """The process, seen from outside."""
+    """The process, seen from outside. Beside its ``checks``, there are ``others``, for whoever names them."""
 
     def __init__(self, path: Path, exercise: str = "") -> None:
         # -P: a queue.py in this folder must not hide that of Python.
@@ -86,7 +88,7 @@ class Runner(contextlib.AbstractContextManager["Runner"]):
         if "checks" not in answer:
             self.close()
             raise NoSystem(*answer.get("cannot", [f"{path}: its import ends the process"]))
-        self.checks = [Check(*check) for check in answer["checks"]]
+        self.checks, self.others = ([Check(*check) for check in answer[name]] for name in ("checks", "others"))
 
     def __exit__(self, *_: object) -> None:
         self.close()

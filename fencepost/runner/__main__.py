@@ -20,6 +20,7 @@ from dataclasses import asdict, replace
 from functools import cache, partial
 from importlib import import_module
 from io import FileIO
+from itertools import product
 from multiprocessing.connection import Connection, wait
 from pathlib import Path
 from typing import Any
@@ -28,13 +29,14 @@ import psutil
 
 from fencepost.chaos.workers import walk
 from fencepost.errors import NoSystem, NotHere, TimeUp, Wrong
+from fencepost.program.deployment import EVENTS
 from fencepost.runner import WHOLE, Check, Result, Variants, fit
 from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
 from fencepost.stateful_tests.replay import repeat
 from fencepost.storage.files import ours, own_folder
 from fencepost.system.current_call import clear, current
 from fencepost.system.instance import causes
-from fencepost.system.jobs import Jobs, Place
+from fencepost.system.jobs import Jobs
 from fencepost.system.load import System, load
 from fencepost.system.process import Process
 from fencepost.system.stopwatch import Stopwatch
@@ -71,7 +73,8 @@ def main(path: str, exercise: str) -> None:
     except NoSystem as error:
         answers.write(json.dumps({"cannot": [str(error), error.program]}) + "\n")
         return
-    answers.write(json.dumps({"checks": in_turn(explored)}) + "\n")
+    places = explored.system.model.places if isinstance(explored.system.model, Jobs) else {}
+    answers.write(json.dumps({"checks": in_turn(explored), "others": [*product(EVENTS, places)]}) + "\n")
 
     @cache
     def replayed(variants: Variants) -> Result:
@@ -110,10 +113,11 @@ def _ready(path: str, exercise: str, orders: FileIO) -> Explored:
     if imported.verdict != "right":
         raise NoSystem(f"{path} cannot be imported: {imported.headline}")
     if isinstance(model := explored.system.model, Jobs):
-        walked = _run(explored, Technique(walk, explores=False), Check("undisturbed", ""), orders)
-        if walked.verdict != "right":
-            raise NoSystem(walked.headline)
-        model.places = {(place := Place(*json.loads(line))).name: place for line in walked.program}
+        walking = partial(_run, explored, Technique(walk, explores=False, whole=True), Check("undisturbed", ""), orders)
+        model.sets_up = (first := walking()).failed
+        if (walked := walking() if model.sets_up else first).failed:
+            raise NoSystem(first.headline)
+        vars(model).update(json.loads(*walked.program))
         return explored
     if not explored.system.solution:
         open_and_close = Technique(lambda work: work.instance.__enter__().close())  # so a mistake there is told once
@@ -141,8 +145,8 @@ def _run(explored: Explored, technique: Technique, check: Check, orders: FileIO)
         gc.freeze()  # a copy that looked through all states for garbage would have to copy them, too
     if technique.imports:
         import_module(technique.imports)
-    started, limit_s = time.monotonic(), LIMIT_S * max(1, check.effort)
-    time_s = math.inf if explored.system.solution else limit_s * SHARE  # a solution is judged whole, or not
+    started, limit_s = time.monotonic(), LIMIT_S * max(1 + technique.whole, check.effort)
+    time_s = math.inf if explored.system.solution or technique.whole else limit_s * SHARE  # judged whole, or not
     with own_folder() as folder:
         clear()
         chance = random.Random(f"{check.seed} {check.technique} {check.part}")
@@ -230,9 +234,10 @@ def _broken(system: System, check: Check, wrong: Wrong) -> dict[str, object]:
         "verdict": "advice" if advice else "wrong",
         "clauses": [clause.sentence for clause in clauses],
         "reasons": [clause.source for clause in clauses],
+        "variants": wrong.variants,
         "followed": "".join(check.variants[-1:]),
         "files": {name: content.hex() for name, content in wrong.files.items()},
-        **{name: getattr(wrong, name) for name in ("headline", "program", "lanes", "rows", "variants")},
+        **{name: getattr(wrong, name) for name in ("headline", "program", "script", "harm", "lanes", "rows")},
     }
 
 

@@ -6,6 +6,7 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from fencepost.chaos import crowd, forks, kill, power_cut, server, syscalls, workers
+from fencepost.program.deployment import EVENTS
 from fencepost.stateful_tests import (
     answers,
     blocked,
@@ -63,7 +64,7 @@ TECHNIQUES: Mapping[str, Technique] = {
     "together": Technique(workers.together, lambda _: ["1"], explores=False, whole=True),
     **{
         name: Technique(partial(workers.disturb, name), partial(workers.parts, name), explores=False, whole=True)
-        for name in ("killed", "stopped", "limited", "held_up", "unanswered")
+        for name in EVENTS
     },
 }
 

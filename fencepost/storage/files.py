@@ -133,9 +133,26 @@ class Files:
                         folders += [f"{name}/"] if stat.S_ISDIR(state.st_mode) else []
         return image
 
-    def written(self, folder: Path) -> object:
-        """Something else each time that somebody has written, if not to the end."""
-        return {name: kept.content for name, kept in self.save(folder).items()}
+    def environment(self, _folder: Path) -> Mapping[str, str]:
+        """How a worker finds the storage: a file is in its current folder."""
+        return {}
+
+    def shift(self, _seconds: float) -> bool:
+        """From now on, its clock is so much ahead, and goes on. Whether that is possible: SQLite's is Python's."""
+        return True
+
+    def rows(self, folder: Path) -> set[tuple[str, str]]:
+        """All that is committed while others are at work: each row as a text, with the name of its table."""
+        found, changed = set[tuple[str, str]](), contextlib.suppress(shutil.Error, sqlite3.DatabaseError)
+        with tempfile.TemporaryDirectory() as copy:  # a reader would be in their way
+            with changed:
+                shutil.copytree(folder, copy, ignore=shutil.ignore_patterns("*-shm"), dirs_exist_ok=True)
+            for file in Path(copy).rglob("*"):
+                with changed, contextlib.closing(connect_unwatched(file)) as con:
+                    found |= {
+                        tuple(row[13:].split('"', 1)) for row in con.iterdump() if row.startswith('INSERT INTO "')
+                    }  # type: ignore[misc]
+        return found
 
     def content(self, image: Image) -> object:
         """What is stored, without when and how: of a database, its rows, as some libraries write them each time."""

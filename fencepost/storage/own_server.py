@@ -121,7 +121,13 @@ class ServerClock:
 
     def go_on(self, since_ns: int) -> None:
         """As if it had done so from Python's time on, since that moment."""
-        self._write(f"{(_now_ns() - since_ns) / 1e9:+.7f}")
+        self.shift((_now_ns() - since_ns) / 1e9)
+
+    def shift(self, seconds: float) -> bool:
+        """It goes on, so much ahead of the real time. Whether it can be set."""
+        if self.file:
+            self._write(f"{seconds:+.7f}")
+        return bool(self.file)
 
     def ahead_ns(self) -> int:
         """How far it has gone on beyond Python's time; 0 if it stands still."""

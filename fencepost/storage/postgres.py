@@ -144,7 +144,7 @@ class Postgres:
     """The address in the programs that are printed."""
     is_ours = not GIVEN
     """Whether the server may be killed."""
-    pair = staticmethod(pair)
+    pair, shift = staticmethod(pair), clock.shift
     faults: Mapping[str, Callable[[], None]] = {
         "the statement is lost": partial(_shut, socket.SHUT_RDWR),
         "the answer is lost": partial(_shut, socket.SHUT_RD),
@@ -179,7 +179,6 @@ class Postgres:
         return f"{server()}/{self._name(folder)}{waits}"
 
     def environment(self, folder: Path) -> Mapping[str, str]:
-        """How a program finds the storage that gets no path."""
         url = self.path(folder)
         parts = psycopg.conninfo.conninfo_to_dict(url)
         return {"DATABASE_URL": url, "PGDATABASE": str(parts.pop("dbname"))} | {
@@ -203,8 +202,14 @@ class Postgres:
         stands = "SELECT last_value, is_called FROM "
         return Image(form, rows, {name: con.execute(stands + name).fetchall()[0] for name in _names(con, "S")})
 
-    def written(self, folder: Path) -> object:
-        return self._connected(folder).execute("SELECT pg_current_wal_insert_lsn()").fetchall()
+    def drivers(self) -> list[str]:
+        return [name for name in ("psycopg", "asyncpg") if name in sys.modules]
+
+    def rows(self, folder: Path) -> set[tuple[str, str]]:
+        with contextlib.suppress(psycopg.DatabaseError), (con := self._connected(folder)).transaction():
+            _lock(con, "ACCESS SHARE MODE NOWAIT")  # a worker may be changing a table, and wait for us
+            return {(name, row) for name in _names(con, "r") for (row,) in con.execute(f"SELECT _::text FROM {name} _")}
+        return set()
 
     def content(self, image: Image) -> object:
         return image

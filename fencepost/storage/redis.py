@@ -117,8 +117,15 @@ class Redis:
             databases = [int(number) for number in re.findall(rb"db(\d+):", ask(["INFO", "keyspace"])[0])]
         return {number: ask(["SELECT", number], ["EVAL", SAVE, 0])[1] for number in databases}
 
-    def written(self, _folder: Path) -> object:
-        return re.findall(rb"rdb_changes\w+:(\d+)", self.server.con.ask(["INFO", "persistence"])[0])
+    def drivers(self) -> list[str]:
+        return ["redis"]
+
+    def shift(self, seconds: float) -> bool:
+        return self.is_ours and self.server.clock.shift(seconds)
+
+    def rows(self, folder: Path) -> set[tuple[str, str]]:
+        keys = (each for keys in self.save(folder).values() for each in keys)
+        return {(key.decode("latin1"), f"data {ends > 0:d}{value.hex()}") for key, ends, value in keys}
 
     def content(self, image: Image) -> object:
         return {number: sorted(map(tuple, keys)) for number, keys in image.items()}

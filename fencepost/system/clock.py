@@ -65,11 +65,11 @@ def hurry(loop: Any, call: Any) -> None:
 
 
 class Clock:
-    """Stops the time of day at ``START`` until ``go_on``; or it is another one, and goes on."""
+    """Stops the time of day at ``START`` until ``go_on``."""
 
-    def __init__(self, now: float = START, *, goes_on: bool = False) -> None:
+    def __init__(self) -> None:
         Leading.clock = self
-        self._travel = time_machine.travel(now, tick=goes_on)
+        self._travel = time_machine.travel(START, tick=False)
         self._set = self._travel.start()
 
     def now(self) -> float:

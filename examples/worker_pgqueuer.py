@@ -1,0 +1,30 @@
+"""pgqueuer's own worker, with asyncpg."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import asyncpg
+from pgqueuer import AsyncpgDriver, Job, PgQueuer, Queries
+
+from fencepost import did
+
+WORKER = f"pgq run --log-level INFO {__name__}:main"
+
+
+async def letter(job: Job) -> None:
+    did(job.payload.decode())  # here goes your own job
+
+
+@asynccontextmanager
+async def main() -> AsyncIterator[PgQueuer]:
+    runner = PgQueuer(AsyncpgDriver(await asyncpg.connect()))
+    runner.entrypoint("letter")(letter)
+    yield runner
+
+
+async def make() -> None:
+    await Queries(AsyncpgDriver(await asyncpg.connect())).install()
+
+
+async def put(job: str) -> None:
+    await Queries(AsyncpgDriver(await asyncpg.connect())).enqueue("letter", job.encode())

@@ -1,0 +1,188 @@
+"""In each process of a worker: after each answer of its storage it tells the ``Deployment``, and waits for its word.
+
+Python imports a module ``sitecustomize`` as it starts, and that calls ``begin``. So a spawned process has places, too.
+"""
+
+import contextlib
+import functools
+import importlib
+import inspect
+import json
+import mmap
+import os
+import re
+import select
+import signal
+import socket
+import sqlite3
+import sys
+import textwrap
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from fencepost.program.network import command, hang_up
+
+# ruff: noqa: PLC0415 - a worker pays only for the imports that it needs
+
+FOLDER = "FENCEPOST_DEPLOYMENT"
+JOBS = "abcdefghijklmnopqrst"
+"""The names of the jobs that a worker gets, mostly the first two."""
+commits: dict[int, str] = {}
+"""By connection, the name of its next COMMIT."""
+limits: set[int] = set()
+"""SIGUSR1 is a time limit, as celery has it, only in a process that does jobs; SIGALRM only while its timer runs."""
+
+
+def begin(name: str, folders: list[str], *drivers: Callable[[], None]) -> None:
+    """Take the clock of the deployment, watch these drivers, and import the module of this name."""
+    import time_machine
+
+    if folder := os.environ.pop(FOLDER, ""):  # a Python that the import starts must not import it again
+        with open(f"{folder}/later", "r+b") as file:
+            later_ns = memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
+        clock: Any = time_machine.travel(0).start()
+        clock.time_ns = lambda: time_machine.escape_hatch.time.time_ns() + later_ns[0]
+        sys.path += folders
+        try:
+            for driver in drivers:
+                driver()
+            for function in getattr(importlib.import_module(name), "EFFECTS", ()):
+                count_calls(function)
+        except Exception as error:  # noqa: BLE001 - Python would go on, and the effects would be real
+            end(f"{type(error).__name__}: {error}")
+        os.environ[FOLDER] = folder
+
+
+def end(reason: str) -> None:
+    print(reason, flush=True)
+    os._exit(1)
+
+
+def count_calls(function: Any) -> None:
+    """From now on it only calls ``did``, wherever it was imported."""
+    text, made = "def counted(*given, **named): __import__('sitecustomize').did(given, named)", dict[str, Any]()
+    exec("async " * inspect.iscoroutinefunction(function) + text, made)  # noqa: S102 - the text above
+    function.__code__, function.__defaults__ = made["counted"].__code__, None
+
+
+def call(module: str, name: str, *arguments: str) -> None:
+    """Call this function or coroutine, if the module has it."""
+    if inspect.iscoroutine(made := getattr(sys.modules[module], name, lambda: None)(*arguments)):
+        importlib.import_module("asyncio").run(made)
+
+
+def did(*given: object) -> None:
+    """To be called by the job that stands in ``given``: it has done what cannot be taken back, as to send a letter."""
+    for job in filter(lambda job: repr(job) in repr(given), JOBS):
+        limits.add(signal.SIGUSR1)
+        come(f"the start of job {job}")
+        come(f"did {job}")
+
+
+def come(place: str, asked: float = 0) -> bool:
+    """Stand still here until the deployment has done what it wants. Whether the answer is to be lost."""
+    alarm = [signal.SIGALRM] * (signal.getitimer(signal.ITIMER_REAL)[0] > 0)
+    limit = next((each for each in (*alarm, *limits) if callable(signal.getsignal(each))), 0)
+    told = place, asked, os.getpid(), threading.get_native_id(), limit
+    if FOLDER in os.environ:
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as line:
+            line.bind("")
+            line.sendto(json.dumps(told).encode(), f"{os.environ[FOLDER]}/places")
+            return line.recv(9) == b"lost"
+    return False
+
+
+def named(statement: object, con: object = None) -> str:
+    """Its first words, without what is made up in each run. Who only looks does not count among the COMMITs."""
+    words = re.split(r"[\s(),;]+", re.sub(r"--.*|%(\(\w+\))?s|[\"'`]", "", str(statement)))
+    plain = [word for word in words if re.fullmatch(r"[A-Za-z_]+([.:][A-Za-z_]+)*(_v\d)?", word)]
+    name = textwrap.shorten(" ".join(plain[:4]), 60, placeholder="")
+    if name.upper() == "COMMIT":
+        return commits.pop(id(con), "COMMIT of nothing")
+    if name.upper().startswith("SELECT"):
+        commits.setdefault(id(con), f"COMMIT of {name}")
+    elif name and not name.upper().startswith(("BEGIN", "PRAGMA", "ROLLBACK")):
+        commits[id(con)] = "COMMIT"
+    return name
+
+
+def watch(kind: Any, methods: str, place: Callable[..., str], lose: Any = None, *, waits: bool = False) -> None:
+    """After each of these methods there is a place, if ``place(self, first argument)`` has a name for it."""
+
+    def ask(self: Any, really: Any, *arguments: Any, **options: Any) -> Any:
+        name, asked = place(self, *arguments[:1]), time.monotonic()
+        return answered(self, name, asked, really(self, *arguments, **options))
+
+    async def ask_and_wait(self: Any, really: Any, *arguments: Any, **options: Any) -> Any:
+        name, asked = place(self, [*arguments, *options.values()][0]), time.monotonic()
+        return answered(self, name, asked, await really(self, *arguments, **options))
+
+    def answered(self: Any, name: str, asked: float, answer: Any) -> Any:
+        if name and isinstance(self, socket.socket):  # it has only sent; and some commands wait
+            select.select([self], [], [], 0.05)
+        if name and come(name, asked):
+            lose(self)
+        return answer
+
+    for method in methods.split():
+        setattr(kind, method, functools.partialmethod(ask_and_wait if waits else ask, getattr(kind, method)))
+
+
+def in_sqlite() -> None:
+    def statement(cursor: Any, text: str) -> str:
+        cursor.unread = f"the answer to {named(text)}" * ("RETURNING" in text.upper())  # it commits once it is read
+        return named(text, getattr(cursor, "connection", cursor))
+
+    cursor, kind = type("Cursor", (sqlite3.Cursor,), {}), type("Connection", (sqlite3.Connection,), {})
+    kind.cursor = lambda con, factory=cursor, really=kind.cursor: really(con, factory)  # type: ignore[attr-defined]
+    kind.execute = lambda con, *arguments: con.cursor().execute(*arguments)  # type: ignore[attr-defined]
+    watch(cursor, "execute executemany executescript", statement)
+    watch(cursor, "fetchone fetchmany fetchall __next__", lambda cursor, *_: vars(cursor).pop("unread", ""))
+    watch(kind, "executemany executescript", statement)
+    watch(kind, "commit __exit__", lambda con, error=None: named("COMMIT" * (con.in_transaction and not error), con))
+    for module in (sqlite3, sqlite3.dbapi2):
+        vars(module).update(Cursor=cursor, Connection=kind, connect=functools.partial(module.connect, factory=kind))
+
+
+def in_psycopg() -> None:
+    import psycopg
+
+    def statement(con: Any, work: Any) -> str:
+        query = work.gi_frame.f_locals.get("query", "COMMIT" * (work.__name__ in ("_commit_gen", "_exit_gen")))
+        return named(query.as_string(con) if hasattr(query, "as_string") else query, con)
+
+    def lose(con: Any) -> None:
+        con.pgconn.finish()
+        raise psycopg.OperationalError("server closed the connection unexpectedly")
+
+    watch(psycopg.Connection, "wait", statement, lose)
+    watch(psycopg.AsyncConnection, "wait", statement, lose, waits=True)
+
+
+def in_asyncpg() -> None:
+    asyncpg = importlib.import_module("asyncpg")
+
+    def lose(protocol: Any) -> None:
+        protocol.abort()
+        raise asyncpg.ConnectionDoesNotExistError("connection was closed in the middle of operation")
+
+    kind, methods = asyncpg.protocol.Protocol, "query bind_execute bind_execute_many"
+    watch(kind, methods, lambda con, what: named(getattr(what, "query", what), con), lose, waits=True)
+
+
+def in_redis() -> None:
+    def statement(line: socket.socket, data: Any) -> str:
+        if not command(packet := bytes(data)):
+            return ""
+        with contextlib.suppress(OSError):  # it is closed
+            if f":{(address := line.getpeername())[1]}" not in os.environ["REDIS_URL"]:
+                end(f"it talks to the Redis server at {address}, and not to that of REDIS_URL")
+        several = re.findall(rb"\*\d+\r\n\$\d+\r\n(\w+)", packet)
+        return named(b" ".join(dict.fromkeys(several) if several[1:] else packet.split(b"\r\n")[2::2]).decode("latin1"))
+
+    kind: Any = socket.socket
+    watch(kind, "send sendall", statement, hang_up)
+    really = kind.sendmsg  # asyncio takes this one, from Python 3.12 on
+    kind.sendmsg = lambda line, parts, *more: really(line, parts, *more) if more else line.send(b"".join(parts))
