@@ -62,8 +62,7 @@ def _check_file(trial: Trial) -> None:
         there = [name for (name,) in con.execute("SELECT name FROM sqlite_master") if name in tables]
     if 0 < len(there) < len(tables):
         wrong = trial.wrong(f"afterwards there is only {', '.join(there)}: the tables are not made in one transaction")
-        wrong.clauses = system.clauses_on("tables made")
-        raise wrong
+        raise wrong.having(clauses=system.clauses_on("tables made"))
 
 
 def judge_disturbed(

@@ -8,17 +8,17 @@ import json
 import os
 import re
 import signal
+import textwrap
 import time
 from collections.abc import Sequence
 from typing import cast
 
 import psutil
 
-from fencepost.errors import NoSystem, NotHere, Wrong
+from fencepost.errors import Clause, NoSystem, NotHere, Wrong
 from fencepost.program.deployment import EVENTS, GRACE_S, Deployment, send
 from fencepost.program.inside import JOBS
 from fencepost.storage.files import Files
-from fencepost.system.contract import Clause
 from fencepost.system.instance import BUSY
 from fencepost.system.jobs import PROMISES, Jobs
 from fencepost.system.stopwatch import Stopwatch
@@ -74,6 +74,12 @@ class Run(Deployment):
         text = (self.folder / f"log {self.processes.index(process)}").read_text(errors="replace").strip()
         return str([text.rpartition("\n")[2], *re.findall(r"^[\w.]+Error: .*", text, re.MULTILINE)][-1])
 
+    def can(self, technique: str, place: str, limit: int) -> bool:
+        """Only a server can fail to answer. A job that is out of time before it has done anything may be given up."""
+        if technique == "limited":
+            return bool(limit) and not place.startswith("the start of job")
+        return technique != "unanswered" or not (place.startswith(OF_JOBS) or isinstance(self.storage, Files))
+
     def missing(self, least: float = 1) -> str:
         return next((f"job {name!r}" for name in self.names if self.count[f"did {name}"] < least), "")
 
@@ -85,7 +91,7 @@ class Run(Deployment):
         return min(_words(self.storage.rows(self.jobs.home)) & {*self.jobs.words}, default="")
 
     def another(self, seconds: float) -> None:
-        self.storage.shift(self.later_s + seconds)
+        self.storage.shift(self.board[0] / 1e9 + seconds)
         super().another(seconds)
 
     def settle(self) -> None:
@@ -103,21 +109,16 @@ class Run(Deployment):
     def judge(self, found: dict[int, str], *steps: str) -> None:
         """Raise the worst that was found. ``steps``: what has happened, as lines of a program."""
         for harm, headline in sorted(each for each in ({TWICE: self.too_often()} | found).items() if each[1]):
-            command = getattr(self.jobs.subject, "WORKER", "worker()")
+            command = textwrap.shorten(getattr(self.jobs.subject, "WORKER", "worker()"), 40, placeholder=" ...")
             put = "; ".join(f"put({name!r})" for name in self.names)
             done = ", ".join(f"{name} {self.count[f'did {name}']} x" for name in self.names)
             wrong = Wrong(headline, [put, *(f"{command}  # {each}" for each in self.story), f"# done: {done}"])
-            wrong.harm, wrong.clauses, wrong.script = (
-                harm,
-                [TIDY] * (harm == LEFT),
-                self.jobs.script(self.names, *steps),
-            )
-            raise wrong
+            raise wrong.having(harm=harm, clauses=[TIDY] * (harm == LEFT), script=self.jobs.script(self.names, *steps))
 
 
 def _words(rows: set[tuple[str, str]]) -> set[str]:
     """What these rows say, without numbers, times and ids."""
-    words = re.compile(r"(?<![\w+/=-])[A-Za-z_]{3,}(?![\w+/=-])").findall
+    words = re.compile(r"(?<![\w+/=-])[A-Za-z_]{2,}(?![\w+/=-])").findall
     return {f"{word} in {':'.join(words(table))}" for table, row in rows for word in words(row)}
 
 
@@ -132,21 +133,18 @@ class Walk(Run):
             if (rows := self.storage.rows(self.jobs.home)) != self.seen[-1][1]:
                 self.seen = [*self.seen, (time.monotonic(), rows)]
             written = self.seen[-1][0] > asked or of_job  # another thread may have come to its place first
-            fits = {
-                "killed": written,  # a killed worker leaves only what it has written
-                "stopped": written or number == 1,
-                "held_up": written or (number == 1 and self.jobs.promises["held_up"] != "at least once"),
-                "limited": limit and (written or number == 1) and not place.startswith("the start"),
-                "unanswered": written and not of_job and not isinstance(self.storage, Files),
-            }
-            self.jobs.places[place] = [technique for technique, fit in fits.items() if fit]
+            # A killed worker leaves only what it has written; one that goes on may act on what it has read.
+            goes_on = ["stopped", "limited", *["held_up"] * (self.jobs.promises["held_up"] != "at least once")]
+            fit = EVENTS if written else goes_on * (number == 1)
+            self.jobs.places[place] = [technique for technique in fit if self.can(technique, place, limit)]
         self.go_on(address=address)
 
 
 def walk(work: Work) -> None:
     """Let the worker do all jobs undisturbed, and show what ``Jobs`` has to know."""
     with Walk(work) as run:
-        run.seen, began, worker = [(0, run.storage.rows(run.jobs.home))], run.now(), run.start()
+        run.seen, run.board[1] = [(0, run.storage.rows(run.jobs.home))], True
+        began, worker = run.now(), run.start()
         run.wait(2 * PATIENCE_S, lambda: not run.missing() or worker.poll() is not None)
         usual_s, places = run.now() - began, run.jobs.places
         run.wait(QUIET_S, lambda: worker.poll() is not None)
@@ -179,11 +177,11 @@ def disturb(technique: str, work: Work) -> None:
     if work.part == UNSEEN:
         raise NotHere("no statement is seen, as with a driver in C")
     with Run(work, technique) as run:
-        if not run.start_until(work.part, run.jobs.usual_s + PATIENCE_S) or (
-            technique == "limited" and not run.there[3]
-        ):
+        if not run.start_until(work.part, run.jobs.usual_s + PATIENCE_S):
             raise NotHere("the worker does not always come there")
-        run.story.insert(0, f"{EVENTS[technique](run)} {work.part}")
+        if not run.can(technique, work.part, run.there[-1]):
+            raise NotHere("that cannot happen there")
+        run.story.insert(0, f"{EVENTS[technique](run)} {work.part}" + ("" if run.ends else ", and is killed later"))
         steps, found = [f"assert run.start_until({work.part!r})", f"{technique}(run)"], dict[int, str]()
         if not run.ends:
             found[WAITS] = f"the worker does not end within {GRACE_S} s: a deployment kills it"

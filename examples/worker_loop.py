@@ -11,10 +11,10 @@ from typing import Any
 from fencepost import did
 from fencepost import worker as queue
 
-LEASE_S = 30
+LEASE_S = 20
 
 
-def work(path: str, send: Callable[[Any], object]) -> None:
+def work(path: str, send: Callable[[Any], object], queue: Any = queue) -> None:
     stop = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())

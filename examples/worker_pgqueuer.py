@@ -4,11 +4,9 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import asyncpg
-from pgqueuer import AsyncpgDriver, Job, PgQueuer, Queries
+from pgqueuer import AsyncpgDriver, Job, PgQueuer, Queries, run
 
 from fencepost import did
-
-WORKER = f"pgq run --log-level INFO {__name__}:main"
 
 
 async def letter(job: Job) -> None:
@@ -20,6 +18,10 @@ async def main() -> AsyncIterator[PgQueuer]:
     runner = PgQueuer(AsyncpgDriver(await asyncpg.connect()))
     runner.entrypoint("letter")(letter)
     yield runner
+
+
+async def worker() -> None:
+    await run(main)
 
 
 async def make() -> None:

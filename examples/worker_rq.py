@@ -3,11 +3,12 @@
 import os
 
 from redis import Redis
-from rq import Queue, Retry
+from rq import Queue
 
 from fencepost import did
 
 WORKER = f"rq worker --url {os.environ.get('REDIS_URL')}"
+PROMISE = dict.fromkeys(["killed", "unanswered", "limited"], "at most once")
 
 
 def letter(job: str) -> None:
@@ -15,4 +16,4 @@ def letter(job: str) -> None:
 
 
 def put(job: str) -> None:
-    Queue(connection=Redis.from_url(os.environ["REDIS_URL"])).enqueue(letter, job, retry=Retry(3))
+    Queue(connection=Redis.from_url(os.environ["REDIS_URL"])).enqueue(letter, job)

@@ -1,11 +1,9 @@
 """The exceptions that one part of Fencepost raises for another."""
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import Any, Literal, NamedTuple, Self
 
-if TYPE_CHECKING:
-    from fencepost.model.base import Done
-    from fencepost.system.contract import Clause
+from fencepost.model.base import Done
 
 
 class NoSystem(Exception):
@@ -22,6 +20,16 @@ class NotHere(Exception):
 
 class TimeUp(BaseException):
     """The check has had its time: what it has done until now counts."""
+
+
+class Clause(NamedTuple):
+    """``must``: the source demands it in so many words. ``advice``: the source is silent, and we read it so."""
+
+    name: str
+    force: Literal["must", "advice"]
+    sentence: str
+    source: str
+    programs: tuple[str, ...]
 
 
 class Wrong(Exception):
@@ -44,6 +52,10 @@ class Wrong(Exception):
         self.rows: list[tuple[str, str]] = []
         self.files: Mapping[str, bytes] = {}
         self.calls: Sequence[Done] = ()
+
+    def having(self, **known: Any) -> Self:
+        vars(self).update(known)
+        return self
 
     def __str__(self) -> str:
         return "\n    ".join([self.headline, *self.program])

@@ -57,24 +57,24 @@ def wait_for_others() -> None:
 
 
 @contextlib.contextmanager
-def when_waiting(action: Callable[[], object]) -> Iterator[None]:
+def replaced(holder: object, name: str, value: object) -> Iterator[None]:
+    """Within the context, its attribute of this name has this value."""
+    before = getattr(holder, name)
+    setattr(holder, name, value)
+    try:
+        yield
+    finally:
+        setattr(holder, name, before)
+
+
+def when_waiting(action: Callable[[], object]) -> contextlib.AbstractContextManager[None]:
     """``action`` is called within the context each time that this thread waits for others."""
-    watch = here()
-    before, watch.waits = watch.waits, action
-    try:
-        yield
-    finally:
-        watch.waits = before
+    return replaced(here(), "waits", action)
 
 
-@contextlib.contextmanager
-def watched(action: Callable[[str], object]) -> Iterator[None]:
+def watched(action: Callable[[str], object]) -> contextlib.AbstractContextManager[None]:
     """``action`` gets the name of each place that a call reaches within the context."""
-    here().reached = action
-    try:
-        yield
-    finally:
-        here().reached = None
+    return replaced(here(), "reached", action)
 
 
 def at_place(number: int, action: Callable[[str], object]) -> contextlib.AbstractContextManager[None]:

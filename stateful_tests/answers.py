@@ -4,8 +4,7 @@ import difflib
 import os
 from pathlib import Path
 
-from fencepost.errors import Wrong
-from fencepost.system.contract import Clause
+from fencepost.errors import Clause, Wrong
 from fencepost.system.undisturbed.answers import table
 from fencepost.system.work import Explored, Work
 
@@ -23,7 +22,5 @@ def answers(work: Work) -> None:
     if "FENCEPOST_KEEP" in os.environ:
         kept.write_text("\n".join(work.shows) + "\n", encoding="utf-8")
     elif kept.is_file() and (old := kept.read_text(encoding="utf-8").splitlines()) != work.shows:
-        changes = [line for line in difflib.ndiff(old, work.shows) if line[0] in "+-"]
-        wrong = Wrong(f"it does not answer as {kept.name} says", [f"# {line}" for line in changes])
-        wrong.clauses = [KEPT]
-        raise wrong
+        changes = [f"# {line}" for line in difflib.ndiff(old, work.shows) if line[0] in "+-"]
+        raise Wrong(f"it does not answer as {kept.name} says", changes).having(clauses=[KEPT])

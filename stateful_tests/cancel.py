@@ -75,7 +75,7 @@ def _cancelled(
         trial.go_on(handles=(1, 0))
         if instance.left:
             trial.story.append(left := min(instance.left))
-            raise trial.wrong(f"when all is closed, {left}")
+            raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
     except Wrong:
         if patience_s:
             raise

@@ -11,7 +11,6 @@ from fencepost.model.client import STORE, Checkpoint, Entry, State
 from fencepost.places import reach
 from fencepost.storage.tables import Tables
 
-FUNCTIONS = ["open_store", "apply_event", "consume_line", "run_client"]
 MODEL = STORE
 TABLES = Tables(State, checkpoint=Checkpoint, ledger=Entry)
 CONTRACT = Path(__file__).parents[1] / "contracts" / "client.md"

@@ -10,7 +10,6 @@ from fencepost.model.worker import QUEUE, Audit, Job, Lease, State
 from fencepost.places import reach
 from fencepost.storage.tables import Tables
 
-FUNCTIONS = ["open_queue", "enqueue", "claim", "finish"]
 MODEL = QUEUE
 TABLES = Tables(State, numbered=["jobs", "redrives"], jobs=Job, redrives=Audit)
 CONTRACT = Path(__file__).parents[1] / "contracts" / "worker.md"

@@ -1,7 +1,6 @@
 """``fencepost try MODULE:CLASS``: a draft of the file that ``fencepost gate`` needs, and what the class answers."""
 
 import argparse
-import ast
 import inspect
 import keyword
 import pkgutil
@@ -11,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.errors import NoSystem, Wrong
+from fencepost.program.inline import can_be_written
 from fencepost.system.load import load
 from fencepost.system.undisturbed.answers import table
 from fencepost.system.undisturbed.examples import BY_TYPE, NOT_CALLED, of_type
@@ -113,14 +113,7 @@ def _example(parameter: inspect.Parameter) -> tuple[Any, ...]:
     known = {each.__name__: each for each in BY_TYPE}
     kind = known.get(str(parameter.annotation), parameter.annotation)
     found = BY_TYPE[str] if kind is parameter.empty or isinstance(kind, str) else of_type(kind)
-    return tuple(each for each in found if _can_be_written(each))
-
-
-def _can_be_written(value: object) -> bool:
-    try:
-        return bool(ast.literal_eval(repr(value)) == value)
-    except (ValueError, SyntaxError):
-        return False
+    return tuple(filter(can_be_written, found))
 
 
 def _answers(path: Path) -> list[str]:

@@ -16,7 +16,7 @@ from typing import Any
 
 import psutil
 
-from fencepost.program.inside import FOLDER
+from fencepost.program.inside import FOLDER, board
 
 GRACE_S = 10
 """So long, a worker may take to stop: Docker kills it then, Kubernetes after 30 s."""
@@ -31,10 +31,11 @@ class Deployment(contextlib.ExitStack):
         super().__init__()
         self.folder, self.name, self.command, self.lease_s, self.stop = folder, name, command, lease_s, stop
         self.count, self.processes, self.story = Counter[str](), list[psutil.Popen](), list[str]()
-        self.wanted, self.there, self.later_s, self.ends = "", list[Any](), 0.0, True
+        self.wanted, self.there, self.ends = "", list[Any](), True
         self.line = self.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         self.line.bind(str(folder / "places"))
-        (folder / "later").write_bytes(bytes(8))
+        (folder / "board").write_bytes(bytes(16))
+        self.board = board(str(folder))
 
     def start(self, *calls: Sequence[str]) -> psutil.Popen:
         """A worker; or a process that calls these functions of the module."""
@@ -58,7 +59,8 @@ class Deployment(contextlib.ExitStack):
 
     def start_until(self, place: str, seconds: float = 20) -> bool:
         """Start the first worker. Whether it comes to this place: there, it stands still."""
-        self.wanted, self.first = place, self.start()
+        self.wanted, self.board[1] = place, True
+        self.first = self.start()
         self.wait(seconds, lambda: self.there or self.first.poll() is not None)
         self.wait(0.3 * place.startswith("the start of"))  # a job takes time, and the rest of the worker goes on
         return bool(self.there)
@@ -77,7 +79,7 @@ class Deployment(contextlib.ExitStack):
 
     def came(self, place: str, address: bytes, _asked: float, process: int, thread: int, limit: int) -> None:
         if place == self.wanted:
-            self.there = [address, process, thread, limit]
+            self.there, self.board[1] = [address, process, thread, limit], False
         else:
             self.go_on(address=address)
 
@@ -94,9 +96,7 @@ class Deployment(contextlib.ExitStack):
     def another(self, seconds: float) -> None:
         """So much later, by the clock of all workers, somebody starts the next one."""
         self.story.append(f"the next one, {f'{seconds:g} s later' if seconds else 'at once'}")
-        self.later_s += seconds
-        with open(self.folder / "later", "r+b") as file:
-            file.write(round(self.later_s * 1e9).to_bytes(8, sys.byteorder))
+        self.board[0] += round(seconds * 1e9)
         self.start()
         self.settle()
 

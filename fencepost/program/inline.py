@@ -49,7 +49,7 @@ def inlined(function: Any, values: Mapping[str, object], result: str = "", ticke
     if not _can_be_inlined(defined, ticket):
         call = called(function, values)
         return [f"_, {name} = {call}" if ticket else f"{name} = {call}" if name else call]
-    body = [node for node in defined.body if not _is_docstring(node)]
+    body = defined.body[ast.get_docstring(defined) is not None :]
     known = dict(values)
     if isinstance(body[-1], ast.Return) and (value := body.pop().value) is not None:
         if ticket:
@@ -61,8 +61,8 @@ def inlined(function: Any, values: Mapping[str, object], result: str = "", ticke
         elif not body or next(iter(values)) in names_in(value):
             body.append(ast.Expr(value))
     used = {name for node in body for name in names_in(node)}
-    constants = {name: value for name, value in function.__globals__.items() if name in used and _is_constant(value)}
-    put_in = _PutInValues(constants | known)
+    stay = {name: value for name, value in function.__globals__.items() if name in used and isinstance(value, Hashable)}
+    put_in = _PutInValues({name: value for name, value in stay.items() if can_be_written(value)} | known)
     return "\n".join(ast.unparse(put_in.visit(node)) for node in body).split("\n")
 
 
@@ -96,16 +96,11 @@ def _can_be_inlined(function: ast.FunctionDef | ast.AsyncFunctionDef, ticket: Ti
     return returns in ([], function.body[-1:]) and not decides and (bool(pairs) or not ticket)
 
 
-def _is_constant(value: object) -> bool:
-    """Whether it can be written down as it is, and stays so."""
+def can_be_written(value: object) -> bool:
     try:
-        return bool(ast.literal_eval(repr(value)) == value) and isinstance(value, Hashable)
+        return bool(ast.literal_eval(repr(value)) == value)
     except (ValueError, SyntaxError):
         return False
-
-
-def _is_docstring(node: ast.stmt) -> bool:
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
 
 
 def names_in(tree: ast.AST) -> set[str]:

@@ -35,15 +35,20 @@ limits: set[int] = set()
 """SIGUSR1 is a time limit, as celery has it, only in a process that does jobs; SIGALRM only while its timer runs."""
 
 
+@functools.cache
+def board(folder: str) -> memoryview:
+    """Two numbers that all processes share: by how many nanoseconds it is later; whether a place is looked for."""
+    with open(f"{folder}/board", "r+b") as file:
+        return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
+
+
 def begin(name: str, folders: list[str], *drivers: Callable[[], None]) -> None:
     """Take the clock of the deployment, watch these drivers, and import the module of this name."""
     import time_machine
 
     if folder := os.environ.pop(FOLDER, ""):  # a Python that the import starts must not import it again
-        with open(f"{folder}/later", "r+b") as file:
-            later_ns = memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
         clock: Any = time_machine.travel(0).start()
-        clock.time_ns = lambda: time_machine.escape_hatch.time.time_ns() + later_ns[0]
+        clock.time_ns = lambda: time_machine.escape_hatch.time.time_ns() + board(folder)[0]
         sys.path += folders
         try:
             for driver in drivers:
@@ -120,10 +125,11 @@ def watch(kind: Any, methods: str, place: Callable[..., str], lose: Any = None, 
         return answered(self, name, asked, await really(self, *arguments, **options))
 
     def answered(self: Any, name: str, asked: float, answer: Any) -> Any:
-        if name and isinstance(self, socket.socket):  # it has only sent; and some commands wait
-            select.select([self], [], [], 0.05)
-        if name and come(name, asked):
-            lose(self)
+        if name and FOLDER in os.environ and board(os.environ[FOLDER])[1]:  # otherwise it runs at full speed
+            if isinstance(self, socket.socket):  # it has only sent; and some commands wait
+                select.select([self], [], [], 0.05)
+            if come(name, asked):
+                lose(self)
         return answer
 
     for method in methods.split():

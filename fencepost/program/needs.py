@@ -2,63 +2,57 @@
 
 import ast
 import inspect
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from types import ModuleType
-from typing import Any
 
-from fencepost.program.inline import Untyped, definition, names_in
+from fencepost.program.inline import Untyped, names_in
 
 ALWAYS = {"anyio", "asyncio", "contextlib", "psycopg", "signal", "threading", "time"}
 """Modules that a program may name although the subject does not."""
 
 
-def helpers(subject: Any, lines: Iterable[str]) -> list[str]:
-    """What these lines need of the subject's own functions, classes and constants, and what those need."""
-    found: dict[str, list[str]] = {}
-    names = names_in(ast.parse("\n".join(lines)))
-    while new := sorted(names - set(found)):
-        for name in new:
-            found[name] = defined(subject, name)
-            names |= names_in(ast.parse("\n".join(found[name])))
-    return [line for source in found.values() for line in source]
+def needed(statements: Iterable[ast.stmt], lines: Iterable[str]) -> list[str]:
+    """Of these statements, what the lines need, and what that needs: the imports, and then the rest in its order."""
+    every = [*statements]
+    last = {name: node for node in every for name in _defines(node)}
+    used, found = names_in(ast.parse("\n".join(lines))), set[ast.stmt]()
+    while new := {last[name] for name in used & last.keys()} - found:
+        found |= new
+        used = used.union(*(names_in(Untyped().visit(node)) for node in new))
+    imports, rest = list[str](), list[str]()
+    for node in every:
+        if not isinstance(node, ast.Import | ast.ImportFrom):
+            rest += ast.unparse(node).splitlines() if node in found else []
+        elif names := [alias for alias in node.names if {*_defines(alias)} & used]:
+            imports.append(ast.unparse(type(node)(**vars(node) | {"names": names})))
+    return [*dict.fromkeys(imports), *rest]
 
 
-def brought(modules: Iterable[ModuleType], lines: list[str]) -> list[str]:
-    """What these lines need of our own modules, with the imports. A module may need those that come after it."""
-    imported, found = list[str](), list[str]()
-    for module in modules:
-        known = {getattr(node, "name", "") for node in ast.parse("\n".join(found)).body}
-        found[:0] = helpers(module, names_in(ast.parse("\n".join([*lines, *found]))) - known)
-        imported += [line for line in imports(module, [*lines, *found]) if "fencepost" not in line]
-    return [*dict.fromkeys(imported), *found]
+def _defines(node: ast.AST) -> Iterator[str]:
+    match node:
+        case ast.FunctionDef() | ast.AsyncFunctionDef() | ast.ClassDef():
+            yield node.name
+        case ast.Assign(targets=[ast.Name(id=name)], col_offset=0) | ast.AnnAssign(ast.Name(id=name), col_offset=0):
+            yield name
+        case ast.alias():
+            yield (node.asname or node.name).partition(".")[0]
+        case _:  # also within an if, or a try
+            yield from (name for each in ast.iter_child_nodes(node) for name in _defines(each))
 
 
-def defined(subject: Any, name: str) -> list[str]:
-    """How the subject's own file defines it; nothing if it does not."""
-    value: Any = vars(subject).get(name)
-    if isinstance(value, ModuleType):  # the solution of an exercise: it is imported
-        return []
-    if (inspect.isfunction(value) or inspect.isclass(value)) and value.__module__ == subject.__name__:
-        return ast.unparse(Untyped().visit(definition(value))).splitlines()
-    for node in ast.parse(inspect.getsource(subject)).body:
-        match node:
-            case (
-                ast.Assign(targets=[ast.Name(id=found)], value=given)
-                | ast.AnnAssign(target=ast.Name(id=found), value=ast.expr() as given)
-            ) if found == name:
-                return [f"{name} = {ast.unparse(given)}"]
-    return []
+def of_subject(subject: ModuleType, lines: Iterable[str]) -> list[str]:
+    """The same of the user's file. A module that it has without an import is the solution of an exercise."""
+    modules = {name for name, value in vars(subject).items() if isinstance(value, ModuleType)}
+    own = [each for each in _body(subject) if not (isinstance(each, ast.AnnAssign) and {*_defines(each)} & modules)]
+    more = sorted((modules | ALWAYS) - {name for node in own for name in _defines(node)})
+    return needed([*(ast.Import([ast.alias(name)]) for name in more), *own], lines)
 
 
-def imports(subject: Any, text: Iterable[str]) -> list[str]:
-    """What these lines need of the subject's own imports, and the modules that they name."""
-    used = names_in(ast.parse("\n".join(text)))
-    lines = []
-    for node in ast.parse(inspect.getsource(subject)).body:
-        if isinstance(node, ast.Import | ast.ImportFrom):
-            node.names = [alias for alias in node.names if (alias.asname or alias.name) in used]
-            used -= {alias.asname or alias.name for alias in node.names}
-            lines += [ast.unparse(node)] if node.names else []
-    known = {name for name, value in vars(subject).items() if isinstance(value, ModuleType)} | ALWAYS
-    modules = sorted(used & known)
-    return [*(f"import {name}" for name in modules), *lines]
+def brought(modules: Iterable[ModuleType], lines: Iterable[str]) -> list[str]:
+    """The same of our own modules, as if they were one."""
+    every = (node for module in modules for node in _body(module))
+    return needed((node for node in every if not getattr(node, "module", "").startswith("fencepost")), lines)
+
+
+def _body(module: ModuleType) -> list[ast.stmt]:
+    return ast.parse(inspect.getsource(module)).body

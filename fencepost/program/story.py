@@ -9,13 +9,14 @@ import inspect
 import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.model.base import LOCKED, Call, Done, Raised, Ticket
 from fencepost.program import network, tools
 from fencepost.program.inline import Name, called, inlined, names_in, parameters, returns_nothing
-from fencepost.program.needs import brought, helpers, imports
+from fencepost.program.needs import brought, of_subject
 
 FILE = "queue.db"
 IMPORTS = {network: "from fencepost.program.network import ", tools: "from fencepost import "}
@@ -94,12 +95,11 @@ def program(
         looks = ["await asyncio.sleep(0.5)", f"print({LEFT[left]})"] if (left := str(steps[-1])) in LEFT else []
         lines = [*_function("main", [*_until_closed(subject, lines, begins, opened), *looks]), "asyncio.run(main())"]
     lines += printing([*last]) if prints else last
-    lines = [*helpers(subject, lines), *lines]
     names = names_in(ast.parse("\n".join(lines)))
     used = [*(_tool(subject, step) for step in steps if isinstance(step, Cut)), tools.in_own_loop]
     there = [tool for tool in used if tool and tool.__name__ in names]
     imported = [IMPORTS[sys.modules[tool.__module__]] + tool.__name__ for tool in there]
-    return [*dict.fromkeys(imported), *imports(subject, lines), *lines]
+    return [*dict.fromkeys(imported), *of_subject(subject, lines), *lines]
 
 
 def with_versions(
@@ -113,12 +113,11 @@ def with_versions(
         made.append((step.handle, printing(_step(subject, step._replace(handle=0), shows=shows))))
     for handle in sorted({step.handle for step in steps}):
         lines = [*opening(subject, 0), *(line for each, lines in made if each == handle for line in lines)]
-        needed = helpers(subject, lines)
-        begin = [*imports(subject, [*needed, *lines]), *needed, *opening(subject, 0)]
+        begin = [*of_subject(subject, lines), *opening(subject, 0)]
         begins += [f"{names[handle]} = python({versions[handle]!r})", *_there(names[handle], begin)]
     calls = [line for handle, lines in made for line in _there(names[handle], lines)]
-    last = [*helpers(subject, last), *(printing([*last]) if prints else last)]
-    return ["from fencepost import python", *imports(subject, last), *begins, *calls, *last]
+    last = printing([*last]) if prints else last
+    return ["from fencepost import python", *of_subject(subject, last), *begins, *calls, *last]
 
 
 def _there(python: str, lines: Sequence[str]) -> list[str]:
@@ -141,10 +140,11 @@ def printing(program: list[str]) -> list[str]:
 def alone(program: Sequence[str]) -> list[str]:
     """The program for somebody who has no Fencepost: it brings along the tools that it would import."""
     ours = {start + name: module for module, start in IMPORTS.items() for name in vars(module)}
-    modules = IMPORTS if any(ours.get(line) is network for line in program) else [tools]
+    modules = [tools, network] if network in map(ours.get, program) else [tools]
     lines = brought(modules, [line.split()[-1] for line in program if line in ours])
-    lines += [line for line in program if line not in ours and not (line.startswith("import ") and line in lines)]
-    return lines
+    own = [line for line in program if line not in ours]
+    imports = [*takewhile(lambda line: line.startswith(("import ", "from ")), own)]
+    return [*(line for line in imports if line not in lines), *lines, *own[len(imports) :]]
 
 
 def _step(subject: Any, step: Step, *, shows: bool = False) -> list[str]:
@@ -163,23 +163,20 @@ def _suppressed(lines: Iterable[str]) -> list[str]:
 
 def _cut(subject: Any, cut: Cut, *, shows: bool) -> list[str]:
     """The call as a function, so that the tool can make it; where there is no tool, words say it."""
-    tool = _tool(subject, cut)
+    tool, others = _tool(subject, cut), [line for other in cut.others for line in _call(subject, other)]
     if inspect.iscoroutinefunction(tool):
-        others = [line for other in cut.others for line in _call(subject, other)]
         lines = [*_function("other", printing(others)), *_function("call", printing(_call(subject, cut.done)))]
         options = "".join(f", {each}" for each in [*["other=other"] * bool(others), *cut.more])
         return [*lines, f"await {tool.__name__}(call, {cut.number}{options})"]
     if not tool:
-        others = [line for other in cut.others for line in _call(subject, other)]
         return [f"# {IN_WORDS[cut.tool].format(cut.number, *cut.more)}:", *others, *_call(subject, cut.done)]
-    opened, call = opening(subject, 0), _call(subject, cut.done)
+    opened, call, begins = opening(subject, 0), _call(subject, cut.done), 0
     arguments = ["call", *([str(cut.number)] if cut.number else []), *(["other"] if cut.others else []), *cut.more]
     made = [f"{tool.__name__}({', '.join(arguments)})"]
     if goes_on := isinstance(cut.done.reply, Raised) and not shows:
         made = _suppressed(made)
     if cut.tool is tools.while_read:  # on an open connection, as another one may be refused
         return [*opened, f"with {'contextlib.suppress(Exception), ' * goes_on}while_read():", *_indented(call)]
-    others, begins = [line for other in cut.others for line in _call(subject, other)], 0
     if hasattr(subject, "forked") and cut.tool in IN_A_COPY:
         forked = _call(subject, Done(Call("forked"), None))
         others, call = ([*forked, *others], call) if others else ([], [*forked, *call])
@@ -264,8 +261,7 @@ def lanes(subject: Any, story: Iterable[Step]) -> Iterator[tuple[int, str]]:
 
 def told(subject: Any, step: Step) -> str:
     """The step in one line, a call with its reply: the last that the library is asked."""
-    lines = _step(subject, step, shows=True)
-    return lines[-1].strip()
+    return _step(subject, step, shows=True)[-1].strip()
 
 
 def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
@@ -309,13 +305,8 @@ def mistake(subject: Any, error: BaseException) -> str:
     """
     *_, last = traceback.extract_tb(error.__traceback__)
     here = last.filename == subject.__file__ and not (last.line or "").startswith("raise")
-    if (
-        here
-        and isinstance(error, NameError | ImportError | AttributeError | TypeError)
-        and "NoneType" not in str(error)
-    ):
-        return f"{Path(last.filename).name}:{last.lineno}: {type(error).__name__}: {error}"
-    return ""
+    shows = isinstance(error, NameError | ImportError | AttributeError | TypeError) and "NoneType" not in str(error)
+    return f"{Path(last.filename).name}:{last.lineno}: {type(error).__name__}: {error}" if here and shows else ""
 
 
 def _name(handle: int) -> str:

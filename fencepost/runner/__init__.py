@@ -49,7 +49,7 @@ class Result:
     but it is unwise. ``unknown``: the check did not come to an end, and that is not the system's fault. ``clauses``:
     the sentences of the contract that it breaks, and the ``reasons`` why they stand there. ``followed``: the variant
     of its model by which it was judged, if it follows another one. ``hints``: those of the ``variants`` that the
-    system keeps. The rest is as in ``Wrong``; ``files`` in hexadecimal.
+    system keeps. ``undisturbed``: it is wrong so, too. The rest is as in ``Wrong``; ``files`` in hexadecimal.
     """
 
     verdict: Literal["right", "wrong", "known", "advice", "unknown"]
@@ -62,6 +62,7 @@ class Result:
     program: list[str] = field(default_factory=list)
     script: list[str] = field(default_factory=list)
     harm: int = 0
+    undisturbed: bool = False
     lanes: list[tuple[int, str]] = field(default_factory=list)
     rows: list[tuple[str, str]] = field(default_factory=list)
     files: dict[str, str] = field(default_factory=dict)
@@ -81,7 +82,7 @@ class Runner(contextlib.AbstractContextManager["Runner"]):
         # -P: a queue.py in this folder must not hide that of Python.
         command = [sys.executable, "-P", "-m", "fencepost.runner", str(path), exercise]
         same = {**os.environ, "PYTHONHASHSEED": "0"}  # a set has the same order each time
-        self.process = subprocess.Popen(  # noqa: S603 - our own module
+        self.process: Any = subprocess.Popen(  # noqa: S603 - our own module
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1, env=same, process_group=0
         )  # not in ours: Ctrl-C is for us, and it ends once nobody speaks with it
         answer = self._answer()
@@ -95,22 +96,18 @@ class Runner(contextlib.AbstractContextManager["Runner"]):
 
     def close(self) -> None:
         """End it, and the check that it may be running."""
-        assert self.process.stdin and self.process.stdout  # noqa: S101, PT018 - for mypy
         with contextlib.suppress(BrokenPipeError):
             self.process.stdin.close()
         self.process.wait()
         self.process.stdout.close()
 
     def run(self, check: Check) -> Result:
-        assert self.process.stdin  # noqa: S101 - for mypy
         with contextlib.suppress(BrokenPipeError):
             self.process.stdin.write(json.dumps(asdict(check)) + "\n")
         return Result(**(self._answer() or {"verdict": "unknown", "headline": "its runner has ended"}))
 
     def _answer(self) -> dict[str, Any]:
-        assert self.process.stdout  # noqa: S101 - for mypy
-        answer: dict[str, Any] = json.loads(self.process.stdout.readline() or "{}")
-        return answer
+        return dict(json.loads(self.process.stdout.readline() or "{}"))
 
 
 def fit(replay: Callable[[Variants], Result]) -> tuple[Variants, Result]:

@@ -91,7 +91,8 @@ def main(path: str, exercise: str) -> None:
         check = Check(**json.loads(order))
         technique = TECHNIQUES[check.technique]
         result = _run(explored, technique, check, orders)
-        if result.failed and explored.system.model.variants and not technique.sequential and followed():
+        other = result.variants or result.undisturbed or result.verdict == "unknown"  # to find out takes long
+        if other and explored.system.model.variants and not technique.sequential and followed():
             check = replace(check, variants=followed())
             result = _run(explored, technique, check, orders)
         if check.part != WHOLE:
@@ -195,7 +196,7 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
         technique.run(work)
         said = {"verdict": "right", "headline": work.untried, "program": [*work.shows]}
     except Wrong as wrong:
-        said = _broken(system, check, _undisturbed(work, wrong) or wrong)
+        said = _broken(system, check, (plain := _undisturbed(work, wrong)) or wrong) | {"undisturbed": bool(plain)}
     except Exception as error:  # noqa: BLE001 - of the harness, or of the adapter
         said = {"verdict": "right" if isinstance(error, NotHere) else "unknown", "headline": _told(error)}
         if not isinstance(error, NoSystem | NotHere):
@@ -243,9 +244,7 @@ def _broken(system: System, check: Check, wrong: Wrong) -> dict[str, object]:
 
 def _fatal(system: System, check: Check, headline: str) -> dict[str, object]:
     """The same of one whose process ended, or did not return: whatever was tried, no call may do that."""
-    wrong = Wrong(headline, [])
-    wrong.clauses, wrong.must = system.clauses_on(check.part), True
-    return _broken(system, check, wrong)
+    return _broken(system, check, Wrong(headline, []).having(clauses=system.clauses_on(check.part), must=True))
 
 
 def _told(error: Exception) -> str:

@@ -4,6 +4,7 @@ import atexit
 import contextlib
 import fcntl
 import os
+import re
 import shutil
 import sqlite3
 import stat
@@ -93,26 +94,19 @@ class Files:
     def settle(self, folder: Path) -> None:
         """Wait until the system of the folder does no more for a process that was killed: a file does nothing."""
 
-    def reading(self, folder: Path) -> AbstractContextManager[None]:
-        """Somebody else reads meanwhile, and keeps his read lock."""
-        return self._locked(folder, "BEGIN")
-
-    def writing(self, folder: Path) -> AbstractContextManager[None]:
-        """Somebody else writes meanwhile. An OperationalError if he cannot, as another one does."""
-        return self._locked(folder, "BEGIN IMMEDIATE")
-
     def together(self, _folder: Path, _count: int) -> AbstractContextManager[None]:
         """Begin so many calls within the context: a server lets them go on at the same moment, a file does nothing."""
         return contextlib.nullcontext()
 
     @contextlib.contextmanager
-    def _locked(self, folder: Path, begin: str) -> Iterator[None]:
+    def locked(self, folder: Path, *, writes: bool) -> Iterator[None]:
+        """Somebody else reads or writes meanwhile, and keeps his lock. An OperationalError if he cannot."""
         with contextlib.ExitStack() as stack:
             for file in folder.rglob("*"):
                 if file.is_file() and file.read_bytes()[:15] == SQLITE:
                     con = connect_unwatched(file, isolation_level=None, timeout=0, check_same_thread=False)
                     stack.enter_context(contextlib.closing(con))
-                    con.execute(begin)
+                    con.execute("BEGIN IMMEDIATE" if writes else "BEGIN")
                     con.execute("SELECT count(*) FROM sqlite_master").fetchall()
             yield
 
@@ -149,9 +143,7 @@ class Files:
                 shutil.copytree(folder, copy, ignore=shutil.ignore_patterns("*-shm"), dirs_exist_ok=True)
             for file in Path(copy).rglob("*"):
                 with changed, contextlib.closing(connect_unwatched(file)) as con:
-                    found |= {
-                        tuple(row[13:].split('"', 1)) for row in con.iterdump() if row.startswith('INSERT INTO "')
-                    }  # type: ignore[misc]
+                    found |= {*re.findall(r'^INSERT INTO "(.+?)" VALUES(.*)', "\n".join(con.iterdump()), re.MULTILINE)}
         return found
 
     def content(self, image: Image) -> object:

@@ -22,10 +22,11 @@ from typing import Any
 
 import psutil
 
+from fencepost.errors import NoSystem
 from fencepost.storage.files import ours
 from fencepost.storage.sql_time import Leading
 
-PR_SET_PDEATHSIG = 1
+PR_SET_PDEATHSIG, START_S = 1, 30
 LIBRARY = "vendor/libfaketime/src/libfaketime.so.1"
 WIDTH = 30
 """That of a line in the file that says what time it is."""
@@ -39,6 +40,18 @@ def given(kind: str) -> str:
     """The URL of a server of this kind that others have started; nothing if none is named."""
     url = os.environ.get("FENCEPOST_DATABASE", "")
     return url.rstrip("/") if url.startswith(kind) else ""
+
+
+def connect_soon(connect: Callable[[], Any], *errors: type[Exception], why: Callable[[], str] = str) -> Any:
+    """A connection, once the server answers. NoSystem if it does not, or as soon as one knows ``why`` it will not."""
+    until = time.monotonic() + START_S
+    while True:
+        try:
+            return connect()
+        except errors as error:
+            if why() or time.monotonic() > until:
+                raise NoSystem(f"the server does not answer: {why() or error}") from None
+            time.sleep(0.005)
 
 
 class Asked(str):

@@ -87,34 +87,17 @@ def about_to_ask(con: Any, process: int, query: str) -> None:
         raise NoSystem("its SQL compares something with the server's time, and the clock of this server cannot be set")
 
 
-def _asking(con: Any, work: Any) -> Any:
-    """What psycopg does for a statement and its answer."""
-    about_to_ask(con, con.info.backend_pid, str(work.gi_frame.f_locals.get("query", "a command")))
-    return clock.going_on(work, con, con.info.backend_pid)
-
-
-async def _await(self: Any, work: Any, interval: float = LOOK_S, **more: Any) -> Any:
-    """As ``_wait``, for coroutines."""
-    answer = await _really_await(self, _asking(self, work), interval, **more)
-    _answered()
-    return answer
-
-
 def _wait(self: Any, work: Any, interval: float = LOOK_S, **more: Any) -> Any:
     """Takes the place of what psycopg does to send a statement and to wait for the answer."""
-    answer = _really_wait(self, _asking(self, work), interval, **more)
-    _answered()
+    about_to_ask(self, self.info.backend_pid, str(work.gi_frame.f_locals.get("query", "a command")))
+    really: Any = _really_await if isinstance(self, psycopg.AsyncConnection) else _really_wait
+    answer = really(self, clock.going_on(work, self, self.info.backend_pid), interval, **more)
+    if profiler := sys.getprofile():  # to whoever looks for SQLite's answers, this is one, too
+        profiler(sys._getframe(1), "c_return", _really_wait)  # noqa: SLF001 - there is no other way
     return answer
 
 
-def _answered() -> None:
-    """To whoever looks for SQLite's answers, this is one, too."""
-    if profiler := sys.getprofile():
-        profiler(sys._getframe(2), "c_return", _really_wait)  # noqa: SLF001 - there is no other way
-
-
-psycopg.Connection.wait = _wait  # type: ignore[method-assign, assignment]
-psycopg.AsyncConnection.wait = _await  # type: ignore[method-assign, assignment]
+psycopg.Connection.wait = psycopg.AsyncConnection.wait = _wait  # type: ignore[method-assign, assignment]
 
 
 def _shut(what: int) -> None:
@@ -233,19 +216,11 @@ class Postgres:
             for name, stands in sequences.items():
                 con.execute("SELECT setval(%s::regclass, %s, %s)", (name, *stands))
 
-    def reading(self, folder: Path) -> AbstractContextManager[None]:
-        """Somebody else reads meanwhile."""
-        return self._locked(folder, "ACCESS SHARE")
-
-    def writing(self, folder: Path) -> AbstractContextManager[None]:
-        """Somebody else has locked all tables against changes. An OperationalError if one is being changed."""
-        return self._locked(folder, "EXCLUSIVE")
-
     @contextlib.contextmanager
-    def _locked(self, folder: Path, mode: str) -> Iterator[None]:
+    def locked(self, folder: Path, *, writes: bool) -> Iterator[None]:
         with Unwatched.connect(f"{server()}/{self._name(folder)}") as con:
             try:
-                _lock(con, f"{mode} MODE NOWAIT")
+                _lock(con, "EXCLUSIVE MODE NOWAIT" if writes else "ACCESS SHARE MODE NOWAIT")
             except psycopg.Error as error:
                 raise sqlite3.OperationalError(str(error)) from error
             yield

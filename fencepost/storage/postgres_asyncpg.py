@@ -1,12 +1,10 @@
 """Each statement that asyncpg sends is a place, too. Import this before the library under test."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from asyncpg.protocol import Protocol  # type: ignore[import-not-found]
+from asyncpg.protocol import Protocol  # type: ignore[import-untyped]
 
 from fencepost.storage.own_server import LOOK_S, clock
 from fencepost.storage.postgres import about_to_ask

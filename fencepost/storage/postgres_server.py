@@ -9,7 +9,6 @@ import shutil
 import signal
 import stat
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -20,10 +19,9 @@ import psycopg
 
 from fencepost.errors import NoSystem
 from fencepost.storage.files import own_folder, until_the_end
-from fencepost.storage.own_server import clock, given
+from fencepost.storage.own_server import clock, connect_soon, given
 
 NOBODY = 65534
-START_S = 30
 SETTINGS = (
     "listen_addresses=",
     "fsync=off",
@@ -131,16 +129,7 @@ def pair() -> Iterator[Callable[[], None]]:
 
 def await_server(url: str = "") -> None:
     """Wait until it answers. NoSystem if it does not begin to, or no more."""
-    until = time.monotonic() + START_S
-    while True:
-        try:
-            Unwatched.connect(f"{url or server()}/postgres").close()
-        except psycopg.OperationalError as error:
-            if time.monotonic() > until:
-                raise NoSystem(f"the server does not answer: {error}") from None
-            time.sleep(0.01)
-        else:
-            return
+    connect_soon(lambda: Unwatched.connect(f"{url or server()}/postgres"), psycopg.OperationalError).close()
 
 
 def connected() -> psycopg.Connection[Any]:

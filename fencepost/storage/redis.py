@@ -108,6 +108,7 @@ class Redis:
         return f"redis://{self.server.host}:{self.server.port}/{self.server.database}"
 
     def environment(self, folder: Path) -> Mapping[str, str]:
+        self.forgets_scripts = self.is_ours  # so a worker asks the same in each run
         return {"REDIS_URL": self.path(folder)}
 
     def save(self, _folder: Path) -> Image:
@@ -124,8 +125,9 @@ class Redis:
         return self.is_ours and self.server.clock.shift(seconds)
 
     def rows(self, folder: Path) -> set[tuple[str, str]]:
+        """A key that ends by itself has no word: it is never what is left."""
         keys = (each for keys in self.save(folder).values() for each in keys)
-        return {(key.decode("latin1"), f"data {ends > 0:d}{value.hex()}") for key, ends, value in keys}
+        return {(key.decode("latin1"), f"{'data' * (not ends)} 0{value.hex()}") for key, ends, value in keys}
 
     def content(self, image: Image) -> object:
         return {number: sorted(map(tuple, keys)) for number, keys in image.items()}
@@ -154,21 +156,16 @@ class Redis:
             raise NotHere("its client does not use the sockets of Python")
 
     @contextlib.contextmanager
-    def reading(self, _folder: Path) -> Iterator[None]:
-        """Nobody is in the way of whoever reads."""
-        yield
-        self._must_be_seen()
-
-    @contextlib.contextmanager
-    def writing(self, _folder: Path) -> Iterator[None]:
-        """The memory is full: nothing can be added any more. An OperationalError if the server is that of others."""
-        if not self.is_ours:
+    def locked(self, _folder: Path, *, writes: bool) -> Iterator[None]:
+        """Nobody is in the way of others; but if he writes, the memory is full. That needs a server of our own."""
+        if writes and not self.is_ours:
             raise sqlite3.OperationalError
-        self.server.con.ask(["CONFIG", "SET", "maxmemory", 1])
-        try:
+        with contextlib.ExitStack() as stack:
+            if writes:
+                self.server.con.ask(["CONFIG", "SET", "maxmemory", 1])
+                stack.callback(self.server.con.ask, ["CONFIG", "SET", "maxmemory", 0])
             yield
-        finally:
-            self.server.con.ask(["CONFIG", "SET", "maxmemory", 0])
+        self._must_be_seen()
 
     @contextlib.contextmanager
     def together(self, _folder: Path, count: int) -> Iterator[None]:

@@ -15,10 +15,10 @@ import psutil
 
 from fencepost.errors import NoSystem
 from fencepost.storage import sockets
-from fencepost.storage.own_server import ServerClock, given
+from fencepost.storage.own_server import ServerClock, connect_soon, given
 from fencepost.storage.sql_time import Leading
 
-START_S, LEAP_S = 10, 2
+LEAP_S = 2
 TAKEN, OLDEST = "fencepost", 7
 FREE = """if redis.call('HGET', KEYS[1], ARGV[1]) == ARGV[2] then
     redis.call('SELECT', ARGV[1]) redis.call('FLUSHDB')
@@ -155,17 +155,10 @@ class Server(AnyServer):
             raise NoSystem("it needs a Redis server: pip install 'fencepost[redis]', or name one with --database")
         program = next(Path(found.origin).parent.rglob("valkey-server"))
         self.process = self.clock.start([program, *SETTINGS, str(self.port)], self.folder)
-        until = time.monotonic() + START_S
-        while True:
-            try:
-                self.con = Connection(self.port)
-            except (OSError, Refused):
-                if time.monotonic() > until or self.process.poll() is not None:
-                    told = (self.folder / "log").read_text().splitlines()[-1:]
-                    raise NoSystem(f"the Redis server does not start: {''.join(told)}") from None
-                time.sleep(0.002)
-            else:
-                return
+        self.con: Connection = connect_soon(lambda: Connection(self.port), OSError, Refused, why=self._last_words)
+
+    def _last_words(self) -> str:
+        return "".join((self.folder / "log").read_text().splitlines()[-1:]) if self.process.poll() else ""
 
     def tell_time(self) -> None:
         """Its clock goes on from where Python's stands. After a leap, it takes a moment until it knows."""

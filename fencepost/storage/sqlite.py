@@ -3,8 +3,6 @@
 Import this before the library under test: it stands between the library and ``sqlite3.connect``.
 """
 
-from __future__ import annotations
-
 import _sqlite3
 import contextlib
 import ctypes

@@ -7,11 +7,11 @@ import contextlib
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from fencepost.places import wait_for_others
+from fencepost.places import replaced, wait_for_others
 from fencepost.storage import file_times
 from fencepost.storage.sql_time import Leading
 
@@ -40,10 +40,7 @@ _here = _Sleep()
 
 def _sleep(seconds: float) -> None:
     """Takes the place of ``time.sleep``. Threads of the library sleep as ever."""
-    if _here.instead:
-        _here.instead(seconds)
-    else:
-        _really_sleep(seconds)
+    (_here.instead or _really_sleep)(seconds)
 
 
 time.sleep = _sleep  # type: ignore[assignment]  # it would take any number
@@ -96,8 +93,7 @@ class Clock:
         Leading.clock = None
         self._travel.stop()
 
-    @contextlib.contextmanager
-    def hurrying(self, longest_s: float) -> Iterator[None]:
+    def hurrying(self, longest_s: float) -> contextlib.AbstractContextManager[None]:
         """Within the context, whoever sleeps finds that the time has gone by, after at most so many seconds.
 
         Where one process plays two, the other one can do nothing meanwhile.
@@ -109,8 +105,4 @@ class Clock:
             _really_sleep(min(seconds, longest_s))
             self.wait(max(0.0, seconds - (self.now() - before)))
 
-        before, _here.instead = _here.instead, sleep
-        try:
-            yield
-        finally:
-            _here.instead = before
+        return replaced(_here, "instead", sleep)

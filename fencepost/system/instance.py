@@ -155,9 +155,8 @@ class Instance:
             self._own(error)
             program = story.program(self.system.subject, [], handles=number + 1)
             opening = story.opening(self.system.subject, number)[-1]
-            wrong = Wrong(f"{opening} raises {type(error).__name__}({error}), must not", program)
-            wrong.operation = "open"
-            raise wrong from None
+            headline = f"{opening} raises {type(error).__name__}({error}), must not"
+            raise Wrong(headline, program).having(operation="open") from None
 
     def open_two(self) -> int:
         """Open the first two handles; how many places the first one has come to meanwhile."""

@@ -70,6 +70,8 @@ class Jobs(Model):
         self.drivers = ", ".join(f"in_{name}" for name in drivers)
         self.site = f"{SITE}begin({path.stem!r}, {self.folders}, {self.drivers})"
         os.environ["PYTHONPATH"] = f"{Path(__file__).parents[2]}:{os.environ.get('PYTHONPATH', '')}"
+        if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):  # as in many containers: each start would take seconds
+            os.environ["PYTHONPYCACHEPREFIX"] = str(home.with_name("compiled"))
 
     def _command(self, text: str) -> list[str]:
         """With whole paths, as it runs in another folder; the commands of this Python come first."""
@@ -94,5 +96,5 @@ class Jobs(Model):
         main = SCRIPT.format(name, words, *more, begin=begin, jobs=jobs, steps="\n        ".join(steps)).splitlines()
         server = "".join(f", and {each} of an empty database" for each in [*self.storage.environment(self.home)][:1])
         head = [f"# Save this as a file. It needs the packages psutil and time-machine{server}.", "import tempfile"]
-        tools = brought([deployment, inside, network], [*main, "call, did"])
+        tools = brought([network, inside, deployment], [*main, "call, did"])
         return [*head, *tools, *f"FILE = {file}".splitlines(), *main]

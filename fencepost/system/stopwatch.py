@@ -20,23 +20,19 @@ class Stopwatch:
         self.waited: dict[int, float] = {}
 
     def look(self) -> float:
-        """The seconds until now."""
-        before, self.waited = self.waited, self._waited()
-        passed, self.looked = time.monotonic() - self.looked, time.monotonic()
-        waited = sum(max(0, seconds - before.get(each, 0)) for each, seconds in self.waited.items())
-        self.seconds += passed - min(waited, MOST * passed)
+        """The seconds until now, or a tenth of one ago: to look takes time."""
+        if (passed := time.monotonic() - self.looked) > 0.1:
+            before, self.looked = self.waited, self.looked + passed
+            with contextlib.suppress(psutil.Error):
+                process = psutil.Process(self.process)
+                self.waited = {each.pid: waited_s(each.pid) for each in (process, *process.children(recursive=True))}
+            waited = sum(max(0, seconds - before.get(each, 0)) for each, seconds in self.waited.items())
+            self.seconds += passed - min(waited, MOST * passed)
         return self.seconds
-
-    def _waited(self) -> dict[int, float]:
-        """By process, for how long it has been ready to go on without a processor to do so."""
-        with contextlib.suppress(psutil.Error):
-            process = psutil.Process(self.process)
-            return {each.pid: waited_s(each.pid) for each in (process, *process.children(recursive=True))}
-        return {}
 
 
 def waited_s(process: int) -> float:
-    """The same for one process, in seconds; 0 if the system does not tell."""
+    """For how long it has been ready to go on without a processor to do so; 0 if the system does not tell."""
     with contextlib.suppress(OSError):
         return int(Path(f"/proc/{process}/schedstat").read_text().split()[1]) / 1e9
     return 0.0

@@ -1,0 +1,17 @@
+"""The worker of `worker_loop.py`, for the queue of `worker_postgres.py`."""
+
+import os
+
+from worker_loop import LEASE_S, letter, now_ms, work  # noqa: F401 - Fencepost reads LEASE_S
+
+from fencepost import worker_postgres as queue
+
+STORAGE = "postgresql"
+
+
+def put(job: str) -> None:
+    queue.enqueue(queue.open_queue(os.environ["DATABASE_URL"]), {"id": job, "qty": 1}, now_ms(), ttl_ms=60_000)
+
+
+def worker() -> None:
+    work(os.environ["DATABASE_URL"], letter, queue)
