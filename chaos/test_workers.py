@@ -270,6 +270,7 @@ def test_the_loop_that_ships_is_right() -> None:
         (BEGIN + MARKED + "STOP = 'TERM'\n", "STOP is a signal"),
         (BEGIN + MARKED + "LEASE_S = '60'\n", "LEASE_S is a number"),
         (BEGIN + "WORKER = ['rq', 'worker']\n", "WORKER is a command"),
+        (BEGIN + "WORKER, EFFECTS = 'sh -c true', [done]\n", "the EFFECTS would be real"),
         (BEGIN + "def worker(): input()\n", "it ends with status 1 (it has said: EOFError"),
     ],
 )

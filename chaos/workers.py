@@ -149,9 +149,7 @@ def walk(work: Work) -> None:
         usual_s, places = run.now() - began, run.jobs.places
         run.wait(QUIET_S, lambda: worker.poll() is not None)
         if wrong := run.too_often() or (run.missing() and f"{run.missing()} is never done"):
-            ends = (
-                f"it ends with status {worker.poll()}" if worker.poll() is not None else "does the job call did(job)?"
-            )
+            ends = "does the job call did(job)?" if worker.poll() is None else f"it ends with status {worker.poll()}"
             said = run.said(worker) and f" (it has said: {run.said(worker)})"
             raise NoSystem(f"although nobody disturbs the worker, {wrong}; {ends}{said}")
         words = _words(set().union(*(rows for _, rows in run.seen))) - _words(run.storage.rows(run.jobs.home))
@@ -196,6 +194,5 @@ def disturb(technique: str, work: Work) -> None:
                 found[LOST] = f"{job} is never done" * run.has_clock
             steps += ["run.another(run.lease_s)"] * bool(job or run.too_often())
         work.did["workers disturbed"] += 1
-        run.judge(
-            found | {LEFT: f"something is left: {left}" if not run.missing() and (left := run.left()) else ""}, *steps
-        )
+        left = "" if run.missing() else run.left()
+        run.judge(found | {LEFT: left and f"something is left: {left}"}, *steps)

@@ -8,6 +8,7 @@ goes on once all is closed.
 
 import sys
 from collections.abc import Sequence
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import Any
 
@@ -17,7 +18,6 @@ from fencepost.model.explore import Scene
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.tools import cancelled
 from fencepost.storage.files import Files
-from fencepost.system.instance import Instance
 from fencepost.system.trial import Trial
 from fencepost.system.work import Work, by_operation
 
@@ -32,53 +32,43 @@ def cancel(work: Work) -> None:
     with work.instance as instance:
         for scene in work.scenes(SCENES):
             if instance.system.waits(scene.call.function):
-                moments = _cancelled(instance, scene, [NEVER])
+                moments = _cancelled(work, scene, [NEVER])
                 instance.close()
                 instance.usual |= instance.left or set()
                 step = 2 if scene.kind[:2] in known else 1  # the beginning and the end of a wait mostly agree
                 for moment in range(step, moments + 1, step):
-                    count = _cancelled(instance, scene, [moment])
                     work.did["tasks cancelled"] += 1
+                    count = _cancelled(work, scene, [moment])
                     every += [(scene, moment, count)] if step == 1 else []
                 known.add(scene.kind[:2])
         for scene, moment, _ in every if not isinstance(instance.system.storage, Files) else ():
-            work.did["early"] += _cancelled(instance, scene, [moment], tool=cancelled_unanswered) >= moment
+            work.did["early"] += _cancelled(work, scene, [moment], tool=cancelled_unanswered) >= moment
         shared = every if instance.system.shared else []
         for scene, moment, _ in shared:
             other = scene.call._replace(ticket=scene.call.ticket and Ticket(1000))
             if in_any_order(instance.system.model, scene.before, [[scene.call], [other]]):
-                work.did["beside another"] += _cancelled(instance, scene, [moment], [other]) >= moment
+                work.did["beside another"] += _cancelled(work, scene, [moment], [other]) >= moment
         for scene, moment, count in shared if "anyio" not in sys.modules else ():  # there, a cancelled task stays so
             for second in range(moment + 1, count + 1, 2):  # as the clean-up begins to wait
-                work.did["twice"] += _cancelled(instance, scene, [moment, second]) >= second
+                work.did["twice"] += _cancelled(work, scene, [moment, second]) >= second
 
 
-def _cancelled(
-    instance: Instance,
-    scene: Scene,
-    moments: Sequence[int],
-    others: Sequence[Call] = (),
-    patience_s: float = 0,
-    tool: Any = cancelled,
-) -> int:
+def _cancelled(work: Work, scene: Scene, moments: list[int], others: Sequence[Call] = (), tool: Any = cancelled) -> int:
     """How many moments there were. What is wrong must be so if everybody waits: some clean up a little later."""
-    trial = Trial(instance, scene)
-    instance.open_two()
-    instance.left = set()
-    count, cut = instance.disturbed(tool, moments, scene.call, others, patience_s)
-    if isinstance(cut.done.reply, Raised):
-        cut = cut._replace(done=Done(scene.call, NO_REPLY))
-    if count < moments[-1]:
-        return count
-    try:
-        trial.judge(*cut.calls, cut=cut)
-        trial.go_on(handles=(1, 0))
-        if instance.left:
-            trial.story.append(left := min(instance.left))
-            raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
-    except Wrong:
-        if patience_s:
-            raise
-    else:
-        return count
-    return _cancelled(instance, scene, moments, others, PATIENCE_S, tool)
+    for patience_s in (0, PATIENCE_S):
+        trial = Trial(instance := work.instance, scene)
+        instance.open_two()
+        instance.left = set()
+        count, cut = instance.disturbed(tool, moments, scene.call, others, patience_s)
+        if isinstance(cut.done.reply, Raised):
+            cut = cut._replace(done=Done(scene.call, NO_REPLY))
+        with nullcontext() if patience_s else suppress(Wrong):
+            if count >= moments[-1]:
+                work.did["swallowed the cancellation"] += cut.done.reply != NO_REPLY
+                trial.judge(*cut.calls, cut=cut)
+                trial.go_on(handles=(1, 0))
+            if left := min(instance.left, default=""):
+                trial.story.append(left)
+                raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
+            return count
+    raise AssertionError  # the last try has raised, or returned

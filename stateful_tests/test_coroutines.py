@@ -188,6 +188,14 @@ def test_what_ends_or_is_always_left_is_right(leaves: dict[str, str], tmp_path: 
     assert judged(tmp_path, TRANSFER + MOVE.format(**RIGHT | leaves), "cancel").headline == ""
 
 
+def test_a_task_that_swallows_its_cancellation_is_counted(tmp_path: Path) -> None:
+    swallows = "(con):\n    with suppress(asyncio.CancelledError): await asyncio.sleep(0)\n    return _move(con.con)\n"
+    text = f"{TRANSFER}{IN_A_THREAD}from contextlib import suppress\nasync def move{swallows}"
+    result = judged(tmp_path, text, "cancel")
+    assert (result.verdict, result.did["swallowed the cancellation"] >= 2) == ("right", True)
+    assert not judged(tmp_path, TRANSFER + MOVE.format(**RIGHT), "cancel").did["swallowed the cancellation"]
+
+
 def test_a_clean_up_with_anyio_is_shielded(tmp_path: Path) -> None:
     back = "async def back(con):\n    await anyio.sleep(0)\n    await con.do('ROLLBACK')\n"
     text = TRANSFER.replace("import asyncio", "import anyio, asyncio") + back

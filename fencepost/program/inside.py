@@ -5,7 +5,7 @@ Python imports a module ``sitecustomize`` as it starts, and that calls ``begin``
 
 import contextlib
 import functools
-import importlib
+import importlib.util
 import inspect
 import json
 import mmap
@@ -42,8 +42,8 @@ def board(folder: str) -> memoryview:
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
 
-def begin(name: str, folders: list[str], *drivers: Callable[[], None]) -> None:
-    """Take the clock of the deployment, watch these drivers, and import the module of this name."""
+def begin(file: str, folders: list[str], *drivers: Callable[[], None]) -> None:
+    """Take the clock of the deployment, watch these drivers, and import this file."""
     import time_machine
 
     if folder := os.environ.pop(FOLDER, ""):  # a Python that the import starts must not import it again
@@ -53,7 +53,10 @@ def begin(name: str, folders: list[str], *drivers: Callable[[], None]) -> None:
         try:
             for driver in drivers:
                 driver()
-            for function in getattr(importlib.import_module(name), "EFFECTS", ()):
+            spec: Any = importlib.util.spec_from_file_location(os.path.basename(file)[:-3], file)
+            module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+            spec.loader.exec_module(module)
+            for function in getattr(module, "EFFECTS", ()):
                 count_calls(function)
         except Exception as error:  # noqa: BLE001 - Python would go on, and the effects would be real
             end(f"{type(error).__name__}: {error}")

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 from pathlib import Path
 
+from hypothesis import given
+from hypothesis import strategies as st
+
 from fencepost.model.base import Call, Done, Raised, Ticket
+from fencepost.program.needs import needed
 from fencepost.program.story import program, told
 from fencepost.system.load import module_at
 
@@ -62,6 +67,13 @@ def test_calls_are_told_as_the_library_sees_them(tmp_path: Path) -> None:
         "    del q2[t1.name]  # raises KeyError",
         "time.sleep(5)",
     ]
+
+
+@given(st.permutations("ABCDE"), st.integers(0, 4))
+def test_what_is_needed_runs_and_nothing_else_comes_along(names: list[str], wanted: int) -> None:
+    chain = [f"{name} = {before} + 1" for before, name in zip(["len(os.path.sep)", *names], names, strict=False)]
+    lines = needed(ast.parse("\n".join(["import json, os.path", *chain])).body, [names[wanted]])
+    assert lines == ["import os.path", *chain[: wanted + 1]]
 
 
 def test_what_cannot_be_put_in_comes_along_with_what_it_needs(tmp_path: Path) -> None:

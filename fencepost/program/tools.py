@@ -15,6 +15,9 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+__all__ = ["at_once", "before_statement", "beside_a_copy", "both_halfway", "cancelled", "copied_within", "in_a_copy"]
+__all__ += ["in_own_loop", "in_two_threads", "interrupted", "killed", "meanwhile", "python"]
+__all__ += ["while_read", "while_written"]
 Now = Callable[[FrameType, Any], bool]
 """Whether it is now: a function in C has just returned, and this is its caller, and the function."""
 
@@ -115,9 +118,7 @@ def beside(
 
 def _wait_for(over: Callable[[float], object]) -> None:
     """Until that is true, or nothing goes on: then somebody waits for this thread."""
-    for _ in until_quiet():
-        if over(0.001):
-            break
+    any(over(0.001) for _ in until_quiet())
 
 
 def at_once(call: Callable[[], object], other: Callable[[], object]) -> None:

@@ -49,7 +49,7 @@ class Result:
     but it is unwise. ``unknown``: the check did not come to an end, and that is not the system's fault. ``clauses``:
     the sentences of the contract that it breaks, and the ``reasons`` why they stand there. ``followed``: the variant
     of its model by which it was judged, if it follows another one. ``hints``: those of the ``variants`` that the
-    system keeps. ``undisturbed``: it is wrong so, too. The rest is as in ``Wrong``; ``files`` in hexadecimal.
+    system keeps. ``undisturbed``: nothing has to happen for it. The rest is as in ``Wrong``; ``files`` in hex.
     """
 
     verdict: Literal["right", "wrong", "known", "advice", "unknown"]

@@ -12,7 +12,6 @@ import os
 import random
 import signal
 import sys
-import tempfile
 import time
 import traceback
 import warnings
@@ -38,7 +37,7 @@ from fencepost.system.current_call import clear, current
 from fencepost.system.instance import causes
 from fencepost.system.jobs import Jobs
 from fencepost.system.load import System, load
-from fencepost.system.process import Process
+from fencepost.system.process import Process, move_into
 from fencepost.system.stopwatch import Stopwatch
 from fencepost.system.trial import Trial, shortest
 from fencepost.system.undisturbed.model import Undisturbed
@@ -91,8 +90,8 @@ def main(path: str, exercise: str) -> None:
         check = Check(**json.loads(order))
         technique = TECHNIQUES[check.technique]
         result = _run(explored, technique, check, orders)
-        other = result.variants or result.undisturbed or result.verdict == "unknown"  # to find out takes long
-        if other and explored.system.model.variants and not technique.sequential and followed():
+        may_differ = result.variants or result.undisturbed or result.verdict == "unknown"  # ``followed`` takes long
+        if may_differ and explored.system.model.variants and not technique.sequential and followed():
             check = replace(check, variants=followed())
             result = _run(explored, technique, check, orders)
         if check.part != WHOLE:
@@ -176,10 +175,7 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
     os.setpgid(0, 0)
     said: dict[str, object] = {"verdict": "unknown", "headline": "cannot say what is wrong"}
     pid, system = os.getpid(), work.explored.system
-    os.chdir(work.folder)  # what is left in the current folder, or in the one for temporary files, goes with the check
-    tempfile.tempdir = os.environ["TMPDIR"] = str(work.folder)
-    for output in (1, 2):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), output)
+    move_into(work.folder)
 
     def answer(said: dict[str, object]) -> None:
         pipe.send(json.dumps({**said, "did": dict(work.did)}))

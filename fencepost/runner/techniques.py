@@ -1,6 +1,6 @@
 """Every technique, with what one has to know of it: here is where a new one is entered."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from operator import itemgetter
 from typing import NamedTuple
@@ -34,7 +34,7 @@ class Technique(NamedTuple):
     """
 
     run: Callable[[Work], None]
-    parts: Callable[[Explored], list[str]] = by_operation
+    parts: Callable[[Explored], Iterable[str]] = by_operation
     explores: bool = True
     sequential: bool = False
     races: bool = False
@@ -51,7 +51,7 @@ TECHNIQUES: Mapping[str, Technique] = {
     "interleave": Technique(interleave.interleave, races=True),
     "interrupt": Technique(interrupt.interrupt, interrupt.parts),
     "programs": Technique(programs.programs, lambda _: [*"1234"], sequential=True, imports="hypothesis"),
-    "replay": Technique(replay.replay, replay.parts, sequential=True, first=True),
+    "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
     "threads": Technique(threads.threads, threads.parts),
     "tidy": Technique(tidy.tidy, tidy.parts),
     "versions": Technique(programs.versions, programs.pairs, imports="hypothesis"),

@@ -102,14 +102,13 @@ psycopg.Connection.wait = psycopg.AsyncConnection.wait = _wait  # type: ignore[m
 
 def _shut(what: int) -> None:
     """From now on, nothing gets through, or no answer does."""
-    with contextlib.suppress(Exception), socket.socket(fileno=os.dup(Latest.con.fileno())) as line:  # it may be closed
+    with socket.socket(fileno=os.dup(Latest.con.fileno())) as line:
         line.shutdown(what)
 
 
 def _end_session() -> None:
-    with contextlib.suppress(Exception):  # it may be closed
-        manage("SELECT pg_terminate_backend(%s)", Latest.process)
-        select.select([Latest.con], [], [])  # until the client knows
+    manage("SELECT pg_terminate_backend(%s)", Latest.process)
+    select.select([Latest.con], [], [])  # until the client knows
 
 
 class Image(NamedTuple):

@@ -7,6 +7,7 @@ place. What ends with a connection is not kept: subscriptions, ``WATCH``, and cl
 import atexit
 import contextlib
 import re
+import socket
 import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -75,8 +76,8 @@ class Redis:
 
     def __init__(self) -> None:
         self.faults = {
-            "the command is lost": sockets.shut,
-            "the answer is lost": sockets.lose_answer,
+            "the command is lost": lambda: sockets.Watch.latest.shutdown(socket.SHUT_RDWR),
+            "the answer is lost": lambda: setattr(sockets.Watch, "loses", True),
             "the server closes the connection": self._end_session,
         }
         """What can happen to the line that was used last."""
@@ -206,10 +207,8 @@ class Redis:
         self.server.start()
 
     def _end_session(self) -> None:
-        if sockets.Watch.latest:
-            with contextlib.suppress(OSError):  # it is closed already
-                host, port = sockets.Watch.latest.getsockname()
-                self.server.con.ask(["CLIENT", "KILL", "ADDR", f"{host}:{port}"])
+        host, port = sockets.Watch.latest.getsockname()
+        self.server.con.ask(["CLIENT", "KILL", "ADDR", f"{host}:{port}"])
 
     def recover(self) -> None:
         """It is there again."""

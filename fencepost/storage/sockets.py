@@ -1,6 +1,5 @@
 """Watches what a client says to a server of our own, whatever library it is: at the sockets of Python."""
 
-import contextlib
 import mmap
 import select
 import socket
@@ -17,13 +16,13 @@ SENDS = _send, _ = socket.socket.send, socket.socket.sendall
 class Watch:
     """``port``: that of the server. ``seen``: whether anything was sent to it by this process or a copy. ``sending``
     gets each packet, and says what is sent in its place. ``latest``: the line on which the system has asked last.
-    ``lost``: the line on which the next answer does not arrive.
+    ``loses``: whether the answer to that packet is not to arrive.
     """
 
     port, seen = 0, mmap.mmap(-1, 1)
     sending: Callable[[bytes], bytes]
-    latest: socket.socket | None = None
-    lost: socket.socket | None = None
+    latest: Any = None
+    loses = False
     asked = False
     """Whether it has asked something, and not just greeted the server."""
 
@@ -41,18 +40,6 @@ def say(line: socket.socket, data: bytes) -> None:
         data = data[_send(line, data) :]
 
 
-def shut() -> None:
-    """Nothing gets through any more on the line that was used last."""
-    if Watch.latest:
-        with contextlib.suppress(OSError):  # it is closed already
-            Watch.latest.shutdown(socket.SHUT_RDWR)
-
-
-def lose_answer() -> None:
-    """The next command on the line that was used last is carried out, but its answer does not arrive."""
-    Watch.lost = Watch.latest
-
-
 def _is_watched(line: Any) -> bool:
     try:
         return Watch.port > 0 and line.getpeername()[1] == Watch.port
@@ -67,10 +54,9 @@ def _instead(line: socket.socket, packet: bytes) -> bool:
             host, port, *_ = line.getpeername()
             raise NoSystem(f"it talks to the Redis server at {host}:{port}, and not to the URL that open gets")
         return False
-    Watch.latest, Watch.seen[:1] = line, b"\1"
+    Watch.latest, Watch.loses, Watch.seen[:1] = line, False, b"\1"
     say(line, Watch.sending(packet))
-    if Watch.lost is line:
-        Watch.lost = None
+    if Watch.loses:
         hang_up(line)
     if callable(profiler := sys.getprofile()):  # to whoever looks for functions in C that return, this is one
         sends = sys._getframe(1)  # noqa: SLF001 - there is no other way

@@ -17,14 +17,11 @@ class under_way:  # noqa: N801 - it is used as a function
 
     def __enter__(self) -> None:
         self.before = _LINE[: _LINE.find(b"\0") + 1]
-        _write(f"{monotonic():0{WIDTH}.6f} {self.call}".encode()[: len(_LINE) - 1] + b"\0")
+        line = f"{monotonic():0{WIDTH}.6f} {self.call}".encode()[: len(_LINE) - 1] + b"\0"
+        _LINE[: len(line)] = line
 
     def __exit__(self, *_: object) -> None:
-        _write(self.before)
-
-
-def _write(line: bytes) -> None:
-    _LINE[: len(line)] = line
+        _LINE[: len(self.before)] = self.before
 
 
 def clear() -> None:

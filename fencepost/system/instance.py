@@ -62,6 +62,8 @@ class Instance:
         """Whether they are: as in another process, their calls can wait, and a library may keep something for each
         thread. The solution of an exercise keeps nothing: there, it would only take longer.
         """
+        self.observes = hasattr(system.subject, "observe")
+        """Whether the system looks into its storage by itself; if not, it is asked the probes of its model."""
         self.process = 0
         """That which uses the handles: a copy of it calls ``forked`` first."""
         self.tickets: dict[Ticket, object] = {}
@@ -352,11 +354,6 @@ class Instance:
 
     # --- what is there ------------------------------------------------------------------------------------------------
 
-    @property
-    def observes(self) -> bool:
-        """Whether the system looks into its storage by itself; if not, it is asked the probes of its model."""
-        return hasattr(self.system.subject, "observe")
-
     def observe(self) -> Any:
         """What is there now; the storage is of no use afterwards."""
         self.close()
@@ -373,11 +370,8 @@ class Instance:
             return [self.system.model.view(state)]
         possible: list[tuple[Any, tuple[object, ...]]] = [(state, ())]
         for call in self.system.model.probes:
-            possible = [
-                (after, (*replies, reply))
-                for before, replies in possible
-                for after, reply in steps(self.system.model, before, call)
-            ]
+            ways = ((step, replies) for before, replies in possible for step in steps(self.system.model, before, call))
+            possible = [(after, (*replies, reply)) for (after, reply), replies in ways]
         return [replies for _, replies in possible]
 
 

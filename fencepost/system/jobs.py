@@ -1,6 +1,5 @@
 """A whole worker as a system: what its file says, and the program that runs it without Fencepost."""
 
-import ast
 import inspect
 import math
 import os
@@ -8,6 +7,7 @@ import shlex
 import shutil
 import signal
 import sys
+from importlib.metadata import entry_points
 from pathlib import Path
 from typing import Any
 
@@ -25,12 +25,12 @@ from fencepost.system import clock  # it imports time_machine quickly
 watch_connections(None, sets_time=True)
 """
 SCRIPT = """if __name__ == 'sitecustomize':  # as each process of the worker starts
-    {begin}
+    begin(str(Path(__file__).with_name('{0}.py')), [], {drivers})
 else:
     os.chdir(folder := Path(tempfile.mkdtemp()))
     Path('sitecustomize.py').write_text(Path(__file__).read_text())
     Path('{0}.py').write_text(FILE)
-    with Deployment(folder, {0!r}, {1}, {2}, {3}) as run:
+    with Deployment(folder, {0!r}, [*map(os.path.expandvars, {1})], {2}, {3}) as run:
         assert run.put({jobs!r}), f'see the log in {{folder}}'
         {steps}
         print('done:', ', '.join(f"{{job}} {{run.count['did ' + job]}} x" for job in {jobs!r}))"""
@@ -68,7 +68,7 @@ class Jobs(Model):
         self.settings = path.stem, self._command(command) if hasattr(subject, "WORKER") else [], lease_s, int(stop)
         drivers = ["sqlite"] if isinstance(storage, Files) else storage.drivers()
         self.drivers = ", ".join(f"in_{name}" for name in drivers)
-        self.site = f"{SITE}begin({path.stem!r}, {self.folders}, {self.drivers})"
+        self.site = f"{SITE}begin({str(path)!r}, {sys.path}, {self.drivers})"
         os.environ["PYTHONPATH"] = f"{Path(__file__).parents[2]}:{os.environ.get('PYTHONPATH', '')}"
         if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):  # as in many containers: each start would take seconds
             os.environ["PYTHONPYCACHEPREFIX"] = str(home.with_name("compiled"))
@@ -76,24 +76,26 @@ class Jobs(Model):
     def _command(self, text: str) -> list[str]:
         """With whole paths, as it runs in another folder; the commands of this Python come first."""
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-        words = shlex.split(text)
+        words, python = shlex.split(text), Path(sys.executable).name
         for number, word in enumerate(words[:2]):
             words[number] = next(filter(os.path.isfile, (os.path.join(each, word) for each in self.folders)), word)
         if words[0].startswith("python") or (words[0].endswith(".py") and os.path.isfile(words[0])):
-            return [Path(sys.executable).name, *words[words[0].startswith("python") :]]
-        if not shutil.which(words[0]):
+            words[: words[0].startswith("python")] = [python]
+        elif not shutil.which(words[0]):
             raise NoSystem(f"WORKER: {words[0]} is neither a command that is installed nor a file")
+        ours = not {"-I", "-E", "-S"} & {*words[1:3]} if words[0] == python else entry_points(name=words[0])
+        if getattr(self.subject, "EFFECTS", ()) and not ours:
+            raise NoSystem("WORKER must be a command of this Python: in another one, the EFFECTS would be real")
         return words
 
     def script(self, jobs: str, *steps: str) -> list[str]:
         """A program that puts in these jobs and takes these steps; the user's file is in it."""
         text = inspect.getsource(self.subject).replace("from fencepost import did", "from sitecustomize import did")
-        file = f"r'''{text}'''" if "'''" not in text else ast.unparse(ast.Constant(text))
+        file = f"r'''{text}'''" if "'''" not in text else repr(text)
         name, command, *more = self.settings
-        begin, url = f"begin({name!r}, [], {self.drivers})", os.environ.get("REDIS_URL")
-        command = [word.replace(url, "$REDIS_URL") for word in command] if url else command
-        words = f"[*map(os.path.expandvars, {command})]"
-        main = SCRIPT.format(name, words, *more, begin=begin, jobs=jobs, steps="\n        ".join(steps)).splitlines()
+        words = str(command).replace(os.environ.get("REDIS_URL", "$REDIS_URL"), "$REDIS_URL")
+        lines = "\n        ".join(steps)
+        main = SCRIPT.format(name, words, *more, drivers=self.drivers, jobs=jobs, steps=lines).splitlines()
         server = "".join(f", and {each} of an empty database" for each in [*self.storage.environment(self.home)][:1])
         head = [f"# Save this as a file. It needs the packages psutil and time-machine{server}.", "import tempfile"]
         tools = brought([network, inside, deployment], [*main, "call, did"])

@@ -6,6 +6,7 @@ It is never copied while a handle is open here: SQLite's locks and journals do n
 import contextlib
 import os
 import pickle
+import tempfile
 from collections.abc import Callable, Mapping
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
@@ -63,6 +64,14 @@ class Process:
             self.process.wait()
         clear()  # its call has not returned, but nobody waits for it
         self.pipe.close()
+
+
+def move_into(folder: os.PathLike[str]) -> None:
+    """In the process: whatever files it leaves go with this folder, and nobody sees what it prints."""
+    os.chdir(folder)
+    tempfile.tempdir = os.environ["TMPDIR"] = str(folder)
+    for output in (1, 2):
+        os.dup2(os.open(os.devnull, os.O_WRONLY), output)
 
 
 def send(pipe: Connection, reply: object, tickets: Mapping[Ticket, object]) -> bool:

@@ -2,18 +2,15 @@
 times. What their answers share is what the system promises.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import signal
-import tempfile
 import time
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from multiprocessing.connection import Connection
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from fencepost.errors import NoSystem
 from fencepost.model.base import Call, Ticket
@@ -22,11 +19,9 @@ from fencepost.program.story import line_of
 from fencepost.storage.files import Files, ours, own_folder
 from fencepost.system.clock import START
 from fencepost.system.instance import Instance, Moment
-from fencepost.system.process import Process
+from fencepost.system.load import System
+from fencepost.system.process import Process, move_into
 from fencepost.system.undisturbed.plain import plain, shared
-
-if TYPE_CHECKING:
-    from fencepost.system.load import System
 
 LATER_S = 40 * 86_400 + 1234.5
 """The second one begins so much later."""
@@ -54,12 +49,6 @@ class Quiet:
 
     def __init__(self, system: System) -> None:
         self.system, self.processes = system, list[Process]()
-
-    def begin(self) -> None:
-        """Start the processes. A check that does so has them for itself."""
-        if not self.processes:
-            self.processes += [Process(partial(_serve, self.system, later_s)) for later_s in (0, LATER_S)]
-            ours.update(process.pid for process in self.processes)
 
     def end(self) -> None:
         """Nobody asks any more, or the next question needs new processes."""
@@ -89,7 +78,9 @@ class Quiet:
 
     def _answers(self, *question: object) -> list[Any]:
         """What each of them says: None if it has ended."""
-        self.begin()
+        if not self.processes:  # a check that starts them has them for itself
+            self.processes += [Process(partial(_serve, self.system, later_s)) for later_s in (0, LATER_S)]
+            ours.update(process.pid for process in self.processes)
         # A check may be told to end at any moment: but not between a question and its answer, which the next would get.
         held = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGALRM, signal.SIGUSR1})
         try:
@@ -107,11 +98,8 @@ class Quiet:
 def _serve(system: System, later_s: float, pipe: Connection) -> None:
     """In the process: answer each program, each of which is made once."""
     signal.signal(signal.SIGALRM, signal.SIG_DFL)  # which ends this process
-    for output in (1, 2):
-        os.dup2(os.open(os.devnull, os.O_WRONLY), output)
     with own_folder() as folder:
-        os.chdir(folder)
-        tempfile.tempdir = os.environ["TMPDIR"] = str(folder)
+        move_into(folder)
         with Instance(system, folder) as instance:
             instance.load(Moment(time=START + later_s))
             for _ in range(2):  # some write their settings in another way when they find a file
