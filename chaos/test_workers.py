@@ -232,6 +232,15 @@ def test_a_worker_never_gets_to_another_redis(tmp_path: Path) -> None:
     assert ("and not to that of REDIS_URL" in said, left) == (True, [1])
 
 
+def test_a_worker_leaves_the_redis_of_others_empty(tmp_path: Path) -> None:
+    other = Server(tmp_path / "server")
+    text, url = TAKEN.replace("did(job[1])", "did(job[1]); q.incr('done')"), f"redis://127.0.0.1:{other.port}"
+    status, said = fencepost(tmp_path, text, "gate", "mine.py::together[1]", "--database", url)
+    left = other.con.ask(["INFO", "keyspace"])
+    other.die()
+    assert (status, left) == (0, [b"# Keyspace\r\n"]), said
+
+
 @given(st.uuids(), st.integers(), st.floats(0, 2e9), st.datetimes())
 def test_the_name_of_a_place_has_nothing_that_is_made_up(one: UUID, count: int, now: float, day: datetime) -> None:
     assert named(f"ZADD rq:wip {now} {one} {count} '{day}' rq:job:{one}") == "ZADD rq:wip"

@@ -193,7 +193,7 @@ class Redis:
         for process in psutil.Process().children():
             process.kill()
             process.wait()
-        self.remove()
+        GivenServer(ends=psutil.Process().pid).con.close()
 
     def settle(self, _folder: Path) -> None:
         """Once it has answered twice, it knows who is gone."""

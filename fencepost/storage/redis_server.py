@@ -102,8 +102,8 @@ class GivenServer(AnyServer):
     which; so what a killed one has left can be told from the data of others.
     """
 
-    def __init__(self, *, takes: bool = False) -> None:
-        """``takes``: a database that nobody has. NoSystem if the server cannot be used."""
+    def __init__(self, *, takes: bool = False, ends: int = 0) -> None:
+        """``takes``: a database that nobody has. ``ends``: a process that needs none. NoSystem if it cannot be used."""
         url = urlsplit(given("redis"))
         if url.scheme != "redis":
             raise NoSystem(f"{url.geturl()}: Fencepost speaks no TLS")
@@ -112,7 +112,7 @@ class GivenServer(AnyServer):
             self.con = Connection(self.port, self.host)
         except (OSError, Refused) as error:
             raise NoSystem(f"{url.geturl()}: {error}") from None
-        if fault := self._fault():
+        if fault := self._fault(ends):
             self.con.close()
             raise NoSystem(f"{url.geturl()}: {fault}")
         me, numbers = f"{socket.gethostname()} {os.getpid()}", range(1, 16) if takes else ()
@@ -120,7 +120,7 @@ class GivenServer(AnyServer):
         if takes and not self.database:
             raise NoSystem("other checks have all databases of the server: say -n 4, to make fewer at a time")
 
-    def _fault(self) -> str:
+    def _fault(self, ends: int) -> str:
         """Why it cannot be used; empty if it can."""
         (told,) = self.con.ask(["INFO"])
         version = re.search(rb"redis_version:(\d+)", told)
@@ -131,7 +131,7 @@ class GivenServer(AnyServer):
         (taken,) = self.con.ask(["HGETALL", TAKEN])
         for number, who in zip(taken[::2], taken[1::2], strict=True):  # those of processes that have ended are emptied
             host, _, process = who.decode().rpartition(" ")
-            if host == socket.gethostname() and not psutil.pid_exists(int(process)):
+            if host == socket.gethostname() and (int(process) == ends or not psutil.pid_exists(int(process))):
                 self.con.ask(["EVAL", FREE, 1, TAKEN, number, who])
         *_, (told, size, taken) = self.con.ask(["MULTI"], ["INFO"], ["DBSIZE"], ["HGETALL", TAKEN], ["EXEC"])
         holds = size > bool(taken) or {*re.findall(rb"db(\d+):", told)} - {b"0", *taken[::2]}
