@@ -170,6 +170,14 @@ def test_a_job_is_lost_with_the_answer_of_the_server(tmp_path: Path) -> None:
         assert runner.run(check).headline == "job 'a' is never done"
 
 
+def test_a_job_that_a_living_worker_has_forgotten_waits(tmp_path: Path) -> None:
+    rescues = "for key in q.keys('of *'): psutil.pid_exists(int(key[3:])) or q.lmove(key, 'jobs')"
+    text = TAKEN.replace("q = opened()", f"q, mine = opened(), f'of {{os.getpid()}}'\n    {rescues}")
+    text = text.replace('blpop("jobs",', 'blmove("jobs", mine,').replace("did(job[1])", "did(job); q.rpop(mine)")
+    said = fencepost(tmp_path, "import psutil" + text, "gate", "mine.py::unanswered[BLMOVE jobs of LEFT #1]")[1]
+    assert "job 'a' waits as long as that worker lives" in said
+
+
 @pytest.mark.parametrize(("driver", "error"), [("psycopg", "OperationalError"), ("asyncpg", "PostgresConnectionError")])
 def test_a_lost_answer_is_the_drivers_own_error(driver: str, error: str, tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(ON_POSTGRES.format(driver=driver, error=error))

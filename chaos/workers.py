@@ -16,7 +16,7 @@ from typing import cast
 import psutil
 
 from fencepost.errors import Clause, NoSystem, NotHere, Wrong
-from fencepost.program.deployment import EVENTS, GRACE_S, Deployment, send
+from fencepost.program.deployment import EVENTS, GRACE_S, Deployment, killed, send
 from fencepost.program.inside import JOBS
 from fencepost.storage.files import Files
 from fencepost.system.instance import BUSY
@@ -48,7 +48,7 @@ class Run(Deployment):
         self.least, self.most = PROMISES[self.jobs.promises.get(technique, "exactly once")]
         self.now, self.storage = Stopwatch(os.getpid()).look, self.jobs.storage
         self.has_clock, self.ready = self.storage.shift(0), list[psutil.Popen]()
-        for _ in range(WORKERS * self.jobs.sets_up):  # each imports the file on a new storage, and waits for its turn
+        for _ in range((WORKERS + 1) * self.jobs.sets_up):  # each imports the file on a new storage, and waits
             self._begin(f"os.kill(os.getpid(), signal.SIGSTOP); os.chdir({str(self.jobs.home)!r})")
             self.ready.append(super().start())
             self.wait(PATIENCE_S, lambda: self.ready[-1].status() in ("stopped", "zombie"))
@@ -188,11 +188,15 @@ def disturb(technique: str, work: Work) -> None:
             found[WAITS] = f"{job} is not given back: it waits until its lease is over"
         if run.missing(run.least):  # some clean up in two steps
             run.another(run.lease_s)
-            if job := run.missing() if found else run.waiting():
-                if not (run.has_clock or found):
-                    raise NotHere("a job may wait for its lease, and the clock of this server cannot be set")
-                found[LOST] = f"{job} is never done" * run.has_clock
+            job = run.missing() if found else run.waiting()
             steps += ["run.another(run.lease_s)"] * bool(job or run.too_often())
+            if job and not (run.has_clock or found):
+                raise NotHere("a job may wait for its lease, and the clock of this server cannot be set")
+            if job and run.first.poll() is None:
+                killed(run)
+                run.story[-1] += ", when the first one is killed"
+                found[WAITS] = f"{job} waits as long as that worker lives"
+            found[LOST] = f"{run.missing()} is never done" if run.missing() and run.has_clock else ""
         work.did["workers disturbed"] += 1
         left = "" if run.missing() else run.left()
         run.judge(found | {LEFT: left and f"something is left: {left}"}, *steps)

@@ -120,6 +120,7 @@ def send(number: int, process: psutil.Popen, children: Sequence[psutil.Process] 
 def killed(run: Deployment) -> str:
     """A worker is killed, with all its processes; the next one begins when the lease is over."""
     send(signal.SIGKILL, run.first)
+    run.first.wait()  # until then, others find its number in use
     run.another(run.lease_s)
     return "killed after"
 

@@ -42,7 +42,7 @@ def returns_nothing(function: Any) -> bool:
 def inlined(function: Any, values: Mapping[str, object], result: str = "", ticket: Ticket | None = None) -> list[str]:
     """The lines of the function's body. What it returns gets the name ``result``; the object in it, that of the ticket.
 
-    If neither is wanted, the last expression is left out unless it asks the handle, which is the first argument.
+    If neither is wanted, the last expression is left out if it only makes a reply of what the lines before got.
     """
     defined = definition(function)
     name = f"t{ticket.number}" if ticket else result
@@ -54,11 +54,12 @@ def inlined(function: Any, values: Mapping[str, object], result: str = "", ticke
     if isinstance(body[-1], ast.Return) and (value := body.pop().value) is not None:
         if ticket:
             value = _SecondOfPair().visit(value)
+        reads = names_in(value) & {*function.__code__.co_varnames} - {*values}
         if name and isinstance(value, ast.Name) and value.id not in values:
             known[value.id] = Name(name)
         elif name and not isinstance(value, ast.Constant):
             body.append(ast.Assign([ast.Name(name)], value, lineno=0))
-        elif not body or next(iter(values)) in names_in(value):
+        elif not body or next(iter(values)) in names_in(value) or (isinstance(value, ast.Call) and not reads):
             body.append(ast.Expr(value))
     used = {name for node in body for name in names_in(node)}
     stay = {name: value for name, value in function.__globals__.items() if name in used and isinstance(value, Hashable)}

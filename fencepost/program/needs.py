@@ -16,7 +16,8 @@ def needed(statements: Iterable[ast.stmt], lines: Iterable[str]) -> list[str]:
     every = [*statements]
     last = {name: node for node in every for name in _defines(node)}
     used, found = names_in(ast.parse("\n".join(lines))), set[ast.stmt]()
-    while new := {last[name] for name in used & last.keys()} - found:
+    settings = {node for node in every if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Attribute)}
+    while new := ({last[name] for name in used & last.keys()} | settings) - found:
         found |= new
         used = used.union(*(names_in(Untyped().visit(node)) for node in new))
     imports, rest = list[str](), list[str]()

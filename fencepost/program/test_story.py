@@ -76,6 +76,13 @@ def test_what_is_needed_runs_and_nothing_else_comes_along(names: list[str], want
     assert lines == ["import os.path", *chain[: wanted + 1]]
 
 
+def test_a_setting_of_the_file_and_a_call_without_the_handle_are_not_left_out(tmp_path: Path) -> None:
+    more = "import os\nopen.note = 1\ndef names(q):\n    os.chdir(q)\n    return os.listdir()\n"
+    (tmp_path / "mine.py").write_text(SUBJECT + more)
+    lines = program(module_at(tmp_path / "mine.py", "mine as a system"), [Done(Call("names"), [])])
+    assert ("open.note = 1" in lines, lines[-1]) == (True, "os.listdir()  # []")
+
+
 def test_what_cannot_be_put_in_comes_along_with_what_it_needs(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(SUBJECT)
     subject = module_at(tmp_path / "mine.py", "mine as a system")
