@@ -47,3 +47,25 @@ def test_what_goes_wrong_only_in_a_new_process_is_told(does: str, verdict: str, 
     with Runner(tmp_path / "wrong.py") as runner:
         found = runner.run(Check("kill", "take"))
     assert (found.verdict, headline in found.headline) == (verdict, True)
+
+
+MOVES = """
+import io, os, shutil, tempfile
+ALONE = True
+def open(path):
+    os.makedirs(path, exist_ok=True)
+    return path
+def put(path): io.open(f"{path}/{os.urandom(8).hex()}", "w").close()
+def take(path):
+    for name in sorted(os.listdir(path))[:1]:
+        io.open(moved := shutil.move(f"{path}/{name}", tempfile.gettempdir())).close()
+        os.remove(moved)
+def count(path): return len(os.listdir(path))
+"""
+
+
+def test_a_temporary_file_of_a_killed_process_is_not_in_the_way_of_the_next_trial(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(MOVES)
+    with Runner(tmp_path / "mine.py") as runner:
+        result = runner.run(Check("kill", "take"))
+    assert (result.verdict, result.headline) == ("right", "")

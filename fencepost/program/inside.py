@@ -109,9 +109,11 @@ def named(statement: object, con: object = None) -> str:
     name = textwrap.shorten(" ".join(plain[:4]), 60, placeholder="")
     if name.upper() == "COMMIT":
         return commits.pop(id(con), "COMMIT of nothing")
-    if name.upper().startswith("SELECT"):
+    if name.upper().startswith(("BEGIN", "ROLLBACK")):
+        commits.pop(id(con), None)
+    elif name.upper().startswith("SELECT"):
         commits.setdefault(id(con), f"COMMIT of {name}")
-    elif name and not name.upper().startswith(("BEGIN", "PRAGMA", "ROLLBACK")):
+    elif name and not name.upper().startswith("PRAGMA"):
         commits[id(con)] = "COMMIT"
     return name
 

@@ -74,6 +74,8 @@ fcntl.flock, fcntl.lockf = _hurried(fcntl.flock), _hurried(fcntl.lockf)
 class Files:
     """The files in a folder, whatever they are. SQLite's are whole once the last connection is closed or dead."""
 
+    drivers = ("sqlite",)
+
     def path(self, folder: Path) -> str:
         """Where the system keeps its file, or its first one."""
         return str(folder / "queue.db")

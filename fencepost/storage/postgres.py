@@ -126,7 +126,7 @@ class Postgres:
     """The address in the programs that are printed."""
     is_ours = not GIVEN
     """Whether the server may be killed."""
-    pair, shift = staticmethod(pair), clock.shift
+    pair, shift, drivers = staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
     faults: Mapping[str, Callable[[], None]] = {
         "the statement is lost": partial(_shut, socket.SHUT_RDWR),
         "the answer is lost": partial(_shut, socket.SHUT_RD),
@@ -183,9 +183,6 @@ class Postgres:
                 rows[table] = b"".join(map(bytes, copy))
         stands = "SELECT last_value, is_called FROM "
         return Image(form, rows, {name: con.execute(stands + name).fetchall()[0] for name in _names(con, "S")})
-
-    def drivers(self) -> list[str]:
-        return [name for name in ("psycopg", "asyncpg") if name in sys.modules]
 
     def rows(self, folder: Path) -> set[tuple[str, str]]:
         with contextlib.suppress(psycopg.DatabaseError), (con := self._connected(folder)).transaction():

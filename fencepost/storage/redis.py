@@ -56,7 +56,7 @@ def _hurried(data: bytes) -> bytes:
 class Redis:
     """As ``storage.Files``, which says what each method is for; here, a server holds the state."""
 
-    answers = staticmethod(sockets.answers)
+    answers, drivers = staticmethod(sockets.answers), ("redis",)
     name = "redis://127.0.0.1:6379/0"
     """The address in the programs that are printed: to find localhost takes some more steps."""
     busy = "OOM command not allowed when used memory > 'maxmemory'"
@@ -118,9 +118,6 @@ class Redis:
         if self.is_ours:
             databases = [int(number) for number in re.findall(rb"db(\d+):", ask(["INFO", "keyspace"])[0])]
         return {number: ask(["SELECT", number], ["EVAL", SAVE, 0])[1] for number in databases}
-
-    def drivers(self) -> list[str]:
-        return ["redis"]
 
     def shift(self, seconds: float) -> bool:
         return self.is_ours and self.server.clock.shift(seconds)

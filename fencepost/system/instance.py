@@ -51,7 +51,7 @@ class Instance:
     """A context. Handles are opened when they are first used, by number; each has its own connection."""
 
     def __init__(self, system: System, folder: Path) -> None:
-        self.system, self.folder = system, folder / "storage"
+        self.system, self.folder, self.temporary = system, folder / "storage", set[Path]()
         self.clock: Clock  # since the context began
         self.handles: dict[int, Any] = {}
         self.threads: dict[int, ThreadPoolExecutor] = {}
@@ -107,11 +107,14 @@ class Instance:
         waited = (step.call.arguments[0] for step in moment.made if step.call.function == "wait")
         Leading.behind_s = sum(waited) if hasattr(self.system.subject, "wait") else 0
         self.system.storage.load(self.folder, moment.image)
+        for file in filter(os.path.isfile, {*self.folder.parent.glob("tmp/*")} - self.temporary):
+            file.unlink()  # an earlier trial has left it
         self.tickets = dict(moment.tickets)
 
     def save(self) -> Moment:
         """This moment. The handles are closed, so that no change is on its way."""
         self.close()
+        self.temporary = {*self.folder.parent.glob("tmp/*")}
         return Moment(self.system.storage.save(self.folder), self.clock.now(), dict(self.tickets))
 
     def go(self, scene: Scene) -> Sequence[Done]:

@@ -15,7 +15,6 @@ from fencepost.errors import NoSystem
 from fencepost.model.base import Model
 from fencepost.program import deployment, inside, network
 from fencepost.program.needs import brought
-from fencepost.storage.files import Files
 
 PROMISES = {"at least once": (1, math.inf), "at most once": (0, 1), "exactly once": (1, 1)}
 """How often a job may be done."""
@@ -66,8 +65,7 @@ class Jobs(Model):
                 raise NoSystem(f"{path.name}: {mistake}")
         self.folders = [str(path.parent), os.getcwd()]
         self.settings = path.stem, self._command(command) if hasattr(subject, "WORKER") else [], lease_s, int(stop)
-        drivers = ["sqlite"] if isinstance(storage, Files) else storage.drivers()
-        self.drivers = ", ".join(f"in_{name}" for name in drivers)
+        self.drivers = ", ".join(f"in_{name}" for name in storage.drivers if name != "asyncpg" or name in sys.modules)
         self.site = f"{SITE}begin({str(path)!r}, {sys.path}, {self.drivers})"
         os.environ["PYTHONPATH"] = f"{Path(__file__).parents[2]}:{os.environ.get('PYTHONPATH', '')}"
         if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):  # as in many containers: each start would take seconds

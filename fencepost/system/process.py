@@ -69,7 +69,8 @@ class Process:
 def move_into(folder: os.PathLike[str]) -> None:
     """In the process: whatever files it leaves go with this folder, and nobody sees what it prints."""
     os.chdir(folder)
-    tempfile.tempdir = os.environ["TMPDIR"] = str(folder)
+    tempfile.tempdir = os.environ["TMPDIR"] = os.path.abspath("tmp")
+    os.mkdir("tmp")
     for output in (1, 2):
         os.dup2(os.open(os.devnull, os.O_WRONLY), output)
 
