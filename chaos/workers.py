@@ -84,8 +84,8 @@ class Run(Deployment):
         return next((f"job {name!r}" for name in self.names if self.count[f"did {name}"] < least), "")
 
     def too_often(self) -> str:
-        count, name = max((self.count[f"did {name}"], name) for name in self.names)
-        return f"job {name!r} is done {count} times" if count > self.most else ""
+        done = ((name, self.count[f"did {name}"]) for name in self.names)
+        return next((f"job {name!r} is done {count} times" for name, count in done if count > self.most), "")
 
     def left(self) -> str:
         return min(_words(self.storage.rows(self.jobs.home)) & {*self.jobs.words}, default="")
@@ -186,7 +186,7 @@ def disturb(technique: str, work: Work) -> None:
             steps.append("print('it ends in time:', run.ends)")
         elif technique == "stopped" and (job := run.waiting()):
             found[WAITS] = f"{job} is not given back: it waits until its lease is over"
-        if run.missing(run.least):  # some clean up in two steps
+        if run.missing(run.least) and not run.too_often():  # some clean up in two steps
             run.another(run.lease_s)
             job = run.missing() if found else run.waiting()
             steps += ["run.another(run.lease_s)"] * bool(job or run.too_often())
@@ -196,7 +196,7 @@ def disturb(technique: str, work: Work) -> None:
                 killed(run)
                 run.story[-1] += ", when the first one is killed"
                 found[WAITS] = f"{job} waits as long as that worker lives"
-            found[LOST] = f"{run.missing()} is never done" if run.missing() and run.has_clock else ""
+            found[LOST] = f"{job} is never done" if run.missing() and run.has_clock and not run.too_often() else ""
         work.did["workers disturbed"] += 1
         left = "" if run.missing() else run.left()
         run.judge(found | {LEFT: left and f"something is left: {left}"}, *steps)
