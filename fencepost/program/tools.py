@@ -9,6 +9,7 @@ import sys
 import tempfile
 import threading
 import types
+import warnings
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
 from glob import glob
 from pathlib import Path
@@ -220,8 +221,8 @@ def killed(call: Callable[[], object], number: int = 0) -> None:
 
 def in_a_copy(call: Callable[[], object]) -> None:
     """Make the call in a copy of this process, which has the same connections."""
-    process = os.fork()
-    if process == 0:
+    warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
+    if (process := os.fork()) == 0:
         signal.alarm(100)  # it may wait for ever for a lock that nobody has any more
         try:
             call()
