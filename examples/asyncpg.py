@@ -31,7 +31,8 @@ SHARED = False
 
 async def open(url: str) -> asyncpg.Connection:
     con = await asyncpg.connect(url)
-    with suppress(asyncpg.DuplicateTableError, asyncpg.UniqueViolationError):  # two make it at once
+    # If two make it at once, PostgreSQL has three ways to say so.
+    with suppress(asyncpg.DuplicateTableError, asyncpg.DuplicateObjectError, asyncpg.UniqueViolationError):
         await con.execute("CREATE TABLE IF NOT EXISTS jobs (name text)")
     return con
 
