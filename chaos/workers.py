@@ -25,7 +25,7 @@ from fencepost.system.stopwatch import Stopwatch
 from fencepost.system.work import Explored, Work
 
 QUIET_S, PATIENCE_S = 1.5, 6
-"""So much longer than usual, workers have to do what they can; and so much before a job is said to wait."""
+"""Workers get their usual time and ``QUIET_S`` more. If a job is still not done, they get ``PATIENCE_S``, too."""
 WORKERS, OFTEN = 3, 4
 """So many places of one name are tried; three times as many while jobs are not done."""
 LOST, TWICE, WAITS, LEFT = range(4)
@@ -40,7 +40,7 @@ def parts(technique: str, explored: Explored) -> list[str]:
 
 
 class Run(Deployment):
-    """On a new storage, in which these jobs are. It knows the promise, and waits no longer than it must."""
+    """A deployment on a new storage with these jobs. It stops waiting as soon as the verdict is clear."""
 
     def __init__(self, work: Work, technique: str = "", names: str = JOBS[:2]) -> None:
         self.jobs, self.names = cast(Jobs, work.explored.system.model), names
@@ -101,7 +101,7 @@ class Run(Deployment):
         self.wait(self.jobs.usual_s + QUIET_S, over)
 
     def waiting(self) -> str:
-        """A job that must be done, and is not for a long time."""
+        """Wait for the jobs that must be done. Returns the first one that is not; empty if all are."""
         while (job := self.missing(self.least)) and self.wait(PATIENCE_S, lambda: self.missing() != job):
             self.settle()
         return job
@@ -178,7 +178,7 @@ def disturb(technique: str, work: Work) -> None:
         if not run.start_until(work.part, run.jobs.usual_s + PATIENCE_S):
             raise NotHere("the worker does not always come there")
         if not run.can(technique, work.part, run.there[-1]):
-            raise NotHere("that cannot happen there")
+            raise NotHere("this technique does not apply to this place")
         run.story.insert(0, f"{EVENTS[technique](run)} {work.part}" + ("" if run.ends else ", and is killed later"))
         steps, found = [f"assert run.start_until({work.part!r})", f"{technique}(run)"], dict[int, str]()
         if not run.ends:

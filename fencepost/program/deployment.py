@@ -66,7 +66,7 @@ class Deployment(contextlib.ExitStack):
         return bool(self.there)
 
     def wait(self, seconds: float, until: Callable[[], object] = lambda: False) -> bool:
-        """Let the workers work for so long, or until that is true. Whether it is."""
+        """Let the workers run until the condition is true. False if the seconds are over first."""
         end = self.now() + seconds
         while not (over := until()) and self.now() < end:
             look = time.monotonic() + 0.05
@@ -88,13 +88,13 @@ class Deployment(contextlib.ExitStack):
             self.line.sendto(word, address or self.there[0])
 
     def signal(self, number: int, process: int) -> None:
-        """The main thread of the process gets it: if another one stands at the place, that one goes on later."""
+        """Send the signal. The main thread handles it, so another thread waits a moment before it goes on."""
         os.kill(process, number)
         self.wait(0.4 * (self.there[2] != process), lambda: self.first.poll() is not None)
         self.go_on()
 
     def another(self, seconds: float) -> None:
-        """So much later, by the clock of all workers, somebody starts the next one."""
+        """Move the clock of all workers ahead by these seconds, and start the next worker."""
         self.story.append(f"the next one, {f'{seconds:g} s later' if seconds else 'at once'}")
         self.board[0] += round(seconds * 1e9)
         self.start()

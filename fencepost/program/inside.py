@@ -1,4 +1,4 @@
-"""In each process of a worker: after each answer of its storage it tells the ``Deployment``, and waits for its word.
+"""Runs in each process of a worker. After each statement, it tells the ``Deployment``, and waits until it may go on.
 
 Python imports a module ``sitecustomize`` as it starts, and that calls ``begin``. So a spawned process has places, too.
 """
@@ -37,7 +37,7 @@ limits: set[int] = set()
 
 @functools.cache
 def board(folder: str) -> memoryview:
-    """Two numbers that all processes share: by how many nanoseconds it is later; whether a place is looked for."""
+    """Shared by all processes. [0]: how many nanoseconds their clock is ahead. [1]: whether they report statements."""
     with open(f"{folder}/board", "r+b") as file:
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
@@ -90,7 +90,7 @@ def did(*given: object) -> None:
 
 
 def come(place: str, asked: float = 0) -> bool:
-    """Stand still here until the deployment has done what it wants. Whether the answer is to be lost."""
+    """Report this place, and wait for the deployment. True if the answer of the storage must get lost."""
     alarm = [signal.SIGALRM] * (signal.getitimer(signal.ITIMER_REAL)[0] > 0)
     limit = next((each for each in (*alarm, *limits) if callable(signal.getsignal(each))), 0)
     told = place, asked, os.getpid(), threading.get_native_id(), limit
@@ -103,7 +103,7 @@ def come(place: str, asked: float = 0) -> bool:
 
 
 def named(statement: object, con: object = None) -> str:
-    """Its first words, without what is made up in each run. Who only looks does not count among the COMMITs."""
+    """Its first words, without ids and times. A COMMIT after nothing but SELECTs has a name of its own."""
     words = re.split(r"[\s(),;]+", re.sub(r"--.*|%(\(\w+\))?s|[\"'`]", "", str(statement)))
     plain = [word for word in words if re.fullmatch(r"[A-Za-z_]+([.:][A-Za-z_]+)*(_v\d)?", word)]
     name = textwrap.shorten(" ".join(plain[:4]), 60, placeholder="")
@@ -188,7 +188,7 @@ def in_redis() -> None:
         if not command(packet := bytes(data)):
             return ""
         with contextlib.suppress(OSError):  # it is closed
-            if f":{(address := line.getpeername())[1]}" not in os.environ["REDIS_URL"]:
+            if f":{(address := line.getpeername())[1]}/" not in os.environ["REDIS_URL"] + "/":
                 end(f"it talks to the Redis server at {address}, and not to that of REDIS_URL")
         several = re.findall(rb"\*\d+\r\n\$\d+\r\n(\w+)", packet)
         return named(b" ".join(dict.fromkeys(several) if several[1:] else packet.split(b"\r\n")[2::2]).decode("latin1"))

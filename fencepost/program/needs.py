@@ -2,7 +2,7 @@
 
 import ast
 import inspect
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from types import ModuleType
 
 from fencepost.program.inline import Untyped, names_in
@@ -11,17 +11,16 @@ ALWAYS = {"anyio", "asyncio", "contextlib", "psycopg", "signal", "threading", "t
 """Modules that a program may name although the subject does not."""
 
 
-def needed(statements: Iterable[ast.stmt], lines: Iterable[str]) -> list[str]:
+def needed(nodes: Sequence[ast.stmt], lines: Iterable[str]) -> list[str]:
     """Of these statements, what the lines need, and what that needs: the imports, and then the rest in its order."""
-    every = [*statements]
-    last = {name: node for node in every for name in _defines(node)}
+    last = {name: node for node in nodes for name in _defines(node)}
     used, found = names_in(ast.parse("\n".join(lines))), set[ast.stmt]()
-    settings = {node for node in every if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Attribute)}
+    settings = {node for node in nodes if isinstance(node, ast.Assign) and isinstance(node.targets[0], ast.Attribute)}
     while new := ({last[name] for name in used & last.keys()} | settings) - found:
         found |= new
         used = used.union(*(names_in(Untyped().visit(node)) for node in new))
     imports, rest = list[str](), list[str]()
-    for node in every:
+    for node in nodes:
         if not isinstance(node, ast.Import | ast.ImportFrom):
             rest += ast.unparse(node).splitlines() if node in found else []
         elif names := [alias for alias in node.names if {*_defines(alias)} & used]:
@@ -51,8 +50,8 @@ def of_subject(subject: ModuleType, lines: Iterable[str]) -> list[str]:
 
 def brought(modules: Iterable[ModuleType], lines: Iterable[str]) -> list[str]:
     """The same of our own modules, as if they were one."""
-    every = (node for module in modules for node in _body(module))
-    return needed((node for node in every if not getattr(node, "module", "").startswith("fencepost")), lines)
+    nodes = (node for module in modules for node in _body(module))
+    return needed([node for node in nodes if not getattr(node, "module", "").startswith("fencepost")], lines)
 
 
 def _body(module: ModuleType) -> list[ast.stmt]:

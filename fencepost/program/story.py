@@ -76,9 +76,7 @@ def program(
     """
     steps = list(story)
     opened = range(max([handles, *(handle + 1 for handle, _ in lanes(subject, steps))]))
-    lines: list[str] = []
-    for handle in opened:
-        lines += opening(subject, handle)
+    lines = [line for handle in opened for line in opening(subject, handle)]
     begins, first = len(lines), opening(subject, 0)
     lines += getattr(getattr(subject, "STORAGE", None), "prepared", ())
     for number, step in enumerate(steps, 1):

@@ -81,18 +81,14 @@ def main(path: str, exercise: str) -> None:
         effort = max(0.25, ENOUGH / sum(len(space.states) for space in explored.spaces))
         return _run(explored, TECHNIQUES["replay"], Check("replay", WHOLE, effort=effort, variants=variants), orders)
 
-    @cache
-    def followed() -> Variants:
-        """By which variant of the model the system is judged."""
-        return fit(replayed)[0]
-
     for order in orders:
         check = Check(**json.loads(order))
         technique = TECHNIQUES[check.technique]
         result = _run(explored, technique, check, orders)
-        may_differ = result.variants or result.undisturbed or result.verdict == "unknown"  # ``followed`` takes long
-        if may_differ and explored.system.model.variants and not technique.sequential and followed():
-            check = replace(check, variants=followed())
+        may_differ = result.variants or result.undisturbed or result.verdict == "unknown"  # ``fit`` takes long
+        has_variants = explored.system.model.variants and not technique.sequential
+        if may_differ and has_variants and (followed := fit(replayed)[0]):
+            check = replace(check, variants=followed)
             result = _run(explored, technique, check, orders)
         if check.part != WHOLE:
             hints = [name for name in result.variants[:HINTS] if not replayed((*check.variants, name)).failed]
@@ -210,10 +206,9 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
 
 def _undisturbed(work: Work, wrong: Wrong) -> Wrong | None:
     """How the same calls go wrong one after another, as ``replay`` tells it; None if they are right then."""
-    if work.explored.system.solution or not wrong.calls:
-        return None
-    with contextlib.suppress(Exception), work.instance as instance:
-        return shortest(instance, wrong.calls)
+    if wrong.calls and not work.explored.system.solution:
+        with contextlib.suppress(Exception), work.instance as instance:
+            return shortest(instance, wrong.calls)
     return None
 
 

@@ -127,6 +127,7 @@ class Postgres:
     is_ours = not GIVEN
     """Whether the server may be killed."""
     pair, shift, drivers = staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
+    closed_errors = (Exception,)  # each driver has its own
     faults: Mapping[str, Callable[[], None]] = {
         "the statement is lost": partial(_shut, socket.SHUT_RDWR),
         "the answer is lost": partial(_shut, socket.SHUT_RD),

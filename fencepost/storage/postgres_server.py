@@ -1,7 +1,5 @@
 """A PostgreSQL server: that of the environment variable ``FENCEPOST_DATABASE``, or one for this process alone."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import os
@@ -12,7 +10,7 @@ import subprocess
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 from urllib.parse import quote
 
 import psycopg
@@ -45,7 +43,7 @@ class Unwatched(psycopg.Connection[Any]):
 class Server:
     """One of our own, or the standby of ``primary``. It and its folder are there until the stack is closed."""
 
-    def __init__(self, stack: contextlib.ExitStack, *settings: str, primary: Server | None = None) -> None:
+    def __init__(self, stack: contextlib.ExitStack, *settings: str, primary: Self | None = None) -> None:
         self.folder = folder = stack.enter_context(own_folder())
         self.url = f"postgresql://postgres@{quote(str(folder), safe='')}"
         self.who: dict[str, Any] = {}

@@ -57,6 +57,7 @@ class Redis:
     """As ``storage.Files``, which says what each method is for; here, a server holds the state."""
 
     answers, drivers = staticmethod(sockets.answers), ("redis",)
+    closed_errors = (OSError, AttributeError)  # the second, if no socket was ever seen
     name = "redis://127.0.0.1:6379/0"
     """The address in the programs that are printed: to find localhost takes some more steps."""
     busy = "OOM command not allowed when used memory > 'maxmemory'"

@@ -68,17 +68,11 @@ class Clock:
         Leading.clock = self
         self._travel = time_machine.travel(START, tick=False)
         self._set = self._travel.start()
-
-    def now(self) -> float:
-        """Seconds since 1970."""
-        return time.time()
+        self.now, self.move_to = time.time, self._set.move_to
 
     def really_ns(self) -> int:
         """What time it is outside, in nanoseconds."""
         return int(time_machine.escape_hatch.time.time_ns())
-
-    def move_to(self, seconds: float) -> None:
-        self._set.move_to(seconds)
 
     def go_on_since(self, real_ns: int) -> None:
         """It has gone on since that moment: processes that say the same agree on what came first."""

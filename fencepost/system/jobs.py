@@ -7,7 +7,6 @@ import shlex
 import shutil
 import signal
 import sys
-from importlib.metadata import entry_points
 from pathlib import Path
 from typing import Any
 
@@ -52,10 +51,11 @@ class Jobs(Model):
         lease_s, stop = getattr(subject, "LEASE_S", 3600), getattr(subject, "STOP", signal.SIGTERM)
         effects, command = getattr(subject, "EFFECTS", ()), getattr(subject, "WORKER", "python")
         plain = isinstance(effects, list | tuple | set) and all(map(inspect.isfunction, effects))
+        choices = ", ".join(map(repr, PROMISES))
         for is_right, mistake in (
             (hasattr(subject, "put"), "it defines no put(job), which puts a job in"),
             *((each in techniques, f"PROMISE: there is no technique {each}") for each in given),
-            *((str(each) in PROMISES, f"PROMISE is one of {str([*PROMISES])[1:-1]}") for each in given.values()),
+            *((str(each) in PROMISES, f"PROMISE is one of {choices}, not {each!r}") for each in given.values()),
             (plain and not any(each.__closure__ for each in effects), "EFFECTS is a list of plain functions"),
             (isinstance(lease_s, int | float) and 0 <= lease_s < 1e9, "LEASE_S is a number of seconds"),
             (stop in [*signal.Signals], "STOP is a signal, such as signal.SIGINT"),
@@ -73,6 +73,8 @@ class Jobs(Model):
 
     def _command(self, text: str) -> list[str]:
         """With whole paths, as it runs in another folder; the commands of this Python come first."""
+        from importlib.metadata import entry_points  # noqa: PLC0415 - it takes long, and few need it
+
         os.environ["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
         words, python = shlex.split(text), Path(sys.executable).name
         for number, word in enumerate(words[:2]):

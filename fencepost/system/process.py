@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import Callable, Mapping
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
-from typing import Any, Self
+from typing import Any
 
 import psutil
 
@@ -18,7 +18,7 @@ from fencepost.model.base import NO_REPLY, Ticket
 from fencepost.system.current_call import clear
 
 
-class Process:
+class Process(contextlib.AbstractContextManager["Process"]):
     """Runs ``work(pipe)`` in the copy; ``pipe`` is the other end of it, here. As a context, it is killed at the end."""
 
     def __init__(self, work: Callable[[Connection], object]) -> None:
@@ -34,9 +34,6 @@ class Process:
                 os._exit(0)
         theirs.close()
         self.process = psutil.Process(self.pid)  # if its number goes to another process, that one is never killed
-
-    def __enter__(self) -> Self:
-        return self
 
     def __exit__(self, *_: object) -> None:
         self.kill()
