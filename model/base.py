@@ -189,10 +189,9 @@ def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
 
 def in_any_order(model: Model, state: Any, chains: Sequence[Sequence[Call]]) -> bool:
     """Whether each of these calls may be asked in each order that keeps that of every chain."""
-    operations = {call.function for call in model.actions(state)}  # elsewhere, the model need not be right
     for number, (call, *rest) in ((number, chain) for number, chain in enumerate(chains) if chain):
         others = [*chains[:number], rest, *chains[number + 1 :]]
-        if call.function not in operations:
+        if all(each.function != call.function for each in model.actions(state)):  # there, the model need not be right
             return False
         if not all(in_any_order(model, after, others) for after, _ in steps(model, state, call)):
             return False

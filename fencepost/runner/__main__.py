@@ -17,7 +17,6 @@ import traceback
 import warnings
 from dataclasses import asdict, replace
 from functools import cache, partial
-from importlib import import_module
 from io import FileIO
 from itertools import product
 from multiprocessing.connection import Connection, wait
@@ -34,7 +33,7 @@ from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
 from fencepost.stateful_tests.replay import repeat
 from fencepost.storage.files import ours, own_folder
 from fencepost.system.current_call import clear, current
-from fencepost.system.instance import causes
+from fencepost.system.instance import REUSED, Instance, causes
 from fencepost.system.jobs import Jobs
 from fencepost.system.load import System, load
 from fencepost.system.process import Process, move_into
@@ -128,19 +127,18 @@ def _ready(path: str, exercise: str, orders: FileIO) -> Explored:
     return explored
 
 
-def _run(explored: Explored, technique: Technique, check: Check, orders: FileIO) -> Result:
+def _run(given: Explored, technique: Technique, check: Check, orders: FileIO) -> Result:
     """Run the check in a copy of this process, and clean up behind it."""
-    explored = _variant(explored, tuple(check.variants))
+    explored = _variant(given, tuple(check.variants))
     if technique.explores:
         try:  # here, so that every copy has it
             _ = explored.short if check.part == SHORT else (explored.spaces, explored.kinds)
+            technique.prepare(explored)
         except (NoSystem, Wrong) as error:
             return Result("unknown", str(error.args[0]), program=[*error.program])
         except Exception as error:  # noqa: BLE001 - somebody's own model
             return Result("unknown", f"{explored.system.name}: its model cannot be explored: {_told(error)}")
         gc.freeze()  # a copy that looked through all states for garbage would have to copy them, too
-    if technique.imports:
-        import_module(technique.imports)
     started, limit_s = time.monotonic(), LIMIT_S * max(1 + technique.whole, check.effort)
     time_s = math.inf if explored.system.solution or technique.whole else limit_s * SHARE  # judged whole, or not
     with own_folder() as folder:
@@ -154,6 +152,9 @@ def _run(explored: Explored, technique: Technique, check: Check, orders: FileIO)
             said = _fatal(explored.system, check, wrong.headline)
         _end(process)
         explored.system.storage.remove(folder / "storage")
+    if REUSED in said["headline"]:  # it hangs, and that may be our fault
+        Instance.may_keep = False
+        return _run(given, technique, check, orders)
     return Result(**said, seconds=time.monotonic() - started)
 
 

@@ -29,7 +29,7 @@ class Technique(NamedTuple):
     ``explores``: it needs all states of the model. ``sequential``: it makes one call after another. The others ask what
     goes wrong beyond that: if the system does not do what its model says, they judge it by the variant that it follows.
     ``races``: several connections use the system at the same time. ``first``: it is quick, and shows a bug by the
-    simplest programs. ``imports``: a module that takes long to import, and that no other technique needs.
+    simplest programs. ``prepare``: what takes long, and is done once for all its checks.
     ``whole``: it is for whole workers, and the others are not.
     """
 
@@ -39,7 +39,7 @@ class Technique(NamedTuple):
     sequential: bool = False
     races: bool = False
     first: bool = False
-    imports: str = ""
+    prepare: Callable[[Explored], object] = id
     whole: bool = False
 
 
@@ -50,11 +50,11 @@ TECHNIQUES: Mapping[str, Technique] = {
     "clauses": Technique(clauses.clauses, clauses.parts, explores=False, first=True),
     "interleave": Technique(interleave.interleave, races=True),
     "interrupt": Technique(interrupt.interrupt, interrupt.parts),
-    "programs": Technique(programs.programs, lambda _: [*"1234"], sequential=True, imports="hypothesis"),
+    "programs": Technique(programs.programs, lambda _: [*"1234"], sequential=True, prepare=programs.prepare),
     "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
     "threads": Technique(threads.threads, threads.parts),
-    "tidy": Technique(tidy.tidy, tidy.parts),
-    "versions": Technique(programs.versions, programs.pairs, imports="hypothesis"),
+    "tidy": Technique(tidy.tidy, tidy.parts, prepare=lambda explored: explored.large),
+    "versions": Technique(programs.versions, programs.pairs, prepare=programs.prepare),
     "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True),
     "forks": Technique(forks.forks, forks.parts),
     "kill": Technique(kill.kill, kill.parts),

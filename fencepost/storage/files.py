@@ -8,6 +8,7 @@ import re
 import shutil
 import sqlite3
 import stat
+import struct
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -78,7 +79,7 @@ class Files:
 
     def path(self, folder: Path) -> str:
         """Where the system keeps its file, or its first one."""
-        return str(folder / "queue.db")
+        return f"{folder}/queue.db"
 
     def answers(self, function: object) -> bool:
         """Whether the database has answered when this function returns."""
@@ -152,8 +153,11 @@ class Files:
         """What is stored, without when and how: of a database, its rows, as some libraries write them each time."""
         return [_stored(name, image[name]) for name in sorted(image)]
 
-    def load(self, folder: Path, image: Image) -> None:
-        """Make the folder hold this, and nothing else."""
+    def load(self, folder: Path, image: Image, *, in_use: bool = False) -> None:
+        """Make the folder hold this, and nothing else. If it is ``in_use``, that may end in an OSError."""
+        if in_use:
+            _overwrite(folder, image)
+            return
         _remove(folder)
         folder.mkdir()
         made: dict[int, str] = {}
@@ -174,6 +178,17 @@ class Files:
                 os.chmod(path, stat.S_IMODE(kept.mode))
             os.utime(path, ns=(kept.changed_ns, kept.changed_ns), follow_symlinks=False)
         file_times.begin(str(folder))
+
+
+def _overwrite(folder: Path, image: Image) -> None:
+    """Only for files of SQLite that nobody has locked: it reads them again, as their counter of changes is new."""
+    if {*os.listdir(folder)} != image.keys() or not all(kept.content.startswith(SQLITE) for kept in image.values()):
+        raise OSError("only files of SQLite can be changed under their readers")
+    for name, kept in image.items():
+        with open(f"{folder}/{name}", "r+b", buffering=0) as file:
+            fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))  # it sees our own locks, too
+            counter = (int.from_bytes(os.pread(file.fileno(), 4, 24)) + 1).to_bytes(4)
+            file.truncate(file.write(kept.content[:24] + counter + kept.content[28:]))
 
 
 def _stored(name: str, kept: Kept) -> tuple[object, ...]:
@@ -204,7 +219,7 @@ def _content(path: str, mode: int) -> bytes:
 def _remove(folder: Path) -> None:
     """Delete the folder, even if a folder in it may not be changed."""
     shutil.rmtree(folder, ignore_errors=True)
-    if folder.exists():
+    if os.access(folder, os.F_OK):
         for place, folders, _ in os.walk(folder):
             for name in folders:
                 if not os.path.islink(path := f"{place}/{name}"):

@@ -194,12 +194,13 @@ class Postgres:
     def content(self, image: Image) -> object:
         return image
 
-    def load(self, folder: Path, image: Image | None) -> None:
+    def load(self, folder: Path, image: Image | None, *, in_use: bool = False) -> None:
         form, tables, sequences = image or Image()
         if not self.con or _form(self.con) != form:
             self.disconnect()
             _copy(self.made.get(form, "template0"), self._name(folder))
-        self._connected(folder).execute(f"SELECT pg_terminate_backend(pid) {OTHERS}")  # lost by a cancelled task
+        lost = OTHERS + " AND state <> 'idle'" * in_use  # as by a cancelled task
+        self._connected(folder).execute(f"SELECT pg_terminate_backend(pid) {lost}")
         self.settle(folder)
         with (con := self._connected(folder)).transaction():
             con.execute("SET LOCAL session_replication_role = replica")  # no trigger is called, and no key looked up

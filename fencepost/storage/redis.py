@@ -131,7 +131,7 @@ class Redis:
     def content(self, image: Image) -> object:
         return {number: sorted(map(tuple, keys)) for number, keys in image.items()}
 
-    def load(self, folder: Path, image: Image) -> None:
+    def load(self, folder: Path, image: Image, **_: bool) -> None:
         if not self.server:
             self.server = Server(folder.parent / "server") if self.is_ours else GivenServer(takes=True)
             sockets.Watch.port, sockets.Watch.sending = self.server.port, self._sending

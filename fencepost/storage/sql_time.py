@@ -1,7 +1,6 @@
 """The time of day in SQLite's SQL is that of Python: where one of them is set, the other one must not go on."""
 
 import sqlite3
-import sys
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
@@ -30,11 +29,4 @@ def _told(name: str, *arguments: object) -> Any:
     form, times = (arguments[:1], arguments[1:]) if name == "strftime" else ((), arguments)
     now = (datetime.now(UTC) - timedelta(seconds=Leading.behind_s)).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
     values = [*form, *(now if str(each).lower() == "now" else each for each in times or ["now"])]
-    profiler = sys.getprofile()
-    sys.setprofile(None)  # what we ask here is no answer to the library
-    try:
-        holes = ", ".join("?" * len(values))
-        ((made,),) = _sqlite.execute(f"SELECT {NAMES.get(name, name)}({holes})", values)
-    finally:
-        sys.setprofile(profiler)
-    return made
+    return _sqlite.execute(f"SELECT {NAMES.get(name, name)}({', '.join('?' * len(values))})", values).fetchone()[0]

@@ -94,8 +94,6 @@ def _statement(database: ctypes.c_void_p, text: str) -> None:
 class _Connection(sqlite3.Connection):
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        profiler = sys.getprofile()
-        sys.setprofile(None)  # what we ask here is no answer to the library
         own = getattr(self, "autocommit", True)  # if False, from Python 3.12 on, there always is a transaction
         if own is False:  # some settings cannot be changed in one
             self.autocommit = True
@@ -115,7 +113,6 @@ class _Connection(sqlite3.Connection):
                 _shared.add(self)
         if Watch.sets_time:
             follow_python(self)
-        sys.setprofile(profiler)
 
 
 _shared: weakref.WeakSet[_Connection] = weakref.WeakSet()

@@ -19,7 +19,7 @@ from typing import Any, Self
 from fencepost.errors import NoSystem, TimeUp, Wrong
 from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, Ticket, follow, one_by_one, steps
 from fencepost.model.explore import Scene, way
-from fencepost.places import OURS, watch_this_thread, watched
+from fencepost.places import OURS, replaced, watch_this_thread, watched
 from fencepost.program import story
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
@@ -33,6 +33,7 @@ BUSY = re.compile(r"is locked|lock timeout|used memory > 'maxmemory'")
 """How SQLite, PostgreSQL and Redis say that somebody else is at work, or that the memory is full, whatever a library
 makes of that.
 """
+REUSED = " on the handle of an earlier trial"
 LOOP = "different (event )?loop|event loop is closed|no running event loop|from async context|got bad yield"
 """How Python says that something of one event loop is used elsewhere, and how Trio says that this is not its own."""
 
@@ -50,8 +51,10 @@ class Moment:
 class Instance:
     """A context. Handles are opened when they are first used, by number; each has its own connection."""
 
+    may_keep = True
+
     def __init__(self, system: System, folder: Path) -> None:
-        self.system, self.folder, self.temporary = system, folder / "storage", set[Path]()
+        self.system, self.folder, self.temporary = system, folder / "storage", set[str]()
         self.clock: Clock  # since the context began
         self.handles: dict[int, Any] = {}
         self.threads: dict[int, ThreadPoolExecutor] = {}
@@ -62,6 +65,8 @@ class Instance:
         """Whether they are: as in another process, their calls can wait, and a library may keep something for each
         thread. The solution of an exercise keeps nothing: there, it would only take longer.
         """
+        self.keeps = self.reused = False
+        """Whether the handles stay open now, from one trial to the next; and whether they have done so."""
         self.observes = hasattr(system.subject, "observe")
         """Whether the system looks into its storage by itself; if not, it is asked the probes of its model."""
         self.process = 0
@@ -102,20 +107,40 @@ class Instance:
 
     def load(self, moment: Moment) -> None:
         """Put everything back to this moment."""
-        self.close()
+        if not self.keeps:
+            self.close()
+        self.reused = bool(self.handles)
         self.clock.move_to(moment.time)  # first, as a server forgets what has ended by its clock
         waited = (step.call.arguments[0] for step in moment.made if step.call.function == "wait")
         Leading.behind_s = sum(waited) if hasattr(self.system.subject, "wait") else 0
-        self.system.storage.load(self.folder, moment.image)
-        for file in filter(os.path.isfile, {*self.folder.parent.glob("tmp/*")} - self.temporary):
-            file.unlink()  # an earlier trial has left it
+        self.system.storage.load(self.folder, moment.image, in_use=self.reused)
+        for file in filter(os.path.isfile, self._temporary() - self.temporary):
+            os.unlink(file)  # an earlier trial has left it
         self.tickets = dict(moment.tickets)
 
     def save(self) -> Moment:
         """This moment. The handles are closed, so that no change is on its way."""
         self.close()
-        self.temporary = {*self.folder.parent.glob("tmp/*")}
+        self.temporary = self._temporary()
         return Moment(self.system.storage.save(self.folder), self.clock.now(), dict(self.tickets))
+
+    def _temporary(self) -> set[str]:
+        folder = os.path.join(os.path.dirname(self.folder), "tmp")
+        return {f"{folder}/{name}" for name in os.listdir(folder)} if os.access(folder, os.R_OK) else set()
+
+    def on_open_handles(self, trial: Callable[..., Any], *arguments: object, known: bool) -> Any:
+        """What the trial returns. To open handles takes most of its time: so if the like is ``known`` to be right on
+        new ones, it gets those of the last trial. If it fails there, or returns nothing, new ones decide.
+        """
+        if known and self.may_keep and not self.system.alone:
+            try:
+                with replaced(self, "keeps", value=True):
+                    if made := trial(*arguments):
+                        return made
+            except Exception:  # noqa: BLE001 - they remember something, or their storage cannot be changed under them
+                self.may_keep = False
+        with contextlib.closing(self):
+            return trial(*arguments)
 
     def go(self, scene: Scene) -> Sequence[Done]:
         """To where the scene begins; the calls that lead there."""
@@ -203,7 +228,7 @@ class Instance:
             self.threads.popitem()[1].shutdown()
 
     def _close(self, handle: Any) -> None:
-        with under_way("close(q)"):
+        with under_way(f"close(q){REUSED * self.reused}"), contextlib.suppress(*[Exception] * self.reused):
             self.awaited(self.system.subject.close(handle))
 
     def awaited(self, value: Any) -> Any:
@@ -249,7 +274,7 @@ class Instance:
 
     def _in_its_thread(self, number: int, function: Callable[..., Any], *arguments: object) -> Any:
         """What it returns in the thread of the handle of this number; the first has that of the check itself."""
-        if number == 0 or self.system.alone or not self.uses_threads:
+        if number <= 0 or self.system.alone or not self.uses_threads:
             return function(*arguments)
         return self.in_thread(number, function, *arguments).result()
 
@@ -280,9 +305,8 @@ class Instance:
         outside = sys.exception()
         try:
             opened = self._handle(handle)
-            text = f"{call.function}({', '.join(map(repr, call.arguments))})"
             hurrying = contextlib.nullcontext() if self.system.solution else self.clock.hurrying(self.longest_sleep_s)
-            with under_way(text), hurrying:
+            with under_way(f"{call}{REUSED * self.reused}"), hurrying:
                 reply = self.awaited(self._begun(call, opened))
         except (KeyboardInterrupt, SystemExit, TimeUp, NoSystem):  # ours, or one that no call may raise
             raise
@@ -358,14 +382,14 @@ class Instance:
     # --- what is there ------------------------------------------------------------------------------------------------
 
     def observe(self) -> Any:
-        """What is there now; the storage is of no use afterwards."""
-        self.close()
-        if self.observes:
-            with under_way("observe('queue.db')"):
-                seen = self.awaited(self.system.subject.observe(self.path))
-                self.close()
-                return plain(seen) if self.system.plain else seen
-        return tuple(self.call(call) for call in self.system.model.probes)
+        """What is there now, for a handle that has had no part in it; the storage is of no use afterwards."""
+        if not self.keeps:
+            self.close()
+        if not self.observes:
+            return tuple(self.call(call, -self.keeps) for call in self.system.model.probes)
+        with under_way("observe('queue.db')"), contextlib.nullcontext() if self.keeps else contextlib.closing(self):
+            seen = self.awaited(self.system.subject.observe(self.path))
+            return plain(seen) if self.system.plain else seen
 
     def views(self, state: Any) -> Sequence[Any]:
         """What ``observe`` may return if the system is in this state."""
