@@ -18,7 +18,7 @@ from random import Random
 from typing import Any, NamedTuple
 
 from fencepost.storage import file_times
-from fencepost.storage.sqlite import connect_unwatched
+from fencepost.storage.sqlite import connect_unwatched, overwrite
 
 ROOM = 512 * 2**20
 FOLDERS = "fencepost-check-"
@@ -181,14 +181,13 @@ class Files:
 
 
 def _overwrite(folder: Path, image: Image) -> None:
-    """Only for files of SQLite that nobody has locked: it reads them again, as their counter of changes is new."""
+    """Only for files of SQLite that nobody has locked."""
     if {*os.listdir(folder)} != image.keys() or not all(kept.content.startswith(SQLITE) for kept in image.values()):
         raise OSError("only files of SQLite can be changed under their readers")
     for name, kept in image.items():
         with open(f"{folder}/{name}", "r+b", buffering=0) as file:
             fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))  # it sees our own locks, too
-            counter = (int.from_bytes(os.pread(file.fileno(), 4, 24)) + 1).to_bytes(4)
-            file.truncate(file.write(kept.content[:24] + counter + kept.content[28:]))
+            overwrite(file.fileno(), kept.content)
 
 
 def _stored(name: str, kept: Kept) -> tuple[object, ...]:

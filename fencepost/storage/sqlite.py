@@ -68,6 +68,12 @@ def hurry(con: object) -> None:
                 con.execute(f"PRAGMA {setting}")
 
 
+def overwrite(file: int, content: bytes) -> None:
+    """Open connections read the database again, as its counter of changes is new. Not if it has a WAL."""
+    counter = (int.from_bytes(os.pread(file, 4, 24)) + 1).to_bytes(4)
+    os.ftruncate(file, os.pwrite(file, content[:24] + counter + content[28:], 0))
+
+
 def pin(pragmas: Mapping[str, str]) -> Mapping[str, str]:
     """From now on, each new connection has these settings. Returned is what the library sets itself, as it does so.
 

@@ -3,10 +3,9 @@
 import contextlib
 import os
 from collections.abc import Collection, Iterable, Sequence
-from itertools import repeat
 from typing import Any
 
-from fencepost.storage.sqlite import connect_unwatched, hurry
+from fencepost.storage.sqlite import connect_unwatched, hurry, overwrite
 
 # ruff: noqa: S608 - the names of tables and columns are the system's own
 
@@ -51,14 +50,10 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
     def __init__(self, tables: Tables, path: str) -> None:
         self.tables, self.path = tables, path
         self.con = connect_unwatched(path, isolation_level=None, timeout=0)
-        self.reads, self.writes = [], []
-        self.file, self.version = -1, None
-        self.there: Any = None
-        for table, form in tables.forms.items():
-            columns = ", ".join(form._fields)
-            self.reads.append((table, f"SELECT {columns} FROM {table} ORDER BY 1"))
-            holes = ", ".join("?" * len(form._fields))
-            self.writes.append(([f"DELETE FROM {table}"], f"INSERT INTO {table} ({columns}) VALUES ({holes})"))
+        self.columns = {table: ", ".join(form._fields) for table, form in tables.forms.items()}
+        self.file, self.version, self.there = -1, None, None
+        self.written, self.content = None, b""
+        """The state that was written last, and the file as it was then."""
 
     def __exit__(self, *_: object) -> None:
         self.con.close()
@@ -76,25 +71,30 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
         """The state that the file is in; it is read again only if somebody else has committed a change."""
         version = self._version()
         if version != self.version:
-            found = (self.tables.made(table, self.con.execute(query)) for table, query in self.reads)
-            self.version, self.there = version, self.tables.state(*found)
+            found = (
+                self.con.execute(f"SELECT {self.columns[table]} FROM {table} ORDER BY 1") for table in self.columns
+            )
+            self.version, self.there = version, self.tables.state(*map(self.tables.made, self.columns, found))
         return self.there
 
     def hurry(self) -> None:
-        """What is written need not last; the numbers of the rows begin at 1 again."""
-        self.file = os.open(self.path, os.O_RDONLY)  # once it is closed, this process has no lock on the file any more
+        """What is written need not last."""
+        self.file = os.open(self.path, os.O_RDWR)  # once it is closed, this process has no lock on the file any more
         hurry(self.con)
-        if self.con.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
-            self.writes[0][0].append("DELETE FROM sqlite_sequence")
 
     def write(self, state: Any) -> None:
-        """Put the file into this state."""
-        self.con.execute("BEGIN EXCLUSIVE")
-        known = self.there if self.version == self._version() else None
-        with self.con:  # commits, or rolls back
-            for (deletes, insert), rows, there in zip(self.writes, state, known or repeat(None), strict=False):
-                if rows != there:
-                    for delete in deletes:
-                        self.con.execute(delete)
-                    self.con.executemany(insert, rows)
+        """Put the file into this state; the numbers of the rows begin at 1 again."""
+        if state is self.written and self.content[18:19] != WAL:
+            overwrite(self.file, self.content)
+        else:
+            self.con.execute("BEGIN EXCLUSIVE")
+            with self.con:  # commits, or rolls back
+                if self.con.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
+                    self.con.execute("DELETE FROM sqlite_sequence")
+                for (table, columns), rows in zip(self.columns.items(), state, strict=False):
+                    self.con.execute(f"DELETE FROM {table}")
+                    self.con.executemany(
+                        f"INSERT INTO {table} ({columns}) VALUES (?{', ?' * columns.count(',')})", rows
+                    )
+            self.written, self.content = state, os.pread(self.file, os.lseek(self.file, 0, os.SEEK_END), 0)
         self.version, self.there = self._version(), state

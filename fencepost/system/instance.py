@@ -33,7 +33,7 @@ BUSY = re.compile(r"is locked|lock timeout|used memory > 'maxmemory'")
 """How SQLite, PostgreSQL and Redis say that somebody else is at work, or that the memory is full, whatever a library
 makes of that.
 """
-REUSED = " on the handle of an earlier trial"
+REUSED = "on the handle of an earlier trial, "
 LOOP = "different (event )?loop|event loop is closed|no running event loop|from async context|got bad yield"
 """How Python says that something of one event loop is used elsewhere, and how Trio says that this is not its own."""
 
@@ -142,6 +142,13 @@ class Instance:
         with contextlib.closing(self):
             return trial(*arguments)
 
+    def looked_at(self, look: Callable[[Self, Scene], Any], scene: Scene) -> Any:
+        """What this look at a call finds on new handles. If used ones do something else, none is kept."""
+        found = look(self, scene)
+        if self.may_keep and self.on_open_handles(look, self, scene, known=True) != found:
+            self.may_keep = False
+        return found
+
     def go(self, scene: Scene) -> Sequence[Done]:
         """To where the scene begins; the calls that lead there."""
         if self.system.tables is not None and scene.program not in self.moments:
@@ -228,7 +235,7 @@ class Instance:
             self.threads.popitem()[1].shutdown()
 
     def _close(self, handle: Any) -> None:
-        with under_way(f"close(q){REUSED * self.reused}"), contextlib.suppress(*[Exception] * self.reused):
+        with under_way(f"{REUSED * self.reused}close(q)"), contextlib.suppress(*[Exception] * self.reused):
             self.awaited(self.system.subject.close(handle))
 
     def awaited(self, value: Any) -> Any:
@@ -306,7 +313,7 @@ class Instance:
         try:
             opened = self._handle(handle)
             hurrying = contextlib.nullcontext() if self.system.solution else self.clock.hurrying(self.longest_sleep_s)
-            with under_way(f"{call}{REUSED * self.reused}"), hurrying:
+            with under_way(f"{REUSED * self.reused}{call}"), hurrying:
                 reply = self.awaited(self._begun(call, opened))
         except (KeyboardInterrupt, SystemExit, TimeUp, NoSystem):  # ours, or one that no call may raise
             raise
