@@ -7,22 +7,24 @@ goes on once all is closed.
 """
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial
+from math import ceil
 from typing import Any
 
 from fencepost.errors import Wrong
 from fencepost.model.base import NO_REPLY, Call, Done, Raised, Ticket, in_any_order
 from fencepost.model.explore import Scene
 from fencepost.program.network import cancelled_unanswered
+from fencepost.program.story import Cancelled
 from fencepost.program.tools import cancelled
 from fencepost.storage.files import Files
 from fencepost.system.trial import Trial
 from fencepost.system.work import Work, by_operation
 
 parts = partial(by_operation, waits=True)
-SCENES, PATIENCE_S = 12, 0.5
+SCENES, WAITS, PATIENCE_S = 12, 30, 0.5
 NEVER = 10**6
 """No call waits so often."""
 
@@ -51,6 +53,25 @@ def cancel(work: Work) -> None:
         for scene, moment, count in shared if "anyio" not in sys.modules else ():  # there, a cancelled task stays so
             for second in range(moment + 1, count + 1, 2):  # as the clean-up begins to wait
                 work.did["twice"] += _cancelled(work, scene, [moment, second]) >= second
+
+
+def within(disturb: Callable[[Work, Scene], None], work: Work) -> None:
+    """Let another technique disturb calls whose tasks are cancelled, too, at the end of each wait."""
+    with work.instance as instance:
+        scenes = [each for each in work.explored.short if instance.system.waits(each.call.function)]
+        changes = {each.call.function: each for each in reversed(scenes) if each.after != each.before}
+        for scene in filter(
+            instance.reaches, work.chance.sample([*changes.values()], ceil(len(changes) * min(1, work.effort)))
+        ):
+            for moment in range(2, 2 * WAITS, 2):
+                call = Cancelled(*scene.call)
+                for call.moment, call.patience_s in ((moment, 0), (moment, PATIENCE_S)):
+                    with nullcontext() if call.patience_s else suppress(Wrong):  # as below
+                        disturb(work, scene._replace(call=call))
+                        break
+                work.did["tasks cancelled"] += call.came
+                if not call.came:
+                    break
 
 
 def _cancelled(work: Work, scene: Scene, moments: list[int], others: Sequence[Call] = (), tool: Any = cancelled) -> int:

@@ -10,7 +10,6 @@ import re
 import select
 import socket
 from collections.abc import Callable, Iterator
-from types import FunctionType
 from typing import Any
 
 from fencepost.program import tools
@@ -61,13 +60,7 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
     at_command(call, number, lambda _line, _packet: other() and False)
 
 
-def _here(tool: Any) -> Any:
-    """The same function, which finds the ``before_statement`` of this file."""
-    there = {**vars(tools), "before_statement": before_statement, "__name__": __name__}
-    return FunctionType(tool.__code__, there, tool.__name__, tool.__defaults__)
-
-
-killed, both_halfway = _here(tools.killed), _here(tools.both_halfway)
+killed, both_halfway = tools.using(before_statement)
 
 
 def without_memory(call: Callable[[], object], number: int) -> None:
@@ -82,6 +75,9 @@ def without_memory(call: Callable[[], object], number: int) -> None:
             before_statement(call, number, lambda: limit(1))
         finally:
             limit(0)
+
+
+while_written, while_read = without_memory, None  # no reader is in the way
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:

@@ -6,35 +6,28 @@ So a failure is a program that can be pasted and run; ``alone`` makes one of it 
 import ast
 import contextlib
 import inspect
+import re
 import sys
 import traceback
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from importlib import import_module
 from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from fencepost.model.base import LOCKED, Call, Done, Raised, Ticket
+from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, Ticket
 from fencepost.program import network, tools
 from fencepost.program.inline import Name, called, inlined, names_in, parameters, returns_nothing
 from fencepost.program.needs import brought, of_subject
 
 FILE = "queue.db"
-IMPORTS = {network: "from fencepost.program.network import ", tools: "from fencepost import "}
-"""How a program imports what is in these modules."""
+OURS = re.compile(r"from fencepost(\.program\.\w+)? import ([a-z_]+)")
+"""How a program imports a tool."""
 IN_THREADS = (tools.in_two_threads, tools.at_once, tools.copied_within, tools.beside_a_copy)
 IN_A_COPY = (tools.in_a_copy, tools.copied_within, tools.beside_a_copy)
-ON_OPEN_CONNECTION = (tools.interrupted, tools.in_a_copy, network.disconnected, network.unanswered, *IN_THREADS)
-"""Tools for which the call does not open its connection itself: another one may be refused, or would be none."""
-IN_WORDS: Mapping[Callable[..., object], str] = {
-    tools.interrupted: "Ctrl-C arrives in this call, as {1} returns for time {0}",
-    tools.before_statement: "before statement {0} of the last of these calls",
-    tools.both_halfway: "before statement {0} of the last of these calls, while the first one is half done",
-    tools.while_read: "somebody else reads during this call",
-    tools.while_written: "somebody else writes from statement {0} of this call on",
-    tools.killed: "the process is killed in this call, before statement {0}",
-    tools.in_a_copy: "a copy of this process makes this call, and ends",
-}
-"""What the tools do, for a storage that they cannot open; 0 is the end of the call."""
+BREAK = (network.disconnected, network.unanswered)
+GIVES_UP = "psycopg.connect({!r}, autocommit=True).execute('ALTER DATABASE queue SET lock_timeout = 1000')"
+"""As in a check, nobody waits for ever for a lock of PostgreSQL."""
 SESSIONS = "SELECT state, query FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()"
 LEFT = {
     "a task is left": "*asyncio.all_tasks() - {asyncio.current_task()}",
@@ -62,6 +55,12 @@ class Cut(NamedTuple):
         return (*self.others, self.done)
 
 
+class Cancelled(Call):
+    """A call whose task is cancelled at this ``moment``, whatever else happens to it. It ``came`` there so often."""
+
+    moment, patience_s, came = 0, 0.0, 0
+
+
 Step = Done | Cut | str
 """A call that was made; one that something happened to; or a remark."""
 
@@ -77,27 +76,30 @@ def program(
     steps = list(story)
     opened = range(max([handles, *(handle + 1 for handle, _ in lanes(subject, steps))]))
     lines = [line for handle in opened for line in opening(subject, handle)]
-    begins, first = len(lines), opening(subject, 0)
+    begins, again, cuts = len(lines), _again(subject), [step for step in steps if isinstance(step, Cut)]
     lines += getattr(getattr(subject, "STORAGE", None), "prepared", ())
+    shown = {each for step in steps if isinstance(step, Done) for each in step.call.arguments if type(each) is Ticket}
     for number, step in enumerate(steps, 1):
-        shows = number == len(steps) and not last
-        made = _step(subject, step, shows=shows)
-        if number == 1 and made[: len(first)] == first:  # it is open already
-            del made[: len(first)]
-        fresh = step == "and now:" or inspect.iscoroutinefunction(getattr(step, "tool", None))
-        if fresh and number > 1 and _awaits(first):  # as in the check: a used one may wait less often, or see more
-            lines += [*_closed(subject), *first]
-        lines += made
+        made = _step(subject, step, shows=number == len(steps) and not last)
+        if number == 1 and made[: len(again)] == again:  # it is open already
+            del made[: len(again)]
+        lines += again if step == "and now:" and _awaits(again) else []
+        tickets = [done.call.ticket for done in getattr(step, "calls", ()) if done.call.ticket in shown]
+        for line in made:
+            lines += [line, *(f"    global {each}" for each in tickets if line.endswith(("call():", "other():")))]
     lines = [*(printing(lines) if prints and not last else lines)]
     if _awaits(lines):
         looks = ["await asyncio.sleep(0.5)", f"print({LEFT[left]})"] if (left := str(steps[-1])) in LEFT else []
+        lines = ["    nonlocal q" if line == "    global q" else line for line in lines]
         lines = [*_function("main", [*_until_closed(subject, lines, begins, opened), *looks]), "asyncio.run(main())"]
     lines += printing([*last]) if prints else last
+    if where(subject).startswith("postgres") and any(cut.others or "while" in cut.tool.__name__ for cut in cuts):
+        lines.insert(0, GIVES_UP.format(where(subject)))
     names = names_in(ast.parse("\n".join(lines)))
-    used = [*(_tool(subject, step) for step in steps if isinstance(step, Cut)), tools.in_own_loop]
-    there = [tool for tool in used if tool and tool.__name__ in names]
-    imported = [IMPORTS[sys.modules[tool.__module__]] + tool.__name__ for tool in there]
-    return [*dict.fromkeys(imported), *of_subject(subject, lines), *lines]
+    used = filter(None, [*(_tool(subject, cut) for cut in cuts), tools.in_own_loop, tools.awaited, tools.cancelled])
+    there = {tool.__name__: tool.__module__.removesuffix(".program.tools") for tool in used}
+    imported = [f"from {module} import {name}" for name, module in there.items() if name in names]
+    return [*imported, *of_subject(subject, lines), *lines]
 
 
 def with_versions(
@@ -137,9 +139,9 @@ def printing(program: list[str]) -> list[str]:
 
 def alone(program: Sequence[str]) -> list[str]:
     """The program for somebody who has no Fencepost: it brings along the tools that it would import."""
-    ours = {start + name: module for module, start in IMPORTS.items() for name in vars(module)}
-    modules = [tools, network] if network in map(ours.get, program) else [tools]
-    lines = brought(modules, [line.split()[-1] for line in program if line in ours])
+    ours = {line: found for line in program if (found := OURS.fullmatch(line))}
+    modules = [tools, *{import_module(f"fencepost{found[1]}") for found in ours.values() if found[1]}]
+    lines = brought(modules, [found[2] for found in ours.values()])
     own = [line for line in program if line not in ours]
     imports = [*takewhile(lambda line: line.startswith(("import ", "from ")), own)]
     return [*(line for line in imports if line not in lines), *lines, *own[len(imports) :]]
@@ -160,47 +162,58 @@ def _suppressed(lines: Iterable[str]) -> list[str]:
 
 
 def _cut(subject: Any, cut: Cut, *, shows: bool) -> list[str]:
-    """The call as a function, so that the tool can make it; where there is no tool, words say it."""
-    tool, others = _tool(subject, cut), [line for other in cut.others for line in _call(subject, other)]
+    """The call as a function, so that the tool can make it."""
+    if not (tool := _tool(subject, cut)):
+        return _step(subject, cut.done, shows=shows)
+    opened, again, call = opening(subject, 0), _again(subject), _call(subject, cut.done)
+    others = [line for other in cut.others for line in _printed(subject, other)]
     if inspect.iscoroutinefunction(tool):
-        lines = [*_function("other", printing(others)), *_function("call", printing(_call(subject, cut.done)))]
+        lines = [*again, *_function("other", others), *_function("call", printing(call))]
         options = "".join(f", {each}" for each in [*["other=other"] * bool(others), *cut.more])
         return [*lines, f"await {tool.__name__}(call, {cut.number}{options})"]
-    if not tool:
-        return [f"# {IN_WORDS[cut.tool].format(cut.number, *cut.more)}:", *others, *_call(subject, cut.done)]
-    opened, call, begins = opening(subject, 0), _call(subject, cut.done), 0
     arguments = ["call", *([str(cut.number)] if cut.number else []), *(["other"] if cut.others else []), *cut.more]
     made = [f"{tool.__name__}({', '.join(arguments)})"]
+    if cut.tool is tools.while_written:  # it opens the handle, and that one goes on
+        call = ["global q", *opened, *call]
+    if cut.tool in (tools.while_written, *BREAK) and _awaits(call):
+        made = [f"await awaited({tool.__name__}, {', '.join(arguments)})"]
     if goes_on := isinstance(cut.done.reply, Raised) and not shows:
         made = _suppressed(made)
     if cut.tool is tools.while_read:  # on an open connection, as another one may be refused
-        return [*opened, f"with {'contextlib.suppress(Exception), ' * goes_on}while_read():", *_indented(call)]
+        return [*again, f"with {'contextlib.suppress(Exception), ' * goes_on}while_read():", *_indented(printing(call))]
     if hasattr(subject, "forked") and cut.tool in IN_A_COPY:
         forked = _call(subject, Done(Call("forked"), None))
         others, call = ([*forked, *others], call) if others else ([], [*forked, *call])
-    if cut.tool in IN_THREADS:
-        return [*opened, *_function("other", printing(others)), *_function("call", printing(call)), *made]
-    if cut.tool in ON_OPEN_CONNECTION:
-        return [*opened, *_function("call", call), *made]
-    if cut.tool is tools.both_halfway or _awaits(others):  # the others are made in a thread
-        begins = len(opening(subject, 1))
-        others = [*opening(subject, 1), *others]
-    lines = [
-        *_alone("other", _until_closed(subject, printing(others), begins, [1])),
-        *_alone("call", _until_closed(subject, printing([*opened, *call]), len(opened), [0])),
-        *made,
-    ]
-    if cut.tool is tools.killed:  # no process is copied while it has an open connection
-        return [*_closed(subject), *lines, *opened]
-    return lines
+    if cut.tool is tools.while_written:
+        return [*again[: -len(opened)], *_function("call", printing(call)), *made]
+    if cut.tool in (tools.interrupted, tools.in_a_copy, *BREAK, *IN_THREADS):
+        made += again if cut.tool in BREAK and not shows else []
+        return [
+            *again,
+            *_function("other", others),
+            *_function("call", printing(call) if others or shows else call),
+            *made,
+        ]
+    second = opening(subject, 1) if cut.tool is tools.both_halfway or _awaits(others) else []  # in a thread
+    lines = _alone("other", _until_closed(subject, [*second, *others], len(second), [1]))
+    lines += [*_alone("call", _until_closed(subject, printing([*opened, *call]), len(opened), [0])), *made]
+    return [*_closed(subject), *lines, *opened] if cut.tool is tools.killed else lines  # no open handle is copied
+
+
+def _printed(subject: Any, done: Done) -> list[str]:
+    """A call in the middle of another one, which must not get its error."""
+    lines, prints = printing(_call(subject, done)), ["except Exception as error:", "    print(repr(error))"]
+    return ["try:", *_indented(lines), *prints] if isinstance(done.reply, Raised) else lines
 
 
 def _tool(subject: Any, cut: Cut) -> Callable[..., object] | None:
-    """What does it on the storage of this subject; None if nothing can."""
-    if where(subject) == FILE or cut.tool not in IN_WORDS:
-        return cut.tool
-    found: Callable[..., object] | None = getattr(subject.STORAGE, "tools", {}).get(cut.tool)
-    return found
+    """What does it on the storage of this subject; None if nothing happens there."""
+    return cut.tool if where(subject) == FILE else getattr(subject.STORAGE.tools, cut.tool.__name__, cut.tool)
+
+
+def _again(subject: Any) -> list[str]:
+    """A new first handle, as in the check: a used one may wait less often, or see more."""
+    return [*_closed(subject), *opened] if _awaits(opened := opening(subject, 0)) else opened
 
 
 def opening(subject: Any, handle: int) -> list[str]:
@@ -267,6 +280,9 @@ def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
     something.
     """
     call, reply = done.call, done.reply
+    if isinstance(call, Cancelled) and reply == NO_REPLY:
+        task = _function("task", _suppressed(_call(subject, done._replace(call=Call(*call)))))
+        return [*task, f"await cancelled(task, {call.moment}{', scope=anyio.CancelScope' * ('anyio' in sys.modules)})"]
     if call.function == "close":
         return _closed(subject)
     if call.function == "wait":

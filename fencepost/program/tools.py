@@ -1,6 +1,7 @@
 """What happens to a call in its middle. A program that shows such a failure brings the function along."""
 
 import contextlib
+import functools
 import itertools
 import os
 import signal
@@ -11,6 +12,7 @@ import threading
 import types
 import warnings
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
+from concurrent import futures
 from glob import glob
 from pathlib import Path
 from types import FrameType
@@ -18,9 +20,11 @@ from typing import Any
 
 __all__ = ["at_once", "before_statement", "beside_a_copy", "both_halfway", "cancelled", "copied_within", "in_a_copy"]
 __all__ += ["in_own_loop", "in_two_threads", "interrupted", "killed", "meanwhile", "python"]
-__all__ += ["while_read", "while_written"]
+__all__ += ["awaited", "while_read", "while_written"]
 Now = Callable[[FrameType, Any], bool]
 """Whether it is now: a function in C has just returned, and this is its caller, and the function."""
+ANSWER = types.SimpleNamespace(__name__="wait")
+"""Stands for such a function when psycopg has its answer."""
 
 
 def interrupted(call: Callable[[], object], number: int, function: str = "", by: int = signal.SIGINT) -> bool:
@@ -55,6 +59,9 @@ def at_return(call: Callable[[], object], now: Now, action: Callable[[], object]
 
     def profiler(frame: FrameType, event: str, function: object) -> None:
         nonlocal came
+        waited = event == "return" and frame.f_code.co_qualname in ("Connection.wait", "AsyncConnection.wait")
+        if waited and not isinstance(function, Awaitable):
+            event, function = "c_return", ANSWER
         if event == "c_return" and now(frame, function):
             sys.setprofile(None)
             came = True
@@ -147,17 +154,12 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
         if next(places, 0) == number:
             other()
 
-    def watched(*arguments, **options):  # type: ignore[no-untyped-def]  # noqa: ANN002, ANN003, ANN202 - as connect
-        con = connect(*arguments, **options)
-        con.set_trace_callback(passes)
-        return con
-
-    class Connection(sqlite3.Connection):  # for whoever makes one without connect
+    class Connection(sqlite3.Connection):
         def __init__(self, *arguments, **options):  # type: ignore[no-untyped-def]  # noqa: ANN002, ANN003, ANN204
             super().__init__(*arguments, **options)
             self.set_trace_callback(passes)
 
-    sqlite3.connect = sqlite3.dbapi2.connect = watched
+    sqlite3.connect = sqlite3.dbapi2.connect = functools.partial(connect, factory=Connection)  # type: ignore[assignment]
     sqlite3.Connection = sqlite3.dbapi2.Connection = Connection  # type: ignore[misc]
     where = os.getcwd(), tempfile.gettempdir()
     sys.addaudithook(lambda event, what: passes(event) if event == "open" and is_data(str(what[0]), where) else None)
@@ -176,24 +178,27 @@ def is_data(file: str, where: tuple[str, ...]) -> bool:
 
 def both_halfway(call: Callable[[], object], number: int, other: Callable[[], object], other_number: int) -> None:
     """Make both calls at once, each of which opens its connection itself. The first stands still before its SQL
-    statement of this number until the other does so, too; then it goes on to its end, and after it the other one.
+    statement of this number until the other does so, too, or sleeps; then it goes on to its end, and after it the other
+    one. If one of them has to wait for the other, both go on.
     """
     halfway, over = threading.Event(), threading.Event()
 
     def stop() -> None:
         halfway.set()
-        over.wait()
+        over.wait(3)
 
-    def second() -> None:
-        before_statement(other, other_number, stop)
-        halfway.set()
-
-    thread = threading.Thread(target=second)
+    def sleeps(frame: FrameType, event: str, function: Any) -> None:
+        if (
+            function.__name__ if event == "c_call" else frame.f_locals.get("delay") and frame.f_code.co_name
+        ) == "sleep":
+            stop()
 
     def begin() -> None:
+        threading.setprofile(None if other_number else sleeps)
         thread.start()
-        halfway.wait()
+        halfway.wait(3)
 
+    thread = threading.Thread(target=before_statement, args=(other, other_number, stop))
     before_statement(call, number, begin)
     over.set()
     thread.join()
@@ -210,13 +215,19 @@ def while_read(call: Callable[[], object] = lambda: None) -> contextlib.closing[
 
 def while_written(call: Callable[[], object], number: int) -> None:
     """Make the call, which opens its connection itself; from its SQL statement of this number on, another writes."""
-    with contextlib.closing(sqlite3.connect("queue.db", isolation_level=None, timeout=0)) as other:
+    with contextlib.closing(sqlite3.connect("queue.db", timeout=0, check_same_thread=False)) as other:
         before_statement(call, number, lambda: other.execute("BEGIN IMMEDIATE"))
 
 
 def killed(call: Callable[[], object], number: int = 0) -> None:
     """Make the call in a process that is killed before its SQL statement of this number; or after it."""
     in_a_copy(lambda: before_statement(call, number, lambda: signal.raise_signal(signal.SIGKILL)))
+
+
+def using(before: Any) -> list[Any]:
+    """``killed`` and ``both_halfway`` for a server, which has this in the place of ``before_statement``."""
+    there = globals() | {"before_statement": before, "__name__": before.__module__}
+    return [types.FunctionType(tool.__code__, there, None, tool.__defaults__) for tool in (killed, both_halfway)]
 
 
 def in_a_copy(call: Callable[[], object]) -> None:
@@ -264,16 +275,19 @@ def python(folder: str) -> Callable[[str], None]:
 Task = Callable[[], Coroutine[Any, Any, object]]
 
 
-def in_own_loop(call: Task) -> Callable[[], None]:
+def in_own_loop(call: Task) -> Callable[[], object]:
     """The coroutine as an ordinary function, which makes it in a thread and an event loop of its own."""
     import asyncio  # noqa: PLC0415 - see above
 
-    def made() -> None:
-        thread = threading.Thread(target=lambda: asyncio.run(call()))
-        thread.start()
-        thread.join()
+    return lambda: futures.ThreadPoolExecutor().submit(asyncio.run, call()).result()
 
-    return made
+
+async def awaited(tool: Callable[..., object], call: Task, number: int) -> None:
+    """Let a tool for ordinary functions make this coroutine, in the running event loop."""
+    import asyncio  # noqa: PLC0415 - see above
+
+    loop = asyncio.get_running_loop()
+    await asyncio.to_thread(tool, lambda: asyncio.run_coroutine_threadsafe(call(), loop).result(), number)
 
 
 @types.coroutine
@@ -322,6 +336,19 @@ async def settled(*tasks: Any, patience_s: float) -> None:
             break
 
 
+def answer_late(loop: Any) -> None:
+    """From now on, an answer arrives only once the tasks wait for it, as from a server that is far away."""
+    busy, selector = 0, getattr(loop, "_selector", None)  # uvloop has none
+
+    def select(seconds: float | None) -> Any:
+        nonlocal busy
+        busy = (busy + 1) % 50 if loop._ready else 0  # noqa: SLF001 - there is no other way
+        return [] if busy else type(loop._selector).select(selector, seconds)  # noqa: SLF001
+
+    if selector:
+        selector.select = select
+
+
 async def meanwhile(
     call: Task,
     *moments: int,
@@ -353,6 +380,7 @@ async def meanwhile(
                     threading.Event().wait(0.001)  # the call must not hear of it yet
                 (scope or asyncio.current_task()).cancel()  # type: ignore[union-attr]  # there is one
 
+    answer_late(asyncio.get_running_loop())
     await asyncio.ensure_future(made())
     await settled(*others, patience_s=patience_s)  # what was begun may go on
     await asyncio.gather(*others)

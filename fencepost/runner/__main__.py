@@ -15,6 +15,7 @@ import sys
 import time
 import traceback
 import warnings
+from collections import Counter
 from dataclasses import asdict, replace
 from functools import cache, partial
 from io import FileIO
@@ -29,7 +30,9 @@ from fencepost.chaos.workers import walk
 from fencepost.errors import NoSystem, NotHere, TimeUp, Wrong
 from fencepost.program.deployment import EVENTS
 from fencepost.runner import WHOLE, Check, Result, Variants, fit
-from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
+from fencepost.runner.simpler import undisturbed, without_luck
+from fencepost.runner.techniques import CANCELLED, TECHNIQUES, Technique, in_turn
+from fencepost.stateful_tests.cancel import within
 from fencepost.stateful_tests.replay import repeat
 from fencepost.storage.files import ours, own_folder
 from fencepost.system.current_call import clear, current
@@ -38,7 +41,7 @@ from fencepost.system.jobs import Jobs
 from fencepost.system.load import System, load
 from fencepost.system.process import Process, move_into
 from fencepost.system.stopwatch import Stopwatch
-from fencepost.system.trial import Trial, shortest
+from fencepost.system.trial import Trial
 from fencepost.system.undisturbed.model import Undisturbed
 from fencepost.system.work import SHORT, Explored, Work
 
@@ -186,10 +189,14 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
     signal.signal(signal.SIGALRM, _time_is_up)
     try:
         system.solution = Path(check.solution) if check.solution else system.solution
-        technique.run(work)
+        disturb = technique.in_scene if check.part == CANCELLED else None
+        within(disturb, work) if disturb else technique.run(work)
         said = {"verdict": "right", "headline": work.untried, "program": [*work.shows]}
     except Wrong as wrong:
-        said = _broken(system, check, (plain := _undisturbed(work, wrong)) or wrong) | {"undisturbed": bool(plain)}
+        said = _broken(system, check, wrong)  # the time may be up before a simpler program is found
+        plain = undisturbed(work, wrong)
+        simpler = plain or (without_luck(replace(work, did=Counter()), wrong) if technique.by_luck else wrong)
+        said = _broken(system, check, simpler) | {"undisturbed": bool(plain)}
     except Exception as error:  # noqa: BLE001 - of the harness, or of the adapter
         said = {"verdict": "right" if isinstance(error, NotHere) else "unknown", "headline": _told(error)}
         if not isinstance(error, NoSystem | NotHere):
@@ -203,14 +210,6 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
     finally:
         if os.getpid() == pid:  # not a copy that the code under test has made
             answer(said)
-
-
-def _undisturbed(work: Work, wrong: Wrong) -> Wrong | None:
-    """How the same calls go wrong one after another, as ``replay`` tells it; None if they are right then."""
-    if wrong.calls and not work.explored.system.solution:
-        with contextlib.suppress(Exception), work.instance as instance:
-            return shortest(instance, wrong.calls)
-    return None
 
 
 def _time_is_up(*_: object) -> None:

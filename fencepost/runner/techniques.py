@@ -6,6 +6,7 @@ from operator import itemgetter
 from typing import NamedTuple
 
 from fencepost.chaos import crowd, forks, kill, power_cut, server, syscalls, workers
+from fencepost.model.explore import Scene
 from fencepost.program.deployment import EVENTS
 from fencepost.stateful_tests import (
     answers,
@@ -22,6 +23,8 @@ from fencepost.stateful_tests import (
 from fencepost.system.jobs import Jobs
 from fencepost.system.work import Explored, Work, by_operation
 
+CANCELLED = "tasks cancelled"
+
 
 class Technique(NamedTuple):
     """A function that makes one check; and the parts of its work, each a check, which may run beside the others.
@@ -30,7 +33,8 @@ class Technique(NamedTuple):
     goes wrong beyond that: if the system does not do what its model says, they judge it by the variant that it follows.
     ``races``: several connections use the system at the same time. ``first``: it is quick, and shows a bug by the
     simplest programs. ``prepare``: what takes long, and is done once for all its checks.
-    ``whole``: it is for whole workers, and the others are not.
+    ``whole``: it is for whole workers, and the others are not. ``by_luck``: what it finds need not come again.
+    ``in_scene``: what it does to one call; its part ``CANCELLED`` does that to calls whose tasks are cancelled, too.
     """
 
     run: Callable[[Work], None]
@@ -41,25 +45,27 @@ class Technique(NamedTuple):
     first: bool = False
     prepare: Callable[[Explored], object] = id
     whole: bool = False
+    by_luck: bool = False
+    in_scene: Callable[[Work, Scene], None] | None = None
 
 
 TECHNIQUES: Mapping[str, Technique] = {
     "answers": Technique(answers.answers, answers.parts),
-    "blocked": Technique(blocked.blocked),
+    "blocked": Technique(blocked.blocked, in_scene=blocked.in_scene),
     "cancel": Technique(cancel.cancel, cancel.parts),
     "clauses": Technique(clauses.clauses, clauses.parts, explores=False, first=True),
-    "interleave": Technique(interleave.interleave, races=True),
+    "interleave": Technique(interleave.interleave, races=True, in_scene=interleave.in_scene),
     "interrupt": Technique(interrupt.interrupt, interrupt.parts),
     "programs": Technique(programs.programs, lambda _: [*"1234"], sequential=True, prepare=programs.prepare),
     "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
     "threads": Technique(threads.threads, threads.parts),
     "tidy": Technique(tidy.tidy, tidy.parts, prepare=lambda explored: explored.large),
     "versions": Technique(programs.versions, programs.pairs, prepare=programs.prepare),
-    "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True),
+    "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True),
     "forks": Technique(forks.forks, forks.parts),
     "kill": Technique(kill.kill, kill.parts),
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"]),
-    "server": Technique(server.server, server.parts),
+    "server": Technique(server.server, server.parts, in_scene=server.in_scene),
     "syscalls": Technique(syscalls.syscalls, syscalls.parts),
     "together": Technique(workers.together, lambda _: ["1"], explores=False, whole=True),
     **{
@@ -77,6 +83,7 @@ def in_turn(explored: Explored) -> list[tuple[str, str]]:
         if technique.whole == isinstance(explored.system.model, Jobs)
         if not (technique.races and explored.system.alone)
         if not (technique.sequential and explored.system.plain)  # ``repeat`` does that
-        for turn, part in enumerate(technique.parts(explored))
+        if (parts := [*technique.parts(explored)])
+        for turn, part in enumerate([*parts, CANCELLED] if technique.in_scene and cancel.parts(explored) else parts)
     ]
     return [(name, part) for *_, name, part in sorted(checks, key=itemgetter(0, 1, 2))]

@@ -10,11 +10,9 @@ import re
 import select
 import socket
 import sqlite3
-import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -24,6 +22,9 @@ import psycopg
 
 from fencepost.errors import NoSystem
 from fencepost.places import reach
+from fencepost.program import postgres
+from fencepost.program.postgres import lock, relations, shut
+from fencepost.program.tools import ANSWER
 from fencepost.storage.own_server import LOOK_S, Asked, clock
 from fencepost.storage.postgres_server import GIVEN, Unwatched, await_server, connected, manage, pair, server
 from fencepost.storage.sql_time import Leading
@@ -91,19 +92,10 @@ def _wait(self: Any, work: Any, interval: float = LOOK_S, **more: Any) -> Any:
     """Takes the place of what psycopg does to send a statement and to wait for the answer."""
     about_to_ask(self, self.info.backend_pid, str(work.gi_frame.f_locals.get("query", "a command")))
     really: Any = _really_await if isinstance(self, psycopg.AsyncConnection) else _really_wait
-    answer = really(self, clock.going_on(work, self, self.info.backend_pid), interval, **more)
-    if profiler := sys.getprofile():  # to whoever looks for SQLite's answers, this is one, too
-        profiler(sys._getframe(1), "c_return", _really_wait)  # noqa: SLF001 - there is no other way
-    return answer
+    return really(self, clock.going_on(work, self, self.info.backend_pid), interval, **more)
 
 
 psycopg.Connection.wait = psycopg.AsyncConnection.wait = _wait  # type: ignore[method-assign, assignment]
-
-
-def _shut(what: int) -> None:
-    """From now on, nothing gets through, or no answer does."""
-    with socket.socket(fileno=os.dup(Latest.con.fileno())) as line:
-        line.shutdown(what)
 
 
 def _end_session() -> None:
@@ -122,15 +114,15 @@ class Image(NamedTuple):
 class Postgres:
     """As ``storage.Files``, which says what each method is for; here, a database holds the state."""
 
-    name = "postgresql:///queue"
-    """The address in the programs that are printed."""
+    name, tools = postgres.URL, postgres
+    """The address in the programs that are printed, and where they find their tools."""
     is_ours = not GIVEN
     """Whether the server may be killed."""
     pair, shift, drivers = staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
     closed_errors = (Exception,)  # each driver has its own
     faults: Mapping[str, Callable[[], None]] = {
-        "the statement is lost": partial(_shut, socket.SHUT_RDWR),
-        "the answer is lost": partial(_shut, socket.SHUT_RD),
+        "the statement is lost": lambda: shut(Latest.con, socket.SHUT_RDWR),
+        "the answer is lost": lambda: shut(Latest.con, socket.SHUT_RD),
         "the server ends the session": _end_session,
     }
     """What can happen to the connection that was used last."""
@@ -145,7 +137,7 @@ class Postgres:
         """Whether the server expects one row in each table, or many."""
 
     def answers(self, function: object) -> bool:
-        return function is _really_wait
+        return function is ANSWER
 
     def vary(self, chance: Random) -> None:
         """Choose how many rows the server expects: where that is one, it may run the same statement in another way."""
@@ -179,16 +171,18 @@ class Postgres:
             self.made[form] = f"{self._name(folder)}_{len(self.made)}"
             _copy(self._name(folder), self.made[form])
         con, rows = self._connected(folder), {}
-        for table in _names(con, "r"):
+        for table in relations(con, "r"):
             with con.cursor().copy(f"COPY {table} TO STDOUT") as copy:
                 rows[table] = b"".join(map(bytes, copy))
         stands = "SELECT last_value, is_called FROM "
-        return Image(form, rows, {name: con.execute(stands + name).fetchall()[0] for name in _names(con, "S")})
+        return Image(form, rows, {name: con.execute(stands + name).fetchall()[0] for name in relations(con, "S")})
 
     def rows(self, folder: Path) -> set[tuple[str, str]]:
         with contextlib.suppress(psycopg.DatabaseError), (con := self._connected(folder)).transaction():
-            _lock(con, "ACCESS SHARE MODE NOWAIT")  # a worker may be changing a table, and wait for us
-            return {(name, row) for name in _names(con, "r") for (row,) in con.execute(f"SELECT _::text FROM {name} _")}
+            lock(con, "ACCESS SHARE MODE NOWAIT")  # a worker may be changing a table, and wait for us
+            return {
+                (name, row) for name in relations(con, "r") for (row,) in con.execute(f"SELECT _::text FROM {name} _")
+            }
         return set()
 
     def content(self, image: Image) -> object:
@@ -218,7 +212,7 @@ class Postgres:
     def locked(self, folder: Path, *, writes: bool) -> Iterator[None]:
         with Unwatched.connect(f"{server()}/{self._name(folder)}") as con:
             try:
-                _lock(con, "EXCLUSIVE MODE NOWAIT" if writes else "ACCESS SHARE MODE NOWAIT")
+                lock(con, "EXCLUSIVE MODE NOWAIT" if writes else "ACCESS SHARE MODE NOWAIT")
             except psycopg.Error as error:
                 raise sqlite3.OperationalError(str(error)) from error
             yield
@@ -227,11 +221,11 @@ class Postgres:
     def together(self, folder: Path, count: int) -> Iterator[None]:
         """Begin so many calls within the context: they wait for its end, and then go on at the same moment."""
         con = self._connected(folder)
-        if not _names(con, "r"):  # the calls are about to make the tables
+        if not relations(con, "r"):  # the calls are about to make the tables
             yield
             return
         with con.transaction():
-            _lock(con, "EXCLUSIVE MODE")
+            lock(con, "EXCLUSIVE MODE")
             yield
             waiting, until = "SELECT count(*) FROM pg_locks WHERE NOT granted", time.monotonic() + TOGETHER_S
             while time.monotonic() < until and con.execute(waiting).fetchone() != (count,):
@@ -288,24 +282,8 @@ def _form(con: psycopg.Connection[Any]) -> Sequence[str]:
     """All that there is but the rows of tables and where sequences stand: those can be brought back alone."""
     ((lines,),) = con.execute(FORM).fetchall()
     if any(line.startswith("m ") for line in lines):
-        lines += [str(con.execute(f"TABLE {view}").fetchall()) for view in _names(con, "m")]
+        lines += [str(con.execute(f"TABLE {view}").fetchall()) for view in relations(con, "m")]
     return tuple(lines)
-
-
-def _names(con: psycopg.Connection[Any], kind: str) -> Sequence[str]:
-    """Those of all tables, ``r``, of all sequences, ``S``, or of all materialized views, ``m``, as SQL needs them."""
-    found = con.execute(
-        """SELECT format('%%I.%%I', nspname, relname) FROM pg_class JOIN pg_namespace ON relnamespace = pg_namespace.oid
-        WHERE pg_class.oid >= 16384 AND relkind = %s AND relpersistence <> 't' AND relispopulated ORDER BY 1""",
-        [kind],
-    )
-    return [name for (name,) in found]
-
-
-def _lock(con: psycopg.Connection[Any], mode: str) -> None:
-    """Lock all tables until the transaction ends."""
-    if tables := _names(con, "r"):
-        con.execute(f"LOCK {', '.join(tables)} IN {mode}")
 
 
 class Rows(AbstractContextManager["Rows"]):

@@ -10,7 +10,7 @@ import re
 import socket
 import sqlite3
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -19,7 +19,7 @@ import psutil
 
 from fencepost.errors import NotHere
 from fencepost.places import reach
-from fencepost.program import network, tools
+from fencepost.program import network
 from fencepost.storage import sockets
 from fencepost.storage.own_server import Asked, given
 from fencepost.storage.redis_server import GivenServer, Server
@@ -58,22 +58,10 @@ class Redis:
 
     answers, drivers = staticmethod(sockets.answers), ("redis",)
     closed_errors = (OSError, AttributeError)  # the second, if no socket was ever seen
-    name = "redis://127.0.0.1:6379/0"
-    """The address in the programs that are printed: to find localhost takes some more steps."""
+    name, tools = "redis://127.0.0.1:6379/0", network
+    """The address in the programs that are printed, and where they find their tools."""
     busy = "OOM command not allowed when used memory > 'maxmemory'"
     """What it says if its memory is full."""
-    tools: Mapping[object, Callable[..., object]] = {
-        tools.before_statement: network.before_statement,
-        tools.both_halfway: network.both_halfway,
-        tools.killed: network.killed,
-        tools.while_written: network.without_memory,
-        tools.interrupted: tools.interrupted,
-        "the command is lost": network.disconnected,
-        "the answer is lost": network.unanswered,
-        "the server closes the connection": network.disconnected,
-        "the server dies": network.disconnected,
-    }
-    """What printed programs use: in the place of the tools for SQLite, and for what happens to the server."""
 
     def __init__(self) -> None:
         self.faults = {

@@ -19,8 +19,9 @@ from typing import Any, Self
 from fencepost.errors import NoSystem, TimeUp, Wrong
 from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, Ticket, follow, one_by_one, steps
 from fencepost.model.explore import Scene, way
-from fencepost.places import OURS, replaced, watch_this_thread, watched
+from fencepost.places import OURS, here, replaced, wait_for_others, watch_this_thread, watched
 from fencepost.program import story
+from fencepost.program.tools import cancelled
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
 from fencepost.system.clock import START, Clock, hurry
@@ -302,6 +303,11 @@ class Instance:
                 self.awaited(self.system.subject.wait(self.path, *call.arguments))
                 Leading.behind_s += call.arguments[0]
             return None
+        if isinstance(call, story.Cancelled):
+            self._handle(0)
+            count, cut = self.disturbed(cancelled, [call.moment], Call(*call), (), call.patience_s)
+            call.came += count >= call.moment
+            return NO_REPLY if count >= call.moment else cut.done.reply
         self.making.append(done := Done(call, NO_REPLY, handle))
         try:
             return self._made(call, handle)
@@ -339,11 +345,12 @@ class Instance:
             del made[1:]
             made.extend([Done(each, await self.make(each)) for each in others if self.can(each)])
 
-        let_threads_share()
+        if not here().reached:
+            let_threads_share()
         with under_way(f"{tool.__name__}({call})"):
             scope = sys.modules["anyio"].CancelScope if scopes else None
             options = {"other": other if others else None, "patience_s": patience_s, "scope": scope}
-            count = self.awaited(tool(first, *moments, **options))
+            count = self.awaited(_beside_others(tool(first, *moments, **options)))
         self.making.remove(cut)
         return count, cut._replace(done=made[0], others=made[1:])
 
@@ -407,6 +414,16 @@ class Instance:
             ways = ((step, replies) for before, replies in possible for step in steps(self.system.model, before, call))
             possible = [(after, (*replies, reply)) for (after, reply), replies in ways]
         return [replies for _, replies in possible]
+
+
+async def _beside_others(call: Any) -> Any:
+    """Nobody sees for what its tasks wait: it may be a lock that another connection holds."""
+    import asyncio  # noqa: PLC0415 - as above
+
+    task = asyncio.ensure_future(call)
+    while not (await asyncio.wait([task], timeout=0.002))[0]:
+        wait_for_others()
+    return task.result()
 
 
 def causes(error: BaseException | None) -> Iterator[BaseException]:
