@@ -45,12 +45,11 @@ def cancel(work: Work) -> None:
                 known.add(scene.kind[:2])
         for scene, moment, _ in every if not isinstance(instance.system.storage, Files) else ():
             work.did["early"] += _cancelled(work, scene, [moment], tool=cancelled_unanswered) >= moment
-        shared = every if instance.system.shared else []
-        for scene, moment, _ in shared:
+        for scene, moment, _ in every if instance.system.shared else ():
             other = scene.call._replace(ticket=scene.call.ticket and Ticket(1000))
             if in_any_order(instance.system.model, scene.before, [[scene.call], [other]]):
                 work.did["beside another"] += _cancelled(work, scene, [moment], [other]) >= moment
-        for scene, moment, count in shared if "anyio" not in sys.modules else ():  # there, a cancelled task stays so
+        for scene, moment, count in every if "anyio" not in sys.modules else ():  # there, a cancelled task stays so
             for second in range(moment + 1, count + 1, 2):  # as the clean-up begins to wait
                 work.did["twice"] += _cancelled(work, scene, [moment, second]) >= second
 

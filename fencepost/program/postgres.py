@@ -17,30 +17,36 @@ from fencepost.program import tools
 
 URL = "postgresql:///queue"
 ASYNCPG = "prepare", "query", "bind", "bind_execute", "bind_execute_many", "execute"
-"""The methods by which it sends a statement. To prepare one takes its locks already."""
+"""The methods by which it sends a statement."""
 
 
-def at_statement(call: Callable[[], object], number: int, action: Callable[[Any], object]) -> None:
+def counts(con: Any, method: str, *, early: bool) -> bool:
+    """A statement counts once: as it is run, or ``early``, as it is prepared, which takes its locks already."""
+    prepared, con.prepares = getattr(con, "prepares", False), method == "prepare"
+    return not (prepared if early else con.prepares)
+
+
+def at_statement(call: Callable[[], object], number: int, action: Any, *, early: bool = False) -> None:
     """Make the call; before its statement of this number, the action gets the connection."""
     numbers, asyncpg = itertools.count(1), sys.modules.get("asyncpg.protocol")
     methods = [(asyncpg.Protocol, name) for name in ASYNCPG if asyncpg]
 
-    def asks(con: Any, really: Any, *arguments: Any, **options: Any) -> Any:
-        if next(numbers) == number:
+    def asks(con: Any, name: str, really: Any, /, *arguments: Any, **options: Any) -> Any:
+        if counts(con, name, early=early) and next(numbers) == number:
             action(con)
         return really(con, *arguments, **options)
 
     with contextlib.ExitStack() as stack:
         for kind, name in (*methods, (psycopg.Connection, "wait"), (psycopg.AsyncConnection, "wait")):
             stack.callback(setattr, kind, name, getattr(kind, name))
-            setattr(kind, name, functools.partialmethod(asks, getattr(kind, name)))
+            setattr(kind, name, functools.partialmethod(asks, name, getattr(kind, name)))
         stack.callback(time.sleep, 0.2)  # the server may still be at work
         call()
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
     """Make the call; before its statement of this number, make the other one."""
-    at_statement(call, number, lambda _con: other())
+    at_statement(call, number, lambda _con: other(), early=True)
 
 
 killed, both_halfway = tools.using(before_statement)

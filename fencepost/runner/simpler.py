@@ -25,6 +25,8 @@ def without_luck(work: Work, wrong: Wrong) -> Wrong:
     """How calls of the same time go wrong if two of them take fixed turns, or one is killed; if not, what was found."""
     model, calls = work.explored.system.model.large, wrong.calls
     errors = {done.reply for done in calls[-3:] if isinstance(done.reply, Raised)} - {LOCKED}
+    if errors and len(calls) <= 3:  # in the first round, they open their handles, too
+        return wrong
     with contextlib.suppress(Exception), work.instance as instance:
         for number in (number for number, done in enumerate(calls) if done.handle == 0):  # here a round begins
             program = tuple(done.call for done in calls[:number] if done.reply not in (LOCKED, NO_REPLY))

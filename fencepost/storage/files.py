@@ -185,7 +185,7 @@ def _overwrite(folder: Path, image: Image) -> None:
     if {*os.listdir(folder)} != image.keys() or not all(kept.content.startswith(SQLITE) for kept in image.values()):
         raise OSError("only files of SQLite can be changed under their readers")
     for name, kept in image.items():
-        with open(f"{folder}/{name}", "r+b", buffering=0) as file:
+        with open(bytes(folder / name), "r+b", buffering=0) as file:  # ``file_times`` does not watch bytes
             fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))  # it sees our own locks, too
             overwrite(file.fileno(), kept.content)
 

@@ -55,9 +55,10 @@ def connect_soon(connect: Callable[[], Any], *errors: type[Exception], why: Call
 
 
 class Asked(str):
-    """The place before a server is asked this; a hook of the system is another one."""
+    """The place before a server is asked this; ``early``: before it is prepared. A hook is another place."""
 
     __slots__ = ()
+    early = True
 
 
 class ServerClock:

@@ -6,15 +6,16 @@ from typing import Any
 
 from asyncpg.protocol import Protocol  # type: ignore[import-untyped]
 
-from fencepost.program.postgres import ASYNCPG, socket_of
-from fencepost.storage.own_server import LOOK_S, clock
+from fencepost.program.postgres import ASYNCPG, counts, socket_of
+from fencepost.storage.own_server import LOOK_S, Asked, clock
 from fencepost.storage.postgres import about_to_ask
 
 
 def _watched(ask: Callable[..., Any]) -> Callable[..., Any]:
     async def asked(self: Any, *arguments: Any, **options: Any) -> Any:
         process, query = self.get_server_pid(), (*arguments, *options.values())[ask.__name__ == "prepare"]
-        about_to_ask(socket_of(self), process, str(getattr(query, "query", query)))
+        if counts(self, ask.__name__, early=Asked.early):
+            about_to_ask(socket_of(self), process, str(getattr(query, "query", query)))
         with clock.asked(socket_of(self), process) as look:
             watch = asyncio.ensure_future(_again_and_again(look))
             try:

@@ -79,7 +79,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
 
     def hurry(self) -> None:
         """What is written need not last."""
-        self.file = os.open(self.path, os.O_RDWR)  # once it is closed, this process has no lock on the file any more
+        self.file = os.open(os.fsencode(self.path), os.O_RDWR)  # to close it ends all locks of this process on the file
         hurry(self.con)
 
     def write(self, state: Any) -> None:
