@@ -2,11 +2,11 @@
 
 import contextlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from fencepost.model.base import NO_REPLY, Done, Raised, same
 from fencepost.model.explore import Scene
-from fencepost.program.story import Step
+from fencepost.program.story import Cut
 from fencepost.storage.files import fault
 from fencepost.storage.sqlite import connect_unwatched
 from fencepost.system.instance import Instance, Moment
@@ -65,16 +65,11 @@ def _check_file(trial: Trial) -> None:
         raise wrong.having(clauses=system.clauses_on("tables made"))
 
 
-def judge_disturbed(
-    trial: Trial, scene: Scene, reply: object, what: str, told: Callable[[Done], Step] = lambda done: done
-) -> None:
-    """``what`` happened during the call. After an error, its change is there or not; any other reply must be right.
-
-    ``told``: what stands for the call in the program.
-    """
+def judge_disturbed(trial: Trial, scene: Scene, reply: object, what: str, cut: Cut | None = None) -> None:
+    """``what`` happened during the call. After an error, its change is there or not; any other reply must be right."""
     trial.story += [what] if what else []
     done = Done(scene.call, reply)
     if isinstance(reply, Raised) and not same(reply, scene.reply):
-        trial.judge(done._replace(reply=NO_REPLY), cut=told(done))
+        trial.judge(done._replace(reply=NO_REPLY), cut=cut or done)
     else:
-        trial.judge(done, concurrent=bool(what), cut=told(done))
+        trial.judge(done, concurrent=bool(what), cut=cut)

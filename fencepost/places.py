@@ -4,11 +4,15 @@ system names by itself. Whoever watches a storage calls ``reach``.
 
 import contextlib
 import itertools
-from collections.abc import Callable, Iterator
+import sys
+from collections.abc import Awaitable, Callable, Iterator
 from threading import get_ident
+from typing import Any
 
 OURS = "fencepost"
 """How the names of the threads begin that are not the library's own."""
+LOOK_S = 0.002
+"""So often, we look whether a call has to wait for others."""
 PATIENCE = 500
 """Whoever asks the same so often in a row waits for somebody else."""
 
@@ -81,3 +85,16 @@ def at_place(number: int, action: Callable[[str], object]) -> contextlib.Abstrac
     """``action`` gets the name of the place of this number, counted from 0."""
     numbers = itertools.count()
     return watched(lambda place: action(place) if next(numbers) == number else None)
+
+
+async def looking(look: Callable[[], object], call: Awaitable[Any]) -> Any:
+    """What the coroutine returns; while it waits, ``look`` is called again and again."""
+
+    def later() -> Any:
+        return sys.modules["asyncio"].get_running_loop().call_later(LOOK_S, lambda: (look(), timers.append(later())))
+
+    timers: Any = [later()]
+    try:
+        return await call
+    finally:
+        timers[-1].cancel()

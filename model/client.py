@@ -12,23 +12,8 @@ BAD_LINE, CONFLICT, GAP = Raised("BadLine"), Raised("Conflict"), Raised("Gap")
 EVENT = re.compile(rb"EVENT (0|[1-9][0-9]*) (0|-?[1-9][0-9]*)\n")
 FAR = 10**50
 """A seq that fits into a line, and into no column."""
-NO_LINES = (
-    b"",
-    b"\n",
-    b"EVENT 0 0",
-    b"EVENT 0 0\r\n",
-    b"EVENT 00 0\n",
-    b"EVENT 0 -0\n",
-    b"EVENT 0 +7\n",
-    b"EVENT 0 07\n",
-    b"EVENT 0 1001\n",
-    b"EVENT 0 -1001\n",
-    b"EVENT -1 0\n",
-    b"EVENT  0 0\n",
-    b"EVENT 0 0 \n",
-    b"EVENT 0 0\n\n",
-    b"event 0 0\n",
-)
+NO_NUMBERS = b"00 0", b"0 -0", b"0 +7", b"0 07", b"0 1001", b"0 -1001", b"-1 0", b" 0 0", b"0 0 ", b"0 0\n"
+NO_LINES = b"", b"\n", b"EVENT 0 0", b"EVENT 0 0\r\n", *(b"EVENT %b\n" % each for each in NO_NUMBERS), b"event 0 0\n"
 
 
 class Checkpoint(NamedTuple):

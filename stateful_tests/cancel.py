@@ -23,8 +23,10 @@ from fencepost.storage.files import Files
 from fencepost.system.trial import Trial
 from fencepost.system.work import Work, by_operation
 
-parts = partial(by_operation, waits=True)
+coroutines = partial(by_operation, waits=True)
 SCENES, WAITS, PATIENCE_S = 12, 30, 0.5
+CANCELLED = "tasks cancelled"
+"""What is counted; and the part of other techniques that does it, too."""
 NEVER = 10**6
 """No call waits so often."""
 
@@ -36,10 +38,10 @@ def cancel(work: Work) -> None:
             if instance.system.waits(scene.call.function):
                 moments = _cancelled(work, scene, [NEVER])
                 instance.close()
-                instance.usual |= instance.left or set()
+                instance.loops.usual |= instance.loops.left or set()
                 step = 2 if scene.kind[:2] in known else 1  # the beginning and the end of a wait mostly agree
                 for moment in range(step, moments + 1, step):
-                    work.did["tasks cancelled"] += 1
+                    work.did[CANCELLED] += 1
                     count = _cancelled(work, scene, [moment])
                     every += [(scene, moment, count)] if step == 1 else []
                 known.add(scene.kind[:2])
@@ -57,18 +59,20 @@ def cancel(work: Work) -> None:
 def within(disturb: Callable[[Work, Scene], None], work: Work) -> None:
     """Let another technique disturb calls whose tasks are cancelled, too, at the end of each wait."""
     with work.instance as instance:
-        scenes = [each for each in work.explored.short if instance.system.waits(each.call.function)]
-        changes = {each.call.function: each for each in reversed(scenes) if each.after != each.before}
-        for scene in filter(
-            instance.reaches, work.chance.sample([*changes.values()], ceil(len(changes) * min(1, work.effort)))
-        ):
+        changes = {each.call.function: each for each in reversed(work.explored.short) if each.after != each.before}
+        scenes = [each for name, each in changes.items() if instance.system.waits(name) and instance.reaches(each)]
+        for scene in work.chance.sample(scenes, ceil(len(scenes) * min(1, work.effort))):
             for moment in range(2, 2 * WAITS, 2):
+                try:
+                    _cancelled(work, scene, [moment])
+                except Wrong:
+                    break  # ``cancel`` tells it
                 call = Cancelled(*scene.call)
                 for call.moment, call.patience_s in ((moment, 0), (moment, PATIENCE_S)):
                     with nullcontext() if call.patience_s else suppress(Wrong):  # as below
                         disturb(work, scene._replace(call=call))
                         break
-                work.did["tasks cancelled"] += call.came
+                work.did[CANCELLED] += call.came
                 if not call.came:
                     break
 
@@ -78,7 +82,7 @@ def _cancelled(work: Work, scene: Scene, moments: list[int], others: Sequence[Ca
     for patience_s in (0, PATIENCE_S):
         trial = Trial(instance := work.instance, scene)
         instance.open_two()
-        instance.left = set()
+        instance.loops.left = None if work.part == CANCELLED else set()
         count, cut = instance.disturbed(tool, moments, scene.call, others, patience_s)
         if isinstance(cut.done.reply, Raised):
             cut = cut._replace(done=Done(scene.call, NO_REPLY))
@@ -87,7 +91,7 @@ def _cancelled(work: Work, scene: Scene, moments: list[int], others: Sequence[Ca
                 work.did["swallowed the cancellation"] += cut.done.reply != NO_REPLY
                 trial.judge(*cut.calls, cut=cut)
                 trial.go_on(handles=(1, 0))
-            if left := min(instance.left, default=""):
+            if left := min(instance.loops.left or (), default=""):
                 trial.story.append(left)
                 raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
             return count

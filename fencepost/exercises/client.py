@@ -15,21 +15,6 @@ MODEL = STORE
 TABLES = Tables(State, checkpoint=Checkpoint, ledger=Entry)
 CONTRACT = Path(__file__).parents[1] / "contracts" / "client.md"
 POWER_CUT = "durable"
-CLAUSES = {
-    "open": "new-store",
-    "apply_event": "new-event known-event conflict gap",
-    "consume_line": "ack no-ack bad-line",
-    "receive": "session bad-line-ends refused-ends",
-    "tables made": "whole-store",
-    "tidy": "own-process",
-    "interrupt": "interrupts",
-    "blocked": "rollback",
-    "interleave": "write-lock",
-    "crowd": "write-lock",
-    "kill": "exit committed",
-    "power_cut": "power-cut",
-    "syscalls": "exit committed",
-}
 client: Any = None
 """The module under test."""
 latest = ["127.0.0.1", 0]

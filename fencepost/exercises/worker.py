@@ -14,23 +14,6 @@ MODEL = QUEUE
 TABLES = Tables(State, numbered=["jobs", "redrives"], jobs=Job, redrives=Audit)
 CONTRACT = Path(__file__).parents[1] / "contracts" / "worker.md"
 POWER_CUT = "durable"
-CLAUSES = {
-    "open": "settings",
-    "enqueue": "enqueue enqueue-again",
-    "claim": "buried first-due claim",
-    "finish": "ticket lease-end outcomes no-retry-left",
-    "redrive": "redrive only-dead",
-    "run_once": "run-order answers stale",
-    "tables made": "both-tables",
-    "tidy": "own-process",
-    "interrupt": "interrupts",
-    "blocked": "lent-connection",
-    "interleave": "one-transaction",
-    "crowd": "one-transaction",
-    "kill": "killed",
-    "power_cut": "power-cut",
-    "syscalls": "killed",
-}
 ON_A_SERVER = {"MODEL": replace(QUEUE, skips=True), "CONTRACT": None}
 """What is different for a solution that keeps its queue there: the contract speaks of a file."""
 worker: Any = None

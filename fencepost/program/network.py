@@ -10,6 +10,7 @@ import re
 import select
 import socket
 from collections.abc import Callable, Iterator
+from functools import partialmethod
 from typing import Any
 
 from fencepost.program import tools
@@ -31,17 +32,11 @@ def sending(instead: Callable[[socket.socket, bytes], object]) -> Iterator[None]
     kind: Any = socket.socket
     originals = send, sendall, sendmsg = kind.send, kind.sendall, kind.sendmsg
 
-    def watched(really: Callable[..., Any]) -> Callable[..., Any]:
-        def sends(line: socket.socket, data: Any, *flags: int) -> Any:
-            packet = bytes(data)
-            return len(packet) if instead(line, packet) else really(line, data, *flags)
+    def sends(line: socket.socket, really: Callable[..., Any], data: Any, *flags: int) -> Any:
+        return len(packet) if instead(line, packet := bytes(data)) else really(line, data, *flags)
 
-        return sends
-
-    def sends_parts(line: socket.socket, parts: Any, *more: Any) -> int:
-        return sendmsg(line, parts, *more) if more else line.send(b"".join(parts))
-
-    kind.send, kind.sendall, kind.sendmsg = watched(send), watched(sendall), sends_parts
+    kind.send, kind.sendall = partialmethod(sends, send), partialmethod(sends, sendall)
+    kind.sendmsg = lambda line, parts, *more: sendmsg(line, parts, *more) if more else line.send(b"".join(parts))
     try:
         yield
     finally:

@@ -266,8 +266,9 @@ def lanes(subject: Any, story: Iterable[Step]) -> Iterator[tuple[int, str]]:
         if isinstance(step, str):
             yield -1, step
         else:
-            for done in (step,) if isinstance(step, Done) else step.calls:
-                yield done.handle, told(subject, done)
+            yield from (
+                (done.handle, told(subject, done)) for done in (step.calls if isinstance(step, Cut) else [step])
+            )
 
 
 def told(subject: Any, step: Step) -> str:

@@ -103,15 +103,12 @@ def beside(
 
     def stand_still() -> None:
         goes_on.wait()
-        _wait_for(over.wait)
-
-    def ended(seconds: float) -> bool:
-        thread.join(seconds)
-        return not thread.is_alive()
+        any(over.wait(0.001) for _ in until_quiet())  # if nothing goes on, somebody waits for this thread
 
     def begin() -> None:
         thread.start()
-        _wait_for(ended)
+        for _ in itertools.takewhile(lambda _: thread.is_alive(), until_quiet()):
+            thread.join(0.001)
         goes_on.set()
 
     thread = threading.Thread(target=lambda: at_return(other, stop, stand_still))
@@ -122,11 +119,6 @@ def beside(
         over.set()
         if thread.ident:
             thread.join()
-
-
-def _wait_for(over: Callable[[float], object]) -> None:
-    """Until that is true, or nothing goes on: then somebody waits for this thread."""
-    any(over(0.001) for _ in until_quiet())
 
 
 def at_once(call: Callable[[], object], other: Callable[[], object]) -> None:

@@ -31,8 +31,8 @@ from fencepost.errors import NoSystem, NotHere, TimeUp, Wrong
 from fencepost.program.deployment import EVENTS
 from fencepost.runner import WHOLE, Check, Result, Variants, fit
 from fencepost.runner.simpler import undisturbed, without_luck
-from fencepost.runner.techniques import CANCELLED, TECHNIQUES, Technique, in_turn
-from fencepost.stateful_tests.cancel import within
+from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
+from fencepost.stateful_tests.cancel import CANCELLED, within
 from fencepost.stateful_tests.replay import repeat
 from fencepost.storage.files import ours, own_folder
 from fencepost.system.current_call import clear, current

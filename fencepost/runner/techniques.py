@@ -2,28 +2,17 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
+from importlib import import_module
 from operator import itemgetter
 from typing import NamedTuple
 
 from fencepost.chaos import crowd, forks, kill, power_cut, server, syscalls, workers
 from fencepost.model.explore import Scene
 from fencepost.program.deployment import EVENTS
-from fencepost.stateful_tests import (
-    answers,
-    blocked,
-    cancel,
-    clauses,
-    interleave,
-    interrupt,
-    programs,
-    replay,
-    threads,
-    tidy,
-)
+from fencepost.stateful_tests import answers, blocked, clauses, interleave, interrupt, programs, replay, threads, tidy
+from fencepost.stateful_tests.cancel import CANCELLED, cancel, coroutines
 from fencepost.system.jobs import Jobs
 from fencepost.system.work import Explored, Work, by_operation
-
-CANCELLED = "tasks cancelled"
 
 
 class Technique(NamedTuple):
@@ -49,30 +38,28 @@ class Technique(NamedTuple):
     in_scene: Callable[[Work, Scene], None] | None = None
 
 
+_drawn = partial(Technique, prepare=lambda _: import_module("hypothesis"))
+_whole = partial(Technique, explores=False, whole=True)
 TECHNIQUES: Mapping[str, Technique] = {
     "answers": Technique(answers.answers, answers.parts),
     "blocked": Technique(blocked.blocked, in_scene=blocked.in_scene),
-    "cancel": Technique(cancel.cancel, cancel.parts),
+    "cancel": Technique(cancel, coroutines),
     "clauses": Technique(clauses.clauses, clauses.parts, explores=False, first=True),
     "interleave": Technique(interleave.interleave, races=True, in_scene=interleave.in_scene),
     "interrupt": Technique(interrupt.interrupt, interrupt.parts),
-    "programs": Technique(programs.programs, lambda _: [*"1234"], sequential=True, prepare=programs.prepare),
+    "programs": _drawn(programs.programs, lambda _: [*"1234"], sequential=True),
     "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
     "threads": Technique(threads.threads, threads.parts),
     "tidy": Technique(tidy.tidy, tidy.parts, prepare=lambda explored: explored.large),
-    "versions": Technique(programs.versions, programs.pairs, prepare=programs.prepare),
+    "versions": _drawn(programs.versions, programs.pairs),
     "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True),
     "forks": Technique(forks.forks, forks.parts),
     "kill": Technique(kill.kill, kill.parts),
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"]),
     "server": Technique(server.server, server.parts, in_scene=server.in_scene),
     "syscalls": Technique(syscalls.syscalls, syscalls.parts),
-    "together": Technique(workers.together, lambda _: ["1"], explores=False, whole=True),
-    **{
-        name: Technique(partial(workers.disturb, name), partial(workers.parts, name), explores=False, whole=True)
-        for name in EVENTS
-    },
-}
+    "together": _whole(workers.together, lambda _: ["1"]),
+} | {name: _whole(partial(workers.disturb, name), partial(workers.parts, name)) for name in EVENTS}
 
 
 def in_turn(explored: Explored) -> list[tuple[str, str]]:
@@ -84,6 +71,6 @@ def in_turn(explored: Explored) -> list[tuple[str, str]]:
         if not (technique.races and explored.system.alone)
         if not (technique.sequential and explored.system.plain)  # ``repeat`` does that
         if (parts := [*technique.parts(explored)])
-        for turn, part in enumerate([*parts, CANCELLED] if technique.in_scene and cancel.parts(explored) else parts)
+        for turn, part in enumerate([*parts, CANCELLED] if technique.in_scene and coroutines(explored) else parts)
     ]
     return [(name, part) for *_, name, part in sorted(checks, key=itemgetter(0, 1, 2))]

@@ -206,13 +206,11 @@ def _content(path: str, mode: int) -> bytes:
         return os.fsencode(os.readlink(path))
     if stat.S_ISDIR(mode):
         return b""
-    if mode & stat.S_IRUSR:
+    with contextlib.ExitStack() as stack:
+        if not mode & stat.S_IRUSR:
+            os.chmod(path, mode | stat.S_IRUSR)
+            stack.callback(os.chmod, path, mode)
         return Path(path).read_bytes()
-    os.chmod(path, mode | stat.S_IRUSR)
-    try:
-        return Path(path).read_bytes()
-    finally:
-        os.chmod(path, mode)
 
 
 def _remove(folder: Path) -> None:

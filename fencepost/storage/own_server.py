@@ -30,8 +30,6 @@ PR_SET_PDEATHSIG, START_S = 1, 30
 LIBRARY = "vendor/libfaketime/src/libfaketime.so.1"
 WIDTH = 30
 """That of a line in the file that says what time it is."""
-LOOK_S = 0.002
-"""So often, we look whether the server makes us wait."""
 INSTANT_NS = 1000
 """The time between a statement and what comes before and after it: the smallest that PostgreSQL knows."""
 
@@ -116,8 +114,6 @@ class ServerClock:
         ours.add(process.pid)
         return process
 
-    # --- what is in the file ------------------------------------------------------------------------------------------
-
     def _write(self, text: str) -> None:
         """Libfaketime reads the first line without a ``#``. So the other one is written, and then a single letter: who
         reads meanwhile finds the old time or the new one.
@@ -149,13 +145,11 @@ class ServerClock:
         text = second if first[:1] == b"#" else first
         return max(0, Leading.clock.really_ns() + round(float(text) * 1e9) - _now_ns()) if text[:1] in b"+-" else 0
 
-    # --- when it goes on ----------------------------------------------------------------------------------------------
-
     def settle(self) -> None:
         """This process runs the check, and nobody else is at work any more."""
         self.owner = os.getpid()
         if self.file and Leading.clock:
-            self._pass(self.ahead_ns())
+            Leading.clock.wait(self.ahead_ns() / 1e9)
             self.stand_still()
 
     @contextlib.contextmanager
@@ -166,7 +160,7 @@ class ServerClock:
         if not (self.file and Leading.clock):  # if Python's time goes on as ever, the server's does, too
             yield lambda: None
             return
-        self._pass(INSTANT_NS)
+        (python := Leading.clock).wait(INSTANT_NS / 1e9)
         if os.getpid() == self.owner:
             self.stand_still()
         elif not self.ahead_ns():  # another copy may have let it go on
@@ -175,7 +169,7 @@ class ServerClock:
         try:
             yield lambda: self.go_on(began) if _waits(line, backend) else None
         finally:
-            self._pass(self.ahead_ns() + INSTANT_NS)
+            python.wait((self.ahead_ns() + INSTANT_NS) / 1e9)
 
     def going_on(self, answer: Generator[Any, Any, Any], line: Any, backend: int) -> Generator[Any, Any, Any]:
         """The same for what psycopg does; each time that nothing has come, it sends ``Ready.NONE``, which is 0."""
@@ -188,12 +182,6 @@ class ServerClock:
                         look()
             except StopIteration as end:
                 return end.value
-
-    @staticmethod
-    def _pass(nanoseconds: int) -> None:
-        """Let so much of Python's time go by."""
-        if Leading.clock:
-            Leading.clock.wait(nanoseconds / 1e9)
 
 
 def _now_ns() -> int:

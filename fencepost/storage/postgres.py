@@ -21,11 +21,11 @@ import psutil
 import psycopg
 
 from fencepost.errors import NoSystem
-from fencepost.places import reach
+from fencepost.places import LOOK_S, reach
 from fencepost.program import postgres
 from fencepost.program.postgres import lock, relations, shut
 from fencepost.program.tools import ANSWER
-from fencepost.storage.own_server import LOOK_S, Asked, clock
+from fencepost.storage.own_server import Asked, clock
 from fencepost.storage.postgres_server import GIVEN, Unwatched, await_server, connected, manage, pair, server
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import Watch
@@ -38,29 +38,7 @@ TOGETHER_S = 0.01
 EXPECT_ONE = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
 """What ANALYZE does if there is one row in each table; PostgreSQL's own tables have smaller numbers."""
 
-FORM = """
-SELECT coalesce(array_agg(line ORDER BY line COLLATE "C"), '{}') FROM (
-    SELECT concat_ws(' ', 'schema', nspname) AS line FROM pg_namespace WHERE oid >= 16384
-    UNION ALL SELECT concat_ws(' ', relkind, oid::regclass, relpersistence, CASE
-        WHEN relkind IN ('i', 'I') THEN pg_get_indexdef(oid)
-        WHEN relkind IN ('v', 'm') THEN pg_get_viewdef(oid) END)
-        FROM pg_class WHERE oid >= 16384 AND relnamespace <> 'pg_toast'::regnamespace AND relpersistence <> 't'
-    UNION ALL SELECT concat_ws(' ', attrelid::regclass, attname, format_type(atttypid, atttypmod), attnotnull,
-        attidentity, attgenerated, pg_get_expr(adbin, adrelid))
-        FROM pg_class AS relation JOIN pg_attribute ON attrelid = relation.oid
-        LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
-        WHERE relation.oid >= 16384 AND relkind IN ('r', 'p', 'c') AND attnum > 0 AND NOT attisdropped
-    UNION ALL SELECT concat_ws(' ', conrelid::regclass, contypid::regtype, conname, pg_get_constraintdef(oid))
-        FROM pg_constraint WHERE oid >= 16384
-    UNION ALL SELECT concat_ws(' ', tgenabled, pg_get_triggerdef(oid)) FROM pg_trigger
-        WHERE oid >= 16384 AND NOT tgisinternal
-    UNION ALL SELECT concat_ws(' ', oid::regprocedure, prorettype::regtype, prosrc) FROM pg_proc WHERE oid >= 16384
-    UNION ALL SELECT concat_ws(' ', oid::regtype, typtype) FROM pg_type WHERE oid >= 16384
-    UNION ALL SELECT concat_ws(' ', enumtypid::regtype, enumsortorder, enumlabel) FROM pg_enum
-    UNION ALL SELECT concat_ws(' ', 'large object', loid, pageno, data) FROM pg_largeobject
-) AS lines"""
-"""What somebody has made in a database."""
-
+FORM = Path(__file__).with_name("postgres_form.sql").read_text()
 NOW = r"(\b(now|(clock|statement|transaction)_timestamp)\s*\(\s*\)|\b(current_|local)(timestamp|time|date)\b)"
 RECKONS = re.compile(rf"[-+<>]\s*=?\s*{NOW}|{NOW}\s*[-+<>]", re.IGNORECASE)
 """What a statement says that compares something with the server's time, or works out another time."""

@@ -1,13 +1,13 @@
 """Each statement that asyncpg sends is a place, too. Import this before the library under test."""
 
-import asyncio
 from collections.abc import Callable
 from typing import Any
 
 from asyncpg.protocol import Protocol  # type: ignore[import-untyped]
 
+from fencepost.places import looking
 from fencepost.program.postgres import ASYNCPG, counts, socket_of
-from fencepost.storage.own_server import LOOK_S, Asked, clock
+from fencepost.storage.own_server import Asked, clock
 from fencepost.storage.postgres import about_to_ask
 
 
@@ -17,19 +17,9 @@ def _watched(ask: Callable[..., Any]) -> Callable[..., Any]:
         if counts(self, ask.__name__, early=Asked.early):
             about_to_ask(socket_of(self), process, str(getattr(query, "query", query)))
         with clock.asked(socket_of(self), process) as look:
-            watch = asyncio.ensure_future(_again_and_again(look))
-            try:
-                return await ask(self, *arguments, **options)
-            finally:
-                watch.cancel()
+            return await looking(look, ask(self, *arguments, **options))
 
     return asked
-
-
-async def _again_and_again(look: Callable[[], None]) -> None:
-    while True:
-        await asyncio.sleep(LOOK_S)
-        look()
 
 
 for name in ASYNCPG:

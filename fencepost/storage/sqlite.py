@@ -17,7 +17,7 @@ from functools import partial
 from sqlite3 import Connection
 from typing import Any
 
-from fencepost.places import OURS, here, reach, watch_this_thread
+from fencepost.places import OURS, here, reach, replaced, watch_this_thread
 from fencepost.program.tools import is_data
 from fencepost.storage.sql_time import follow_python
 
@@ -100,15 +100,9 @@ def _statement(database: ctypes.c_void_p, text: str) -> None:
 class _Connection(sqlite3.Connection):
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
-        own = getattr(self, "autocommit", True)  # if False, from Python 3.12 on, there always is a transaction
-        if own is False:  # some settings cannot be changed in one
-            self.autocommit = True
-        for name, value in Watch.pinned.items():
-            if value:
-                super().execute(f"PRAGMA {name} = {value}").fetchall()
-        if own is False:
-            self.autocommit = False
-        if Watch.pinned:
+        if Watch.pinned:  # without autocommit, there always is a transaction: some settings cannot be changed in one
+            with replaced(self, "autocommit", value=True) if hasattr(self, "autocommit") else contextlib.nullcontext():
+                super().executescript("".join(f"PRAGMA {name} = {it};" for name, it in Watch.pinned.items() if it))
             self.set_authorizer(_keep_pinned)
         # The first field of the object is the connection of SQLite's library.
         self.statement = partial(_statement, ctypes.c_void_p.from_address(id(self) + object.__basicsize__))

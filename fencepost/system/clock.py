@@ -28,22 +28,12 @@ START = datetime(2030, 1, 1, tzinfo=UTC).timestamp()
 """When every program begins."""
 
 
-_really_sleep = time.sleep
-
-
 class _Sleep(threading.local):
-    instead: Callable[[float], None] | None = None
+    instead: Callable[[float], None] | None = None  # threads of the library sleep as ever
 
 
-_here = _Sleep()
-
-
-def _sleep(seconds: float) -> None:
-    """Takes the place of ``time.sleep``. Threads of the library sleep as ever."""
-    (_here.instead or _really_sleep)(seconds)
-
-
-time.sleep = _sleep  # type: ignore[assignment]  # it would take any number
+_really_sleep, _here = time.sleep, _Sleep()
+time.sleep = lambda seconds: (_here.instead or _really_sleep)(seconds)  # type: ignore[arg-type]  # noqa: PLW0108
 
 
 def hurry(loop: Any, call: Any) -> None:

@@ -7,26 +7,25 @@ import os
 import re
 import sqlite3
 import sys
-import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from pathlib import Path
-from threading import get_ident
 from typing import Any, Self
 
 from fencepost.errors import NoSystem, TimeUp, Wrong
 from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, Ticket, follow, one_by_one, steps
 from fencepost.model.explore import Scene, way
-from fencepost.places import OURS, here, replaced, wait_for_others, watch_this_thread, watched
+from fencepost.places import OURS, here, looking, replaced, wait_for_others, watch_this_thread, watched
 from fencepost.program import story
 from fencepost.program.tools import cancelled
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
-from fencepost.system.clock import START, Clock, hurry
+from fencepost.system.clock import START, Clock
 from fencepost.system.current_call import under_way
 from fencepost.system.load import System
+from fencepost.system.loops import Loops
 from fencepost.system.undisturbed.examples import Example
 from fencepost.system.undisturbed.plain import plain
 
@@ -60,8 +59,7 @@ class Instance:
         self.handles: dict[int, Any] = {}
         self.threads: dict[int, ThreadPoolExecutor] = {}
         """Of the further handles, if they are used in threads of their own."""
-        self.loops: dict[int, Any] = {}
-        """By thread, while it has handles: the ``asyncio.Runner`` of its coroutines."""
+        self.loops = Loops()
         self.uses_threads = not system.solution
         """Whether they are: as in another process, their calls can wait, and a library may keep something for each
         thread. The solution of an exercise keeps nothing: there, it would only take longer.
@@ -74,9 +72,6 @@ class Instance:
         """That which uses the handles: a copy of it calls ``forked`` first."""
         self.tickets: dict[Ticket, object] = {}
         self.moments: dict[tuple[Call, ...], Moment] = {}
-        self.left: set[str] | None = None
-        self.usual = set[str]()
-        """What is left when all handles are closed, if somebody looks; and what always is."""
         self.longest_sleep_s = 0.0
         self.tells: Callable[..., list[str]] = story.program
         """Makes a program of what was done."""
@@ -217,7 +212,7 @@ class Instance:
         if number not in self.handles:
             with under_way("open('queue.db')"):
                 handle, waits = (function := self.system.subject.open)(self.path), self.system.waits("open")
-                handle = self.handles[number] = self.awaited(handle) if waits else handle
+                handle = self.handles[number] = self.loops.awaited(handle) if waits else handle
             must = inspect.isawaitable(handle) and not type(handle).__module__.startswith("redis.")  # those need not
             if waits and must and not self.moments and "await" not in inspect.getsource(function):
                 raise NoSystem(f"{story.line_of(function)}: open returns something that must be awaited there")
@@ -231,48 +226,13 @@ class Instance:
             number, handle = self.handles.popitem()
             self._in_its_thread(number, self._close, handle)
         for number in [0, *self.threads] if self.loops else []:
-            self._in_its_thread(number, self._end_loop)
+            self._in_its_thread(number, self.loops.end, self.system.storage, self.folder)
         while self.threads:
             self.threads.popitem()[1].shutdown()
 
     def _close(self, handle: Any) -> None:
         with under_way(f"{REUSED * self.reused}close(q)"), contextlib.suppress(*[Exception] * self.reused):
-            self.awaited(self.system.subject.close(handle))
-
-    def awaited(self, value: Any) -> Any:
-        """What a function has returned; if that must be awaited, what comes of it."""
-        if not inspect.isawaitable(value):
-            return value
-        import asyncio  # noqa: PLC0415 - it takes long, and few need it
-
-        if get_ident() not in self.loops:
-            self.loops[get_ident()] = asyncio.Runner()
-        loop = self.loops[get_ident()].get_loop()
-        hurry(loop, task := asyncio.ensure_future(value, loop=loop))
-        return loop.run_until_complete(task)
-
-    def _end_loop(self) -> None:
-        if get_ident() in self.loops:
-            if self.left is not None:
-                self.left |= self.awaited(self._still_at_work())
-            with under_way("asyncio.run(main())"):  # it ends once its tasks have
-                self.loops.pop(get_ident()).close()
-
-    async def _still_at_work(self) -> set[str]:
-        """What does not end within half a second, unless it never does."""
-        import asyncio  # noqa: PLC0415 - as above
-
-        left, storage, ours = set[str](), self.system.storage, (OURS, "MainThread", "asyncio_", "AnyIO")
-        for _ in range(50):
-            is_left = {
-                "a task is left": len(asyncio.all_tasks()) > 1,
-                "a thread is left": not all(each.name.startswith(ours) for each in threading.enumerate()),
-                "a session is left on the server": hasattr(storage, "is_used") and storage.is_used(self.folder),
-            }
-            if not (left := {what for what, is_so in is_left.items() if is_so} - self.usual):
-                break
-            await asyncio.sleep(0.01)
-        return left
+            self.loops.awaited(self.system.subject.close(handle))
 
     def in_thread(self, number: int, function: Callable[..., Any], *arguments: object) -> Future[Any]:
         """Begin it in the thread of this further handle."""
@@ -300,7 +260,7 @@ class Instance:
         if call.function == "wait":
             self.clock.wait(*call.arguments)
             if hasattr(self.system.subject, "wait"):
-                self.awaited(self.system.subject.wait(self.path, *call.arguments))
+                self.loops.awaited(self.system.subject.wait(self.path, *call.arguments))
                 Leading.behind_s += call.arguments[0]
             return None
         if isinstance(call, story.Cancelled):
@@ -320,7 +280,7 @@ class Instance:
             opened = self._handle(handle)
             hurrying = contextlib.nullcontext() if self.system.solution else self.clock.hurrying(self.longest_sleep_s)
             with under_way(f"{REUSED * self.reused}{call}"), hurrying:
-                reply = self.awaited(self._begun(call, opened))
+                reply = self.loops.awaited(self._begun(call, opened))
         except (KeyboardInterrupt, SystemExit, TimeUp, NoSystem):  # ours, or one that no call may raise
             raise
         except BaseException as error:  # noqa: BLE001 - whatever it is, it is a reply
@@ -350,7 +310,9 @@ class Instance:
         with under_way(f"{tool.__name__}({call})"):
             scope = sys.modules["anyio"].CancelScope if scopes else None
             options = {"other": other if others else None, "patience_s": patience_s, "scope": scope}
-            count = self.awaited(_beside_others(tool(first, *moments, **options)))
+            count = self.loops.awaited(
+                looking(wait_for_others, tool(first, *moments, **options))
+            )  # for a lock, perhaps
         self.making.remove(cut)
         return count, cut._replace(done=made[0], others=made[1:])
 
@@ -402,7 +364,7 @@ class Instance:
         if not self.observes:
             return tuple(self.call(call, -self.keeps) for call in self.system.model.probes)
         with under_way("observe('queue.db')"), contextlib.nullcontext() if self.keeps else contextlib.closing(self):
-            seen = self.awaited(self.system.subject.observe(self.path))
+            seen = self.loops.awaited(self.system.subject.observe(self.path))
             return plain(seen) if self.system.plain else seen
 
     def views(self, state: Any) -> Sequence[Any]:
@@ -414,16 +376,6 @@ class Instance:
             ways = ((step, replies) for before, replies in possible for step in steps(self.system.model, before, call))
             possible = [(after, (*replies, reply)) for (after, reply), replies in ways]
         return [replies for _, replies in possible]
-
-
-async def _beside_others(call: Any) -> Any:
-    """Nobody sees for what its tasks wait: it may be a lock that another connection holds."""
-    import asyncio  # noqa: PLC0415 - as above
-
-    task = asyncio.ensure_future(call)
-    while not (await asyncio.wait([task], timeout=0.002))[0]:
-        wait_for_others()
-    return task.result()
 
 
 def causes(error: BaseException | None) -> Iterator[BaseException]:

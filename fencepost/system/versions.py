@@ -4,13 +4,14 @@ import os
 import pickle
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 from multiprocessing.connection import Connection
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from fencepost.errors import NoSystem, Wrong
+from fencepost.errors import NoSystem
 from fencepost.model.base import Call, Ticket
 from fencepost.program.story import with_versions
 from fencepost.program.tools import packages
@@ -84,10 +85,8 @@ def _serve(pipe: Connection, file: str) -> None:
 
 
 if __name__ == "__main__":
-    with Connection(int(sys.argv[2])) as pipe:
+    with Connection(int(sys.argv[2])) as pipe, suppress(BrokenPipeError):  # nobody asks any more
         try:
             _serve(pipe, sys.argv[1])
-        except EOFError:
-            pass
-        except (Exception, Wrong) as error:  # noqa: BLE001 - whatever it is, the process that asks raises it
+        except Exception as error:  # noqa: BLE001 - whatever it is, the process that asks raises it
             pipe.send(NoSystem(f"{type(error).__name__}: {error}"))

@@ -4,6 +4,7 @@ import contextlib
 import inspect
 import pickle
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
@@ -32,20 +33,15 @@ MOST = 3
 """So many examples are taken of one type."""
 
 
+@dataclass(frozen=True)
 class Example:
-    """A value that cannot be hashed, such as a dict. Each call gets a copy."""
+    """A value that cannot be hashed, such as a dict, and is known by its text. Each call gets a copy."""
 
-    def __init__(self, value: object) -> None:
-        self.value = value
+    text: str
+    value: object = field(compare=False)
 
     def __repr__(self) -> str:
-        return repr(self.value)
-
-    def __hash__(self) -> int:
-        return hash(repr(self))
-
-    def __eq__(self, other: object) -> bool:
-        return repr(self) == repr(other)
+        return self.text
 
 
 Choices = Sequence[object] | str
@@ -90,7 +86,7 @@ def _choices(function: Any, others: Mapping[str, object]) -> Iterator[Choices]:
             raise NoSystem(f"{line}: {name}: {each.name} needs {told}, or the name of the function that returns it")
         if not several:
             raise NoSystem(f"{line}: {name}: write an example of {each.name}, as its type says too little")
-        yield [value if _can_be_hashed(value) else Example(value) for value in several]
+        yield [value if _can_be_hashed(value) else Example(repr(value), value) for value in several]
 
 
 def _can_be_hashed(value: object) -> bool:

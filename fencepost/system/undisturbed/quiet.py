@@ -2,13 +2,14 @@
 times. What their answers share is what the system promises.
 """
 
+import contextlib
 import itertools
 import os
 import signal
 import time
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from multiprocessing.connection import Connection
 from typing import Any, NamedTuple
 
@@ -109,23 +110,17 @@ def _serve(system: System, later_s: float, pipe: Connection) -> None:
             if later_s and (sequences := getattr(begin.image, "sequences", ())):  # a server may leave out numbers
                 image = begin.image._replace(sequences=dict.fromkeys(sequences, (1000, True)))
                 instance.moments[()] = replace(begin, image=image)
-            answers: dict[object, tuple[object]] = {}
-            while True:
-                try:
-                    question = pipe.recv()
-                except EOFError:  # nobody will ask any more
-                    return
-                signal.alarm(PATIENCE_S)
-                if question not in answers:
+            answered = cache(partial(_answer, instance))
+            with contextlib.suppress(EOFError):  # nobody will ask any more
+                while question := pipe.recv():
+                    signal.alarm(PATIENCE_S)
                     with when_waiting(partial(_wait, pipe, itertools.count())):
                         try:
-                            answer = _answer(instance, *question)
-                        except Exception:  # noqa: BLE001 - a check may have killed the server of both
+                            answered(*question)
+                        except Exception:  # noqa: BLE001 - a check may have killed the server of both: once more
                             system.storage.recover()
-                            answer = _answer(instance, *question)
-                    answers[question] = (answer,)
-                pipe.send(answers[question])
-                signal.alarm(0)
+                        pipe.send((answered(*question),))
+                    signal.alarm(0)
 
 
 def _wait(pipe: Connection, times: Iterator[int]) -> None:
