@@ -67,9 +67,7 @@ def _table(names: list[str], taken: list[Taken]) -> Iterator[str]:
     if taken[0].keys() >= JOB:
         rows["a whole job"] = sorted(JOB)
     for name, parts in rows.items():
-        first, *others = (
-            sum(median(each[part]) for part in parts) if each.keys() >= {*parts} else None for each in taken
-        )
+        first, *others = (sum(median(it[part]) for part in parts) if it.keys() >= {*parts} else None for it in taken)
         cells = [f"{first:.0f}", *(f"{each:.0f} ({each / first:.2f})" if each and first else "-" for each in others)]
         yield f"{name:<12}{len(taken[0][parts[0]]):>6} x  " + "".join(f"{cell:>20}" for cell in cells)
 

@@ -42,7 +42,7 @@ def returns_nothing(function: Any) -> bool:
 def inlined(function: Any, values: Mapping[str, object], result: str = "", ticket: Ticket | None = None) -> list[str]:
     """The lines of the function's body. What it returns gets the name ``result``; the object in it, that of the ticket.
 
-    If neither is wanted, the last expression is left out if it only makes a reply of what the lines before got.
+    If neither is wanted, the last expression is left out if it only makes a reply of what the line before got.
     """
     defined = definition(function)
     name = f"t{ticket.number}" if ticket else result
@@ -61,6 +61,8 @@ def inlined(function: Any, values: Mapping[str, object], result: str = "", ticke
             body.append(ast.Assign([ast.Name(name)], value, lineno=0))
         elif not body or next(iter(values)) in names_in(value) or (isinstance(value, ast.Call) and not reads):
             body.append(ast.Expr(value))
+        elif reads and not any(names_in(target) & reads for target in getattr(body[-1], "targets", ())):
+            return [called(function, values)]  # no line would show its reply
     used = {name for node in body for name in names_in(node)}
     stay = {name: value for name, value in function.__globals__.items() if name in used and isinstance(value, Hashable)}
     put_in = _PutInValues({name: value for name, value in stay.items() if can_be_written(value)} | known)

@@ -87,7 +87,7 @@ def program(
         tickets = [done.call.ticket for done in getattr(step, "calls", ()) if done.call.ticket in shown]
         for line in made:
             lines += [line, *(f"    global {each}" for each in tickets if line.endswith(("call():", "other():")))]
-    lines = [*(printing(lines) if prints and not last else lines)]
+    lines = printing(lines) if prints and not last else lines
     if _awaits(lines):
         looks = ["await asyncio.sleep(0.5)", f"print({LEFT[left]})"] if (left := str(steps[-1])) in LEFT else []
         lines = ["    nonlocal q" if line == "    global q" else line for line in lines]
@@ -95,8 +95,19 @@ def program(
     lines += printing([*last]) if prints else last
     if where(subject).startswith("postgres") and any(cut.others or "while" in cut.tool.__name__ for cut in cuts):
         lines.insert(0, GIVES_UP.format(where(subject)))
+    return _with_imports(subject, lines, *(_tool(subject, cut) for cut in cuts))
+
+
+def opened_at_once(subject: Any, one: Done, other: Done) -> list[str]:
+    """Two programs begin at the same time, and each makes its first call."""
+    lines = _apart(subject, "other", _call(subject, other), other.handle)
+    lines += [*_apart(subject, "call", _call(subject, one), one.handle), "at_once(call, other)  # it needs luck"]
+    return _with_imports(subject, lines, tools.at_once)
+
+
+def _with_imports(subject: Any, lines: list[str], *more: Any) -> list[str]:
     names = names_in(ast.parse("\n".join(lines)))
-    used = filter(None, [*(_tool(subject, cut) for cut in cuts), tools.in_own_loop, tools.awaited, tools.cancelled])
+    used: Any = filter(None, [*more, tools.in_own_loop, tools.awaited, tools.cancelled])
     there = {tool.__name__: tool.__module__.removesuffix(".program.tools") for tool in used}
     imported = [f"from {module} import {name}" for name, module in there.items() if name in names]
     return [*imported, *of_subject(subject, lines), *lines]
@@ -174,7 +185,7 @@ def _cut(subject: Any, cut: Cut, *, shows: bool) -> list[str]:
     arguments = ["call", *([str(cut.number)] if cut.number else []), *(["other"] if cut.others else []), *cut.more]
     made = [f"{tool.__name__}({', '.join(arguments)})"]
     if cut.tool is tools.while_written:  # it opens the handle, and that one goes on
-        call = ["global q", *opened, *call]
+        again, call = again[: -len(opened)], ["global q", *opened, *call]
     if cut.tool in (tools.while_written, *BREAK) and _awaits(call):
         made = [f"await awaited({tool.__name__}, {', '.join(arguments)})"]
     if goes_on := isinstance(cut.done.reply, Raised) and not shows:
@@ -184,19 +195,12 @@ def _cut(subject: Any, cut: Cut, *, shows: bool) -> list[str]:
     if hasattr(subject, "forked") and cut.tool in IN_A_COPY:
         forked = _call(subject, Done(Call("forked"), None))
         others, call = ([*forked, *others], call) if others else ([], [*forked, *call])
-    if cut.tool is tools.while_written:
-        return [*again[: -len(opened)], *_function("call", printing(call)), *made]
-    if cut.tool in (tools.interrupted, tools.in_a_copy, *BREAK, *IN_THREADS):
-        made += again if cut.tool in BREAK and not shows else []
-        return [
-            *again,
-            *_function("other", others),
-            *_function("call", printing(call) if others or shows else call),
-            *made,
-        ]
-    second = opening(subject, 1) if cut.tool is tools.both_halfway or _awaits(others) else []  # in a thread
-    lines = _alone("other", _until_closed(subject, [*second, *others], len(second), [1]))
-    lines += [*_alone("call", _until_closed(subject, printing([*opened, *call]), len(opened), [0])), *made]
+    if cut.tool in (tools.while_written, tools.interrupted, tools.in_a_copy, *BREAK, *IN_THREADS):
+        lines = [*again, *_function("other", others), *_function("call", printing(call) if others or shows else call)]
+        return [*lines, *made, *(again if cut.tool in BREAK and not shows else [])]
+    in_a_thread = cut.tool is tools.both_halfway or _awaits(others)
+    lines = _apart(subject, "other", others, 1) if in_a_thread else _function("other", others)
+    lines += [*_apart(subject, "call", printing(call), 0), *made]
     return [*_closed(subject), *lines, *opened] if cut.tool is tools.killed else lines  # no open handle is copied
 
 
@@ -239,8 +243,9 @@ def _until_closed(subject: Any, lines: list[str], begins: int, handles: Iterable
     return [*lines[:begins], "try:", *_indented(lines[begins:]), "finally:", *_indented(closed)]
 
 
-def _alone(name: str, body: list[str]) -> list[str]:
-    """A function for the tools that know nothing of coroutines."""
+def _apart(subject: Any, name: str, lines: list[str], handle: int) -> list[str]:
+    """A function that opens its handle itself, for the tools that know nothing of coroutines."""
+    body = _until_closed(subject, [*(opened := opening(subject, handle)), *lines], len(opened), [handle])
     return ["@in_own_loop"] * _awaits(body) + _function(name, body)
 
 
@@ -254,8 +259,7 @@ def _awaits(lines: Iterable[str]) -> bool:
 
 
 def _closed(subject: Any, handle: int = 0) -> list[str]:
-    own = inspect.isfunction(subject.close) and subject.close.__name__ == "close"
-    if own:
+    if inspect.isfunction(subject.close) and subject.close.__name__ == "close":
         return inlined(subject.close, dict.fromkeys(parameters(subject.close), Name(_name(handle))))
     return [line.format(_name(handle)) for line in [getattr(subject.close, "program", "{}.close()")] if line]
 
@@ -294,10 +298,8 @@ def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
     if reply is None and returns_nothing(function):
         return [f"{called(function, values)}  # None"] if shows else inlined(function, values)
     ticket = None if reply is None else call.ticket
-    if getattr(subject, "PLAIN", False):
-        lines = inlined(function, values, result=f"t{ticket.number}" if ticket else "")
-    else:
-        lines = inlined(function, values, ticket=ticket)
+    whole = ticket and getattr(subject, "PLAIN", False)  # without a model, all that it returns is the ticket
+    lines = inlined(function, values, result=repr(ticket)) if whole else inlined(function, values, ticket=ticket)
     busy = getattr(getattr(subject, "STORAGE", None), "busy", LOCKED.error)
     lines[-1] += f"  # {'got ' if call.ticket else ''}{f'raises {busy}' if reply == LOCKED else replied(reply)}"
     return lines

@@ -85,9 +85,22 @@ async def add(q):
     try:
         await _do(q, "UPDATE a SET v = v + 2")
     except asyncio.CancelledError:
-        await _do(q, "UPDATE a SET v = v + 1")
-        await _do(q, "UPDATE a SET v = v - 1")
+        await asyncio.shield(_there_and_back(q))
         raise
+async def _there_and_back(q):
+    await _do(q, "UPDATE a SET v = v + 1")
+    await _do(q, "UPDATE a SET v = v - 1")
+"""
+SLEEPS = """
+import time
+def add(q):
+    v = _read(q)
+    if q.exists("busy"):
+        time.sleep(0.001)
+        q.set("v", v + 2)
+    else:
+        q.set("busy", 1)
+        q.pipeline().incrby("v", 2).delete("busy").execute()
 """
 Shows = Callable[[Result], None]
 
@@ -149,3 +162,10 @@ def test_a_fault_that_needs_a_cancellation_and_something_else(
         assert [runner.run(Check(name, "short", seed=1)).headline for name in (technique, "cancel")] == ["", ""]
         assert Check(technique, "tasks cancelled") in runner.checks
         shows(runner.run(Check(technique, "tasks cancelled", seed=1)))
+
+
+def test_a_rival_stands_still_where_it_sleeps(tmp_path: Path, shows: Shows) -> None:
+    (tmp_path / "mine.py").write_text(without_await(MODEL + DRIVERS["redis"]) + SLEEPS)
+    with Runner(tmp_path / "mine.py") as runner:
+        shows(result := runner.run(Check("interleave", "short", seed=1)))
+    assert "both_halfway(call, 4, other, 0)" in result.program

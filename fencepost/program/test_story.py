@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import ast
+import subprocess
+import sys
 from pathlib import Path
 
 from hypothesis import given
@@ -10,7 +12,8 @@ from hypothesis import strategies as st
 
 from fencepost.model.base import Call, Done, Raised, Ticket
 from fencepost.program.needs import needed
-from fencepost.program.story import program, told
+from fencepost.program.story import Cut, alone, opened_at_once, program, told
+from fencepost.program.tools import while_written
 from fencepost.system.load import module_at
 
 SUBJECT = '''
@@ -92,3 +95,22 @@ def test_what_cannot_be_put_in_comes_along_with_what_it_needs(tmp_path: Path) ->
     assert "from pathlib import PurePath" in lines
     assert lines[-1] == "look(q, 'a')  # 'a'"
     assert told(subject, Done(Call("look", ("a",)), "a")) == lines[-1]
+
+
+def prints(lines: list[str], folder: Path) -> str:
+    return subprocess.check_output([sys.executable, "-c", "\n".join(alone(lines))], cwd=folder, text=True, timeout=30)  # noqa: S603
+
+
+def test_the_handle_and_the_ticket_of_a_disturbed_call_go_on(tmp_path: Path) -> None:
+    text = "def open(path): return [1, 2]\ndef claim(q): return 'a', q.pop()\n"
+    (tmp_path / "mine.py").write_text(text + "def ack(q, t):\n    both = [*q, t]\n    q.clear()\n    return both\n")
+    claim, ack = Done(Call("claim", ticket=Ticket(1)), "a"), Done(Call("ack", (Ticket(1),)), [1, 2])
+    lines = program(module_at(tmp_path / "mine.py", "mine"), [Cut(while_written, 1, claim), ack], prints=True)
+    assert prints(lines, tmp_path) == "[1, 2]\n"
+
+
+def test_two_programs_open_at_the_same_time(tmp_path: Path) -> None:
+    text = "import threading\nboth = threading.Barrier(2)\ndef open(path): return both.wait(20)\n"
+    (tmp_path / "mine.py").write_text(text + "def say(q): print(end=str(q))\ndef close(q): pass\n")
+    subject, say = module_at(tmp_path / "mine.py", "mine"), Call("say")
+    assert prints(opened_at_once(subject, Done(say, None), Done(say, None, 1)), tmp_path) in ("01", "10")

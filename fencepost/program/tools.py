@@ -328,14 +328,16 @@ async def settled(*tasks: Any, patience_s: float) -> None:
             break
 
 
-def answer_late(loop: Any) -> None:
+def answer_late(loop: Any, pause_s: float) -> None:
     """From now on, an answer arrives only once the tasks wait for it, as from a server that is far away."""
     busy, selector = 0, getattr(loop, "_selector", None)  # uvloop has none
 
     def select(seconds: float | None) -> Any:
         nonlocal busy
         busy = (busy + 1) % 50 if loop._ready else 0  # noqa: SLF001 - there is no other way
-        return [] if busy else type(loop._selector).select(selector, seconds)  # noqa: SLF001
+        events: Any = [] if busy else type(loop._selector).select(selector, seconds)  # noqa: SLF001
+        threading.Event().wait(pause_s * bool(events and loop._transports))  # noqa: SLF001 - until all of it is there
+        return events
 
     if selector:
         selector.select = select
@@ -372,7 +374,7 @@ async def meanwhile(
                     threading.Event().wait(0.001)  # the call must not hear of it yet
                 (scope or asyncio.current_task()).cancel()  # type: ignore[union-attr]  # there is one
 
-    answer_late(asyncio.get_running_loop())
+    answer_late(asyncio.get_running_loop(), patience_s / 20)
     await asyncio.ensure_future(made())
     await settled(*others, patience_s=patience_s)  # what was begun may go on
     await asyncio.gather(*others)

@@ -2,12 +2,13 @@
 
 import contextlib
 from functools import partial
-from itertools import permutations
+from itertools import chain, pairwise, permutations
 
 from fencepost.chaos import kill
 from fencepost.errors import Wrong
-from fencepost.model.base import LOCKED, NO_REPLY, Raised, first, follow, in_any_order, one_by_one, steps
+from fencepost.model.base import LOCKED, NO_REPLY, Done, Raised, first, follow, in_any_order, one_by_one, steps
 from fencepost.model.explore import Scene
+from fencepost.program.story import opened_at_once
 from fencepost.stateful_tests import interleave
 from fencepost.system.trial import shortest
 from fencepost.system.work import Work
@@ -23,20 +24,23 @@ def undisturbed(work: Work, wrong: Wrong) -> Wrong | None:
 
 def without_luck(work: Work, wrong: Wrong) -> Wrong:
     """How calls of the same time go wrong if two of them take fixed turns, or one is killed; if not, what was found."""
-    model, calls = work.explored.system.model.large, wrong.calls
-    errors = {done.reply for done in calls[-3:] if isinstance(done.reply, Raised)} - {LOCKED}
-    if errors and len(calls) <= 3:  # in the first round, they open their handles, too
-        return wrong
+    system, calls, before = work.explored.system, wrong.calls, list[Done]()
+    rounds = [calls[a:b] for a, b in pairwise([*(at for at, done in enumerate(calls) if done.handle == 0), None])]
+    errors = [done for made in rounds[-1:] for done in made if isinstance(done.reply, Raised) and done.reply != LOCKED]
+    if errors and len(rounds) == 1 and (others := [done for done in calls if done is not errors[0]]):
+        return wrong.having(program=opened_at_once(system.subject, errors[0], others[0]))
     with contextlib.suppress(Exception), work.instance as instance:
-        for number in (number for number, done in enumerate(calls) if done.handle == 0):  # here a round begins
-            program = tuple(done.call for done in calls[:number] if done.reply not in (LOCKED, NO_REPLY))
+        for made in rounds:
+            program, model = tuple(done.call for done in before), system.model.large
             state = first(follow(model, one_by_one(instance.after(program).made)))
-            for (call, reply, _), (rival, _, _) in permutations(calls[number : number + 3], 2):
-                instance.load(instance.after(program))
+            for (call, reply, _), (rival, _, _) in permutations(made, 2):
+                scene = Scene(program, state, call, *steps(model, state, call)[0])
+                instance.go(scene)
                 if instance.can(call) and in_any_order(model, state, [[call], [rival]]):
-                    scene = Scene(program, state, call, *steps(model, state, call)[0])
                     try:
                         (kill.in_scene if reply == NO_REPLY else partial(interleave.in_scene, rival=rival))(work, scene)
                     except Wrong as found:  # another error is another bug
-                        return found if all(each in [done.reply for done in found.calls] for each in errors) else wrong
+                        return found if all(it.reply in [one.reply for one in found.calls] for it in errors) else wrong
+            some = ([done for done in made if done.reply not in out] for out in ([LOCKED, NO_REPLY], [LOCKED]))
+            before += next(it for it in chain(*map(permutations, some)) if follow(model, one_by_one(it), [state]))
     return wrong

@@ -1,6 +1,5 @@
 """An instance: one system at work in a folder, which can be put back to any earlier moment."""
 
-import contextlib
 import copy
 import inspect
 import os
@@ -9,6 +8,7 @@ import sqlite3
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from pathlib import Path
@@ -135,7 +135,7 @@ class Instance:
                         return made
             except Exception:  # noqa: BLE001 - they remember something, or their storage cannot be changed under them
                 self.may_keep = False
-        with contextlib.closing(self):
+        with closing(self):
             return trial(*arguments)
 
     def looked_at(self, look: Callable[[Self, Scene], Any], scene: Scene) -> Any:
@@ -149,7 +149,7 @@ class Instance:
         """To where the scene begins; the calls that lead there."""
         if self.system.tables is not None and scene.program not in self.moments:
             self.load(self.moments[()])
-            with contextlib.suppress(sqlite3.DatabaseError), self.system.tables.at(self.path) as rows:
+            with suppress(sqlite3.DatabaseError), self.system.tables.at(self.path) as rows:
                 rows.hurry()
                 rows.write(scene.before)  # if its tables do not take that, the system must get there by itself
                 way_there = way(self.system.model, self.system.model.empty, scene.program, scene.before)
@@ -191,6 +191,9 @@ class Instance:
             headline = f"{opening} raises {type(error).__name__}({error}), must not"
             raise Wrong(headline, program).having(operation="open") from None
 
+    def under_way(self, call: object) -> under_way:
+        return under_way(f"{REUSED * self.reused}{call}")
+
     def open_two(self) -> int:
         """Open the first two handles; how many places the first one has come to meanwhile."""
         places = list[str]()
@@ -210,7 +213,7 @@ class Instance:
     def _handle(self, number: int) -> Any:
         number = 0 if self.system.alone else number
         if number not in self.handles:
-            with under_way("open('queue.db')"):
+            with self.under_way("open('queue.db')"):
                 handle, waits = (function := self.system.subject.open)(self.path), self.system.waits("open")
                 handle = self.handles[number] = self.loops.awaited(handle) if waits else handle
             must = inspect.isawaitable(handle) and not type(handle).__module__.startswith("redis.")  # those need not
@@ -231,7 +234,7 @@ class Instance:
             self.threads.popitem()[1].shutdown()
 
     def _close(self, handle: Any) -> None:
-        with under_way(f"{REUSED * self.reused}close(q)"), contextlib.suppress(*[Exception] * self.reused):
+        with self.under_way("close(q)"), suppress(*[Exception] * self.reused):
             self.loops.awaited(self.system.subject.close(handle))
 
     def in_thread(self, number: int, function: Callable[..., Any], *arguments: object) -> Future[Any]:
@@ -278,8 +281,8 @@ class Instance:
         outside = sys.exception()
         try:
             opened = self._handle(handle)
-            hurrying = contextlib.nullcontext() if self.system.solution else self.clock.hurrying(self.longest_sleep_s)
-            with under_way(f"{REUSED * self.reused}{call}"), hurrying:
+            hurrying = nullcontext() if self.system.solution else self.clock.hurrying(self.longest_sleep_s)
+            with self.under_way(call), hurrying:
                 reply = self.loops.awaited(self._begun(call, opened))
         except (KeyboardInterrupt, SystemExit, TimeUp, NoSystem):  # ours, or one that no call may raise
             raise
@@ -363,7 +366,7 @@ class Instance:
             self.close()
         if not self.observes:
             return tuple(self.call(call, -self.keeps) for call in self.system.model.probes)
-        with under_way("observe('queue.db')"), contextlib.nullcontext() if self.keeps else contextlib.closing(self):
+        with self.under_way("observe('queue.db')"), nullcontext() if self.keeps else closing(self):
             seen = self.loops.awaited(self.system.subject.observe(self.path))
             return plain(seen) if self.system.plain else seen
 

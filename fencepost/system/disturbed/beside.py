@@ -35,7 +35,7 @@ class Beside:
 
     def stop(self, _place: str = "") -> None:
         """Called by what is done: stand still here until the first call is over, or has to wait itself."""
-        self.stopped = not self.may_go_on.is_set()
+        self.stopped |= not self.may_go_on.is_set()
         self.waits.set()
         self.may_go_on.wait()
 
@@ -46,6 +46,7 @@ class Beside:
 
     def end(self) -> None:
         """The first call is over."""
-        self.may_go_on.set()
-        for each in self.over:
-            each.result()
+        with self.instance.under_way("the call on the second handle"):
+            self.may_go_on.set()
+            for each in self.over:
+                each.result()

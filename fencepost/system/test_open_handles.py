@@ -1,0 +1,89 @@
+"""Handles stay open from one trial to the next: that makes no false alarm, and hides no fault of a new handle."""
+
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from fencepost.runner import Check, Result, Runner
+from fencepost.storage.files import Files
+
+COUNTER = """
+import os, threading
+from fencepost import Call, Model
+
+class Counter(Model):
+    empty, probes = 0, [Call("add")]
+    def actions(self, state):
+        return [Call("add")] * (state < 6)
+    def add(self, state):
+        return state + 1, state + 1
+
+MODEL, NOTES = Counter(), os.open(__file__ + ".opened", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+
+def open(path):
+    os.write(NOTES, b".")
+    return dict(con=_connect(path), calls=0)
+
+def close(q):
+    q["con"].close()
+
+def add(q):
+    q["calls"] += 1
+    {}
+    return _add(q["con"])
+"""
+SQL = """
+def _connect(path):
+    con = {}
+    con.execute("CREATE TABLE IF NOT EXISTS a AS SELECT 0 AS v")
+    return con
+def _add(con): return con.execute("UPDATE a SET v = v + 1 RETURNING v").fetchall()[0][0]
+"""
+STORAGES = {
+    "sqlite": "import sqlite3" + SQL.format("sqlite3.connect(path, isolation_level=None)"),
+    "postgres": "import psycopg" + SQL.format("psycopg.connect(path, autocommit=True)"),
+    "redis": "import redis\n_connect = redis.from_url\ndef _add(con): return con.incr('v')",
+}
+
+
+def judged(folder: Path, line: str, storage: str = "sqlite") -> Result:
+    (folder / "mine.py").write_text(COUNTER.format(line) + STORAGES[storage])
+    with Runner(folder / "mine.py") as runner:
+        return runner.run(Check("interleave", "add", seed=1, patience_s=2))
+
+
+@pytest.mark.parametrize("storage", STORAGES)
+def test_most_trials_open_nothing(storage: str, tmp_path: Path) -> None:
+    assert judged(tmp_path, "", storage).verdict == "right"
+    assert (tmp_path / "mine.py.opened").stat().st_size < 32  # so many trials there are, and each needs three handles
+
+
+@pytest.mark.parametrize("tired", ["return -1", "raise OSError", "threading.Event().wait()"])
+def test_what_a_handle_remembers_of_other_trials_is_no_fault(tired: str, tmp_path: Path) -> None:
+    result = judged(tmp_path, f'if q["calls"] > 9: {tired}')
+    assert (result.verdict, result.headline, result.did) == ("right", "", judged(tmp_path, "").did)
+
+
+def test_a_fault_of_the_first_call_is_found(tmp_path: Path) -> None:
+    writes_back = 'q["con"].execute("UPDATE a SET v = ?", *q["con"].execute("SELECT v FROM a"))'
+    assert judged(tmp_path, f'if q["calls"] == 1: {writes_back}').verdict == "wrong"
+
+
+def test_a_rival_that_never_returns_is_found(tmp_path: Path) -> None:
+    result = judged(tmp_path, "if threading.current_thread() != threading.main_thread(): threading.Event().wait()")
+    assert (result.verdict, result.headline) == ("wrong", "the call on the second handle does not return within 2 s")
+
+
+@pytest.mark.parametrize("statement", ["BEGIN IMMEDIATE", "PRAGMA journal_mode = WAL"])
+def test_a_file_that_is_locked_is_not_changed_under_its_handle(statement: str, tmp_path: Path) -> None:
+    with closing(sqlite3.connect(tmp_path / "queue.db", isolation_level=None)) as con:
+        con.execute("CREATE TABLE a (v)")
+        empty = Files().save(tmp_path)
+        con.execute("INSERT INTO a VALUES (1)")
+        Files().load(tmp_path, empty, in_use=True)
+        con.execute(statement)
+        assert con.execute("SELECT * FROM a").fetchall() == []
+        with pytest.raises(OSError, match=r"unavailable|only files of SQLite"):
+            Files().load(tmp_path, empty, in_use=True)
