@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from functools import partial
 from math import ceil
+from multiprocessing import RawValue
 from typing import Any
 
 from fencepost.errors import Wrong
@@ -67,13 +68,15 @@ def within(disturb: Callable[[Work, Scene], None], work: Work) -> None:
                     _cancelled(work, scene, [moment])
                 except Wrong:
                     break  # ``cancel`` tells it
-                call = Cancelled(*scene.call)
-                for call.moment, call.patience_s in ((moment, 0), (moment, PATIENCE_S)):
+                call, lot = Cancelled(*scene.call), work.chance.getstate()
+                call.moment, call.came = moment, RawValue("i")
+                for call.patience_s in (0, PATIENCE_S):
                     with nullcontext() if call.patience_s else suppress(Wrong):  # as below
+                        work.chance.setstate(lot)
                         disturb(work, scene._replace(call=call))
                         break
-                work.did[CANCELLED] += call.came
-                if not call.came:
+                work.did[CANCELLED] += call.came.value
+                if not call.came.value:
                     break
 
 

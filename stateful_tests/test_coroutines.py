@@ -156,6 +156,12 @@ def test_a_right_one_is_right(technique: str, tmp_path: Path) -> None:
     assert sum(result.did.values())
 
 
+@pytest.mark.parametrize("technique", ["interleave", "blocked", "kill"])
+def test_a_right_one_may_be_cancelled_meanwhile(technique: str, tmp_path: Path) -> None:
+    result = judged(tmp_path, TRANSFER + MOVE.format(**RIGHT), technique, "tasks cancelled")
+    assert (result.verdict, result.did["tasks cancelled"] >= 4) == ("right", True)
+
+
 @pytest.mark.parametrize("technique", ["interleave", "blocked"])
 def test_one_that_tries_again_until_it_may_is_right(technique: str, tmp_path: Path) -> None:
     assert judged(tmp_path, TRANSFER + TRIES_AGAIN, technique).headline == ""

@@ -58,7 +58,8 @@ class Cut(NamedTuple):
 class Cancelled(Call):
     """A call whose task is cancelled at this ``moment``, whatever else happens to it. It ``came`` there so often."""
 
-    moment, patience_s, came = 0, 0.0, 0
+    moment, patience_s = 0, 0.0
+    came: Any  # shared with the copies of this process
 
 
 Step = Done | Cut | str
@@ -270,9 +271,8 @@ def lanes(subject: Any, story: Iterable[Step]) -> Iterator[tuple[int, str]]:
         if isinstance(step, str):
             yield -1, step
         else:
-            yield from (
-                (done.handle, told(subject, done)) for done in (step.calls if isinstance(step, Cut) else [step])
-            )
+            for done in (step,) if isinstance(step, Done) else step.calls:
+                yield done.handle, told(subject, done)
 
 
 def told(subject: Any, step: Step) -> str:

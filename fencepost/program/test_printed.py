@@ -150,14 +150,15 @@ def test_what_a_crowd_finds_by_luck_is_shown_without_it(tmp_path: Path, shows: S
 
 
 @pytest.mark.parametrize(
-    ("technique", "driver", "add"),
-    [("interleave", "sqlite", TAKES_BACK), ("blocked", "sqlite", CLEANS_UP), ("server", "asyncpg", CLEANS_UP)],
-    ids=lambda text: text.split()[0],
+    ("technique", "driver"),
+    [("interleave", "sqlite"), ("blocked", "sqlite"), ("kill", "sqlite"), ("server", "asyncpg")],
 )
 def test_a_fault_that_needs_a_cancellation_and_something_else(
-    technique: str, driver: str, add: str, tmp_path: Path, shows: Shows
+    technique: str, driver: str, tmp_path: Path, shows: Shows
 ) -> None:
-    (tmp_path / "mine.py").write_text(MODEL + DRIVERS[driver] + add)
+    (tmp_path / "mine.py").write_text(
+        MODEL + DRIVERS[driver] + (TAKES_BACK if technique == "interleave" else CLEANS_UP)
+    )
     with Runner(tmp_path / "mine.py") as runner:
         assert [runner.run(Check(name, "short", seed=1)).headline for name in (technique, "cancel")] == ["", ""]
         assert Check(technique, "tasks cancelled") in runner.checks

@@ -180,9 +180,8 @@ def both_halfway(call: Callable[[], object], number: int, other: Callable[[], ob
         over.wait(3)
 
     def sleeps(frame: FrameType, event: str, function: Any) -> None:
-        if (
-            function.__name__ if event == "c_call" else frame.f_locals.get("delay") and frame.f_code.co_name
-        ) == "sleep":
+        in_asyncio = frame.f_code.co_name == "sleep" and frame.f_locals.get("delay")
+        if in_asyncio or (event == "c_call" and function.__name__ == "sleep"):
             stop()
 
     def begin() -> None:

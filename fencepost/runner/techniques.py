@@ -54,7 +54,7 @@ TECHNIQUES: Mapping[str, Technique] = {
     "versions": _drawn(programs.versions, programs.pairs),
     "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True),
     "forks": Technique(forks.forks, forks.parts),
-    "kill": Technique(kill.kill, kill.parts),
+    "kill": Technique(kill.kill, kill.parts, in_scene=kill.in_scene),
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"]),
     "server": Technique(server.server, server.parts, in_scene=server.in_scene),
     "syscalls": Technique(syscalls.syscalls, syscalls.parts),

@@ -71,9 +71,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
         """The state that the file is in; it is read again only if somebody else has committed a change."""
         version = self._version()
         if version != self.version:
-            found = (
-                self.con.execute(f"SELECT {self.columns[table]} FROM {table} ORDER BY 1") for table in self.columns
-            )
+            found = (self.con.execute(f"SELECT {self.columns[name]} FROM {name} ORDER BY 1") for name in self.columns)
             self.version, self.there = version, self.tables.state(*map(self.tables.made, self.columns, found))
         return self.there
 
@@ -93,8 +91,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
                     self.con.execute("DELETE FROM sqlite_sequence")
                 for (table, columns), rows in zip(self.columns.items(), state, strict=False):
                     self.con.execute(f"DELETE FROM {table}")
-                    self.con.executemany(
-                        f"INSERT INTO {table} ({columns}) VALUES (?{', ?' * columns.count(',')})", rows
-                    )
+                    holes = ", ".join("?" for _ in columns.split())
+                    self.con.executemany(f"INSERT INTO {table} ({columns}) VALUES ({holes})", rows)
             self.written, self.content = state, os.pread(self.file, os.lseek(self.file, 0, os.SEEK_END), 0)
         self.version, self.there = self._version(), state

@@ -51,7 +51,7 @@ class Moment:
 class Instance:
     """A context. Handles are opened when they are first used, by number; each has its own connection."""
 
-    may_keep = True
+    may_keep = True  # until a trial has failed on handles that stayed open
 
     def __init__(self, system: System, folder: Path) -> None:
         self.system, self.folder, self.temporary = system, folder / "storage", set[str]()
@@ -269,7 +269,7 @@ class Instance:
         if isinstance(call, story.Cancelled):
             self._handle(0)
             count, cut = self.disturbed(cancelled, [call.moment], Call(*call), (), call.patience_s)
-            call.came += count >= call.moment
+            call.came.value += count >= call.moment
             return NO_REPLY if count >= call.moment else cut.done.reply
         self.making.append(done := Done(call, NO_REPLY, handle))
         try:
@@ -313,9 +313,7 @@ class Instance:
         with under_way(f"{tool.__name__}({call})"):
             scope = sys.modules["anyio"].CancelScope if scopes else None
             options = {"other": other if others else None, "patience_s": patience_s, "scope": scope}
-            count = self.loops.awaited(
-                looking(wait_for_others, tool(first, *moments, **options))
-            )  # for a lock, perhaps
+            count = self.loops.awaited(looking(wait_for_others, tool(first, *moments, **options)))  # it may need a lock
         self.making.remove(cut)
         return count, cut._replace(done=made[0], others=made[1:])
 

@@ -20,8 +20,7 @@ class Beside:
     def __init__(self, instance: Instance) -> None:
         self.instance, self.over = instance, list[Future[Any]]()
         instance.uses_threads = True
-        self.waits, self.may_go_on = Event(), Event()
-        self.stopped = False
+        self.waits, self.may_go_on, self.stopped = Event(), Event(), False
 
     def begin(self, calls: Callable[[], object]) -> None:
         """Do it until it cannot go on."""
