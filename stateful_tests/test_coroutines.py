@@ -194,6 +194,12 @@ def test_what_ends_or_is_always_left_is_right(leaves: dict[str, str], tmp_path: 
     assert judged(tmp_path, TRANSFER + MOVE.format(**RIGHT | leaves), "cancel").headline == ""
 
 
+def test_a_task_that_nobody_holds_is_left_all_the_same(tmp_path: Path) -> None:
+    lost = f"{ROLLBACK}; asyncio.ensure_future(asyncio.Event().wait()).get_loop().call_later(0.2, gc.collect)"
+    result = judged(tmp_path, "import gc" + TRANSFER + MOVE.format(**RIGHT | {"rollback": lost}), "cancel")
+    assert result.headline == "when all is closed, a task is left"
+
+
 def test_a_task_that_swallows_its_cancellation_is_counted(tmp_path: Path) -> None:
     swallows = "(con):\n    with suppress(asyncio.CancelledError): await asyncio.sleep(0)\n    return _move(con.con)\n"
     text = f"{TRANSFER}{IN_A_THREAD}from contextlib import suppress\nasync def move{swallows}"

@@ -264,6 +264,7 @@ def python(folder: str) -> Callable[[str], None]:
 # --- the same for coroutines; each imports asyncio itself, as that takes long, and few need it ------------------------
 
 Task = Callable[[], Coroutine[Any, Any, object]]
+HELD = set[Any]()
 
 
 def in_own_loop(call: Task) -> Callable[[], object]:
@@ -375,6 +376,9 @@ async def meanwhile(
 
     answer_late(asyncio.get_running_loop(), patience_s / 20)
     await asyncio.ensure_future(made())
+    for task in asyncio.all_tasks():  # one that is left must not go as garbage
+        HELD.add(task)
+        task.add_done_callback(HELD.discard)
     await settled(*others, patience_s=patience_s)  # what was begun may go on
     await asyncio.gather(*others)
     return next(numbers) - 1

@@ -297,8 +297,8 @@ class Instance:
         there were, and the calls that were made; one that was cancelled has no reply.
         """
         made = [Done(each, NO_REPLY) for each in (call, *others)]
-        scopes = "anyio" in sys.modules and tool.__name__ == "cancelled"  # its users shield their clean-up from these
-        more = ["scope=anyio.CancelScope"] if scopes else []
+        scope = sys.modules["anyio"].CancelScope if "anyio" in sys.modules and tool is cancelled else None
+        more = ["scope=anyio.CancelScope"] if scope else []  # its users shield their clean-up from these
         self.making.append(cut := story.Cut(tool, ", ".join(map(str, moments)), made[0], made[1:], more))
 
         async def first() -> None:
@@ -311,7 +311,6 @@ class Instance:
         if not here().reached:
             let_threads_share()
         with under_way(f"{tool.__name__}({call})"):
-            scope = sys.modules["anyio"].CancelScope if scopes else None
             options = {"other": other if others else None, "patience_s": patience_s, "scope": scope}
             count = self.loops.awaited(looking(wait_for_others, tool(first, *moments, **options)))  # it may need a lock
         self.making.remove(cut)
