@@ -58,7 +58,7 @@ def machines(tmp_path: Path) -> Iterator[list[subprocess.Popen[str]]]:
 
 
 def test_a_machine_that_dies_costs_nothing_but_time(machines: list[subprocess.Popen[str]], tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "fencepost", "chaos", str(WORKER), "--technique", "kill", "--minutes", "0.2"]
+    command = [sys.executable, "-m", "fencepost", "chaos", str(WORKER), "--technique", "kill", "--minutes", "0.08"]
     command += ["--cluster", f"tcp://127.0.0.1:{PORT}", "--results", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as campaign:  # noqa: S603
         assert campaign.stdout

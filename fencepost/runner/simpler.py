@@ -30,7 +30,7 @@ def without_luck(work: Work, wrong: Wrong) -> Wrong:
     if errors and len(rounds) == 1 and (others := [done for done in calls if done is not errors[0]]):
         return wrong.having(program=opened_at_once(system.subject, errors[0], others[0]))
     with contextlib.suppress(Exception), work.instance as instance:
-        for made in rounds:
+        for made in () if system.solution else rounds:  # nobody would end that search in time
             program, model = tuple(done.call for done in before), system.model.large
             state = first(follow(model, one_by_one(instance.after(program).made)))
             for (call, reply, _), (rival, _, _) in permutations(made, 2):
