@@ -321,8 +321,7 @@ async def settled(*tasks: Any, patience_s: float) -> None:
     """Wait until the tasks are done; or for so long, and then until nothing goes on: they may wait for others."""
     import asyncio  # noqa: PLC0415 - see above
 
-    ends = tasks or [asyncio.get_running_loop().create_future()]
-    await asyncio.wait(ends, timeout=patience_s)
+    await asyncio.wait(ends := tasks or [asyncio.get_running_loop().create_future()], timeout=patience_s)
     for _ in until_quiet():
         if not (await asyncio.wait(ends, timeout=0.001))[1]:
             break
