@@ -101,9 +101,9 @@ def program(
 
 def opened_at_once(subject: Any, one: Done, other: Done) -> list[str]:
     """Two programs begin at the same time, and each makes its first call."""
-    lines = _apart(subject, "other", _call(subject, other), other.handle)
-    lines += [*_apart(subject, "call", _call(subject, one), one.handle), "at_once(call, other)  # it needs luck"]
-    return _with_imports(subject, lines, tools.at_once)
+    call, second = (_call(subject, Done(done.call._replace(ticket=None), done.reply)) for done in (one, other))
+    lines = [*_apart(subject, "other", second, 0), *_apart(subject, "call", call, 0)]
+    return _with_imports(subject, [*lines, "at_once(call, other)  # it needs luck"], tools.at_once)
 
 
 def _with_imports(subject: Any, lines: list[str], *more: Any) -> list[str]:
@@ -268,11 +268,8 @@ def _closed(subject: Any, handle: int = 0) -> list[str]:
 def lanes(subject: Any, story: Iterable[Step]) -> Iterator[tuple[int, str]]:
     """Each call with the number of its handle, and each remark with -1."""
     for step in story:
-        if isinstance(step, str):
-            yield -1, step
-        else:
-            for done in (step,) if isinstance(step, Done) else step.calls:
-                yield done.handle, told(subject, done)
+        for each in step.calls if isinstance(step, Cut) else [step]:
+            yield (-1, each) if isinstance(each, str) else (each.handle, told(subject, each))
 
 
 def told(subject: Any, step: Step) -> str:

@@ -338,8 +338,12 @@ def answer_late(loop: Any, pause_s: float) -> None:
         threading.Event().wait(pause_s * bool(events and loop._transports))  # noqa: SLF001 - until all of it is there
         return events
 
+    def in_thread(*arguments: Any, **named: Any) -> Any:  # in Python 3.14, nobody waits for a thread that was quick
+        answer = type(loop).run_in_executor(loop, *arguments, **named)
+        return loop.create_task(sys.modules["asyncio"].wait_for(answer, None)) if answer.done() else answer
+
     if selector:
-        selector.select = select
+        selector.select, loop.run_in_executor = select, in_thread
 
 
 async def meanwhile(
