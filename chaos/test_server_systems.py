@@ -223,3 +223,26 @@ def test_a_copy_that_takes_the_answers_of_the_other_is_found(tmp_path: Path) -> 
     with Runner(tmp_path / "system.py") as runner:
         found = (runner.run(Check("forks", "at the same time", seed, patience_s=2)) for seed in range(5))
         assert any(result.verdict == "wrong" for result in found)
+
+
+SLOW_CLOCK = """
+import psycopg, time
+from fencepost import Call, Model
+
+class Hours(Model):
+    empty, probes = 0, [Call("wait", (3600,)), Call("hour")]
+    def actions(self, state): return [Call("hour")]
+    def hour(self, state): return state, state
+    def wait(self, state, seconds): return state + 1, None
+
+MODEL = Hours()
+def open(url): return psycopg.connect(url, autocommit=True)
+def hour(q): return q.execute("SELECT pg_sleep(0.01)") and time.gmtime().tm_hour
+"""
+
+
+def test_the_clock_goes_back_also_if_the_last_statement_had_to_wait(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(SLOW_CLOCK)
+    with Runner(tmp_path / "mine.py") as runner:
+        result = runner.run(Check("replay", "1-of-1"))
+    assert (result.verdict, result.headline, result.did.get("steps")) == ("right", "", 1)

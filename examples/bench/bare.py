@@ -1,4 +1,4 @@
-"""A job as three bare statements, each with its commit: nobody is faster with the same settings."""
+"""A job as three bare statements, each with its commit: the least that a queue has to do."""
 
 import sqlite3
 import time

@@ -110,6 +110,7 @@ class Instance:
         waited = (step.call.arguments[0] for step in moment.made if step.call.function == "wait")
         Leading.behind_s = sum(waited) if hasattr(self.system.subject, "wait") else 0
         self.system.storage.load(self.folder, moment.image, in_use=self.reused)
+        self.clock.move_to(moment.time)  # a server whose clock was still running has taken ours along
         for file in filter(os.path.isfile, self._temporary() - self.temporary):
             os.unlink(file)  # an earlier trial has left it
         self.tickets = dict(moment.tickets)
