@@ -86,7 +86,7 @@ def while_written(call: Callable[[], object], number: int) -> None:
 
 
 def relations(con: psycopg.Connection[Any], kind: str) -> list[str]:
-    """Those of all tables, ``r``, of all sequences, ``S``, or of all materialized views, ``m``, as SQL needs them."""
+    """The quoted names of all tables (``r``), sequences (``S``) or materialized views (``m``)."""
     found = con.execute(
         """SELECT format('%%I.%%I', nspname, relname) FROM pg_class JOIN pg_namespace ON relnamespace = pg_namespace.oid
         WHERE pg_class.oid >= 16384 AND relkind = %s AND relpersistence <> 't' AND relispopulated ORDER BY 1""",

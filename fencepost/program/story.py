@@ -21,7 +21,7 @@ from fencepost.program.inline import Name, called, inlined, names_in, parameters
 from fencepost.program.needs import brought, of_subject
 
 FILE = "queue.db"
-OURS = re.compile(r"from fencepost(\.program\.\w+)? import ([a-z_]+)")
+OURS = re.compile(rf"from fencepost(\.program\.\w+)? import ((?(1)\w+|(?:{'|'.join(tools.__all__)})))")
 """How a program imports a tool."""
 IN_THREADS = (tools.in_two_threads, tools.at_once, tools.copied_within, tools.beside_a_copy)
 IN_A_COPY = (tools.in_a_copy, tools.copied_within, tools.beside_a_copy)

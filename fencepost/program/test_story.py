@@ -114,3 +114,10 @@ def test_two_programs_open_at_the_same_time(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(text + "def say(q): print(end=str(q))\ndef close(q): pass\n")
     subject, say = module_at(tmp_path / "mine.py", "mine"), Call("say")
     assert prints(opened_at_once(subject, Done(say, None), Done(say, None, 1)), tmp_path) in ("01", "10")
+
+
+def test_only_the_imports_of_tools_are_replaced(tmp_path: Path) -> None:
+    assert alone(["from fencepost import worker"]) == ["from fencepost import worker"]
+    own = ["import sqlite3", "class Own(sqlite3.Connection): pass"]
+    made = "before_statement(lambda: sqlite3.connect('', factory=Own).execute('SELECT 1'), 1, lambda: print('here'))"
+    assert prints(["from fencepost import before_statement", *own, made], tmp_path) == "here\n"

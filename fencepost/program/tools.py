@@ -1,7 +1,6 @@
 """What happens to a call in its middle. A program that shows such a failure brings the function along."""
 
 import contextlib
-import functools
 import itertools
 import os
 import signal
@@ -146,12 +145,16 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
         if next(places, 0) == number:
             other()
 
-    class Connection(sqlite3.Connection):
+    def watched(*arguments: Any, **options: Any) -> Any:
+        (con := connect(*arguments, **options)).set_trace_callback(passes)
+        return con
+
+    class Connection(sqlite3.Connection):  # for whoever makes one without connect
         def __init__(self, *arguments, **options):  # type: ignore[no-untyped-def]  # noqa: ANN002, ANN003, ANN204
             super().__init__(*arguments, **options)
             self.set_trace_callback(passes)
 
-    sqlite3.connect = sqlite3.dbapi2.connect = functools.partial(connect, factory=Connection)  # type: ignore[assignment]
+    sqlite3.connect = sqlite3.dbapi2.connect = watched
     sqlite3.Connection = sqlite3.dbapi2.Connection = Connection  # type: ignore[misc]
     where = os.getcwd(), tempfile.gettempdir()
     sys.addaudithook(lambda event, what: passes(event) if event == "open" and is_data(str(what[0]), where) else None)

@@ -23,14 +23,14 @@ def undisturbed(work: Work, wrong: Wrong) -> Wrong | None:
 
 
 def without_luck(work: Work, wrong: Wrong) -> Wrong:
-    """How calls of the same time go wrong if two of them take fixed turns, or one is killed; if not, what was found."""
+    """Try to repeat a race with two calls in fixed turns, or with one killed call. Returns ``wrong`` if that fails."""
     system, calls, before = work.explored.system, wrong.calls, list[Done]()
     rounds = [calls[a:b] for a, b in pairwise([*(at for at, done in enumerate(calls) if done.handle == 0), None])]
     errors = [done for made in rounds[-1:] for done in made if isinstance(done.reply, Raised) and done.reply != LOCKED]
     if errors and len(rounds) == 1 and (others := [done for done in calls if done is not errors[0]]):
         return wrong.having(program=opened_at_once(system.subject, errors[0], others[0]))
     with contextlib.suppress(Exception), work.instance as instance:
-        for made in () if system.solution else rounds:  # nobody would end that search in time
+        for made in () if system.solution else rounds:  # its checks cannot end early, and this may take long
             program, model = tuple(done.call for done in before), system.model.large
             state = first(follow(model, one_by_one(instance.after(program).made)))
             for (call, reply, _), (rival, _, _) in permutations(made, 2):

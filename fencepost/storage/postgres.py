@@ -34,10 +34,8 @@ from fencepost.storage.tables import Tables
 # ruff: noqa: S608 - the names of tables and columns are the system's own
 
 TOGETHER_S = 0.01
-
 EXPECT_ONE = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
 """What ANALYZE does if there is one row in each table; PostgreSQL's own tables have smaller numbers."""
-
 FORM = Path(__file__).with_name("postgres_form.sql").read_text()
 NOW = r"(\b(now|(clock|statement|transaction)_timestamp)\s*\(\s*\)|\b(current_|local)(timestamp|time|date)\b)"
 RECKONS = re.compile(rf"[-+<>]\s*=?\s*{NOW}|{NOW}\s*[-+<>]", re.IGNORECASE)
@@ -158,9 +156,7 @@ class Postgres:
     def rows(self, folder: Path) -> set[tuple[str, str]]:
         with contextlib.suppress(psycopg.DatabaseError), (con := self._connected(folder)).transaction():
             lock(con, "ACCESS SHARE MODE NOWAIT")  # a worker may be changing a table, and wait for us
-            return {
-                (name, row) for name in relations(con, "r") for (row,) in con.execute(f"SELECT _::text FROM {name} _")
-            }
+            return {(it, row) for it in relations(con, "r") for (row,) in con.execute(f"SELECT _::text FROM {it} _")}
         return set()
 
     def content(self, image: Image) -> object:

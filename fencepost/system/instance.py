@@ -126,8 +126,8 @@ class Instance:
         return {f"{folder}/{name}" for name in os.listdir(folder)} if os.access(folder, os.R_OK) else set()
 
     def on_open_handles(self, trial: Callable[..., Any], *arguments: object, known: bool) -> Any:
-        """What the trial returns. To open handles takes most of its time: so if the like is ``known`` to be right on
-        new ones, it gets those of the last trial. If it fails there, or returns nothing, new ones decide.
+        """Run the trial. If a similar one is ``known`` to be right, reuse the open handles: that saves time.
+        If it fails on them, or returns nothing, run it again on new handles.
         """
         if known and self.may_keep and not self.system.alone:
             try:
@@ -140,7 +140,7 @@ class Instance:
             return trial(*arguments)
 
     def looked_at(self, look: Callable[[Self, Scene], Any], scene: Scene) -> Any:
-        """What this look at a call finds on new handles. If used ones do something else, none is kept."""
+        """Run ``look`` on new handles. If used handles give another result, stop reusing handles."""
         found = look(self, scene)
         if self.may_keep and self.on_open_handles(look, self, scene, known=True) != found:
             self.may_keep = False

@@ -26,7 +26,7 @@ class Loops(dict[int, asyncio.Runner]):
         return loop.run_until_complete(task)
 
     def end(self, storage: Any, folder: Path) -> None:
-        """That of this thread."""
+        """Close the loop of this thread."""
         if threading.get_ident() in self:
             if self.left is not None:
                 self.left |= self.awaited(self._still_at_work(storage, folder))
