@@ -9,7 +9,7 @@ from fencepost.model.explore import Scene
 from fencepost.program.story import Cut
 from fencepost.storage.files import fault
 from fencepost.storage.sqlite import connect_unwatched
-from fencepost.system.instance import Instance, Moment
+from fencepost.system.instance import Moment
 from fencepost.system.trial import Trial
 from fencepost.system.work import Explored, Work, by_operation
 
@@ -30,11 +30,11 @@ def scenes(work: Work, most: int) -> Iterator[Scene]:
         yield from work.scenes(most)
 
 
-def begin(work: Work, instance: Instance, scene: Scene) -> Trial:
+def begin(work: Work, scene: Scene) -> Trial:
     """Put the storage into the state where the scene begins; that of a new file is none at all."""
-    trial = Trial(instance, scene)
+    trial = Trial(work.instance, scene)
     if work.part == NEW_FILE:
-        instance.load(Moment())
+        work.instance.load(Moment())
     return trial
 
 

@@ -8,9 +8,9 @@ goes on once all is closed.
 
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from functools import partial
-from math import ceil
+from itertools import takewhile
 from multiprocessing import RawValue
 from typing import Any
 
@@ -57,45 +57,60 @@ def cancel(work: Work) -> None:
                 work.did["twice"] += _cancelled(work, scene, [moment, second]) >= second
 
 
-def within(disturb: Callable[[Work, Scene], None], work: Work) -> None:
-    """Let another technique disturb calls whose tasks are cancelled, too, at the end of each wait."""
+def within(disturb: Callable[[Work, Scene], object], work: Work) -> None:
+    """Let another technique disturb calls whose tasks are cancelled, too: at the end of each wait, and then twice."""
     with work.instance as instance:
         changes = {each.call.function: each for each in reversed(work.explored.short) if each.after != each.before}
         scenes = [each for name, each in changes.items() if instance.system.waits(name) and instance.reaches(each)]
-        for scene in work.chance.sample(scenes, ceil(len(scenes) * min(1, work.effort))):
-            for moment in range(2, 2 * WAITS, 2):
-                try:
-                    _cancelled(work, scene, [moment])
-                except Wrong:
-                    break  # ``cancel`` tells it
-                call, lot = Cancelled(*scene.call), work.chance.getstate()
-                call.moment, call.came = moment, RawValue("i")
-                for call.patience_s in (0, PATIENCE_S):
-                    with nullcontext() if call.patience_s else suppress(Wrong):  # as below
-                        work.chance.setstate(lot)
-                        disturb(work, scene._replace(call=call))
-                        break
-                work.did[CANCELLED] += call.came.value
-                if not call.came.value:
-                    break
+        both, ends = partial(_both, disturb, work), range(2, 2 * WAITS, 2)
+        once = [(scene, moment) for scene in work.share(scenes) for moment in takewhile(partial(both, scene), ends)]
+        for scene, moment in work.share(once) if "anyio" not in sys.modules else ():
+            both(scene, moment, moment + 1)
 
 
-def _cancelled(work: Work, scene: Scene, moments: list[int], others: Sequence[Call] = (), tool: Any = cancelled) -> int:
-    """How many moments there were. What is wrong must be so if everybody waits: some clean up a little later."""
-    for patience_s in (0, PATIENCE_S):
+def _both(disturb: Callable[[Work, Scene], object], work: Work, scene: Scene, *moments: int) -> bool:
+    """Cancel the call at these moments, and disturb it. False if later moments need no trial."""
+    call, lot, Cancelled.came = Cancelled(*scene.call), work.chance.getstate(), RawValue("i")
+    try:
+        call.moments, call.always = moments, _cancelled(work, scene, moments) >= moments[-1]
+    except Wrong:
+        return False  # ``cancel`` tells it
+
+    def attempt(patience_s: float) -> None:
+        Cancelled.patience_s = patience_s
+        work.chance.setstate(lot)
+        disturb(work, scene._replace(call=call))
+
+    if call.always or len(moments) == 1:
+        _patiently(attempt)
+    work.did[CANCELLED] += call.came.value
+    return call.always or call.came.value > 0
+
+
+def _patiently(attempt: Callable[[float], Any]) -> Any:
+    """What is wrong must also be wrong if everybody waits for a while: some clean up a little later."""
+    with suppress(Wrong):
+        return attempt(0)
+    return attempt(PATIENCE_S)
+
+
+def _cancelled(work: Work, scene: Scene, at: Sequence[int], others: Sequence[Call] = (), tool: Any = cancelled) -> int:
+    """Cancel the call at these moments. Returns how many moments it had."""
+
+    def attempt(patience_s: float) -> int:
         trial = Trial(instance := work.instance, scene)
         instance.open_two()
         instance.loops.left = None if work.part == CANCELLED else set()
-        count, cut = instance.disturbed(tool, moments, scene.call, others, patience_s)
+        count, cut = instance.disturbed(tool, at, scene.call, others, patience_s)
         if isinstance(cut.done.reply, Raised):
             cut = cut._replace(done=Done(scene.call, NO_REPLY))
-        with nullcontext() if patience_s else suppress(Wrong):
-            if count >= moments[-1]:
-                work.did["swallowed the cancellation"] += cut.done.reply != NO_REPLY
-                trial.judge(*cut.calls, cut=cut)
-                trial.go_on(handles=(1, 0))
-            if left := min(instance.loops.left or (), default=""):
-                trial.story.append(left)
-                raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
-            return count
-    raise AssertionError  # the last try has raised, or returned
+        if count >= at[-1]:
+            work.did["swallowed the cancellation"] += cut.done.reply != NO_REPLY and work.part != CANCELLED
+            trial.judge(*cut.calls, cut=cut)
+            trial.go_on(handles=(1, 0))
+        if left := min(instance.loops.left or (), default=""):
+            trial.story.append(left)
+            raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
+        return count
+
+    return int(_patiently(attempt))

@@ -56,10 +56,10 @@ class Cut(NamedTuple):
 
 
 class Cancelled(Call):
-    """A call whose task is cancelled at this ``moment``, whatever else happens to it. It ``came`` there so often."""
+    """A call whose task is cancelled at these ``moments``. It ``always`` comes there, or only if it is disturbed."""
 
-    moment, patience_s = 0, 0.0
-    came: Any  # shared with the copies of this process
+    moments, always, patience_s = tuple[int, ...](), True, 0.0
+    came: Any  # how often it came there, in this process and in its copies
 
 
 Step = Done | Cut | str
@@ -284,7 +284,8 @@ def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
     call, reply = done.call, done.reply
     if isinstance(call, Cancelled) and reply == NO_REPLY:
         task = _function("task", _suppressed(_call(subject, done._replace(call=Call(*call)))))
-        return [*task, f"await cancelled(task, {call.moment}{', scope=anyio.CancelScope' * ('anyio' in sys.modules)})"]
+        arguments = [*map(str, call.moments), *["scope=anyio.CancelScope"] * ("anyio" in sys.modules)]
+        return [*task, f"await cancelled(task, {', '.join(arguments)})"]
     if call.function == "close":
         return _closed(subject)
     if call.function == "wait":

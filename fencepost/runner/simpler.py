@@ -8,7 +8,7 @@ from fencepost.chaos import kill
 from fencepost.errors import Wrong
 from fencepost.model.base import LOCKED, NO_REPLY, Done, Raised, first, follow, in_any_order, one_by_one, steps
 from fencepost.model.explore import Scene
-from fencepost.program.story import opened_at_once
+from fencepost.program.story import Cancelled, opened_at_once
 from fencepost.stateful_tests import interleave
 from fencepost.system.trial import shortest
 from fencepost.system.work import Work
@@ -38,7 +38,8 @@ def without_luck(work: Work, wrong: Wrong) -> Wrong:
                 instance.go(scene)
                 if instance.can(call) and in_any_order(model, state, [[call], [rival]]):
                     try:
-                        (kill.in_scene if reply == NO_REPLY else partial(interleave.in_scene, rival=rival))(work, scene)
+                        dies = reply == NO_REPLY and not isinstance(call, Cancelled)
+                        (kill.in_scene if dies else partial(interleave.in_scene, rival=rival))(work, scene)
                     except Wrong as found:  # another error is another bug
                         return found if all(it.reply in [one.reply for one in found.calls] for it in errors) else wrong
             some = ([done for done in made if done.reply not in out] for out in ([LOCKED, NO_REPLY], [LOCKED]))

@@ -35,7 +35,7 @@ class Technique(NamedTuple):
     prepare: Callable[[Explored], object] = id
     whole: bool = False
     by_luck: bool = False
-    in_scene: Callable[[Work, Scene], None] | None = None
+    in_scene: Callable[[Work, Scene], object] | None = None
 
 
 _drawn = partial(Technique, prepare=lambda _: import_module("hypothesis"))
@@ -52,12 +52,12 @@ TECHNIQUES: Mapping[str, Technique] = {
     "threads": Technique(threads.threads, threads.parts),
     "tidy": Technique(tidy.tidy, tidy.parts, prepare=lambda explored: explored.large),
     "versions": _drawn(programs.versions, programs.pairs),
-    "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True),
+    "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True, in_scene=crowd.in_scene),
     "forks": Technique(forks.forks, forks.parts),
     "kill": Technique(kill.kill, kill.parts, in_scene=kill.in_scene),
-    "power_cut": Technique(power_cut.power_cut, lambda _: ["1"]),
+    "power_cut": Technique(power_cut.power_cut, lambda _: ["1"], in_scene=power_cut.in_scene),
     "server": Technique(server.server, server.parts, in_scene=server.in_scene),
-    "syscalls": Technique(syscalls.syscalls, syscalls.parts),
+    "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes),
     "together": _whole(workers.together, lambda _: ["1"]),
 } | {name: _whole(partial(workers.disturb, name), partial(workers.parts, name)) for name in EVENTS}
 

@@ -268,10 +268,9 @@ class Instance:
                 Leading.behind_s += call.arguments[0]
             return None
         if isinstance(call, story.Cancelled):
-            self._handle(0)
-            count, cut = self.disturbed(cancelled, [call.moment], Call(*call), (), call.patience_s)
-            call.came.value += count >= call.moment
-            return NO_REPLY if count >= call.moment else cut.done.reply
+            count, cut = self.disturbed(cancelled, call.moments, Call(*call), (), call.patience_s, handle)
+            call.came.value += (came := count >= call.moments[0])
+            return NO_REPLY if came else cut.done.reply
         self.making.append(done := Done(call, NO_REPLY, handle))
         try:
             return self._made(call, handle)
@@ -292,22 +291,22 @@ class Instance:
         return self._replied(call, reply)
 
     def disturbed(
-        self, tool: Any, moments: Sequence[int], call: Call, others: Sequence[Call], patience_s: float = 0
+        self, tool: Any, moments: Sequence[int], call: Call, others: Sequence[Call], patience_s: float = 0, on: int = 0
     ) -> tuple[int, story.Cut]:
-        """Let a tool for coroutines make the call, and the others beside it, all on the first handle. How many moments
+        """Let a tool for coroutines make the call, and the others beside it, all ``on`` one handle. How many moments
         there were, and the calls that were made; one that was cancelled has no reply.
         """
-        made = [Done(each, NO_REPLY) for each in (call, *others)]
+        made, opened = [Done(each, NO_REPLY) for each in (call, *others)], self._handle(on)
         scope = sys.modules["anyio"].CancelScope if "anyio" in sys.modules and tool is cancelled else None
         more = ["scope=anyio.CancelScope"] if scope else []  # its users shield their clean-up from these
         self.making.append(cut := story.Cut(tool, ", ".join(map(str, moments)), made[0], made[1:], more))
 
         async def first() -> None:
-            made[0] = Done(call, await self.make(call))
+            made[0] = Done(call, await self._make(call, opened))
 
         async def other() -> None:
             del made[1:]
-            made.extend([Done(each, await self.make(each)) for each in others if self.can(each)])
+            made.extend([Done(each, await self._make(each, opened)) for each in others if self.can(each)])
 
         if not here().reached:
             let_threads_share()
@@ -317,10 +316,10 @@ class Instance:
         self.making.remove(cut)
         return count, cut._replace(done=made[0], others=made[1:])
 
-    async def make(self, call: Call) -> object:
-        """The same for a coroutine, in a task beside others that use the first handle. It may be cancelled."""
+    async def _make(self, call: Call, opened: Any) -> object:
+        """The same for a coroutine, in a task beside others that use this handle. It may be cancelled."""
         try:
-            reply = await self._begun(call, self.handles[0])
+            reply = await self._begun(call, opened)
         except Exception as error:  # noqa: BLE001 - as above
             return self._failed(error, None)
         return self._replied(call, reply)

@@ -23,7 +23,7 @@ class Process(contextlib.AbstractContextManager["Process"]):
 
     def __init__(self, work: Callable[[Connection], object]) -> None:
         self.pipe, theirs = Pipe()
-        self.pid = os.fork()
+        self.pid, self.has_ended = os.fork(), False
         if self.pid == 0:
             try:
                 self.pipe.close()
@@ -43,6 +43,7 @@ class Process(contextlib.AbstractContextManager["Process"]):
         try:
             said = self.pipe.recv()
         except (EOFError, ConnectionResetError):
+            self.has_ended = True
             return None
         if isinstance(said, Exception):
             raise said
