@@ -170,9 +170,9 @@ class Disk:
         what = {SIZE: "the size", MODE: "the permissions"}.get(at, f"the sector at {at}")
         return f"{what} of {self.labels[file]}"
 
-    def cuts(self, chance: random.Random, drawn: int) -> Iterator[tuple[str, Reached]]:
+    def cuts(self, chance: random.Random, drawn: int, *, few: bool = False) -> Iterator[tuple[str, Reached]]:
         """Power cuts: what is missing after each, in words, and what has reached the disk. The extreme ones come first,
-        then so many that are drawn.
+        then so many that are drawn. ``few``: leave out those about a single sector, or a single change.
         """
         times, labels = defaultdict[Unit, list[int]](list), dict[Unit, str]()
         for change in self.pending:
@@ -180,17 +180,17 @@ class Disk:
             labels[change.unit] = self._label(change)
         small = {unit for unit in times if unit[0] == NAMES or unit[1] in (SIZE, MODE)}  # without them, a write is lost
         yield "nothing", {}
-        for one in sorted(times, key=lambda unit: unit not in small):
+        for one in sorted(small if few else times, key=lambda unit: unit not in small):
             yield labels[one], {one: 0}
         yield "all that was not synced", dict.fromkeys(times, 0)
-        for now in sorted({change.time for change in self.pending}):
+        for now in () if few else sorted({change.time for change in self.pending}):
             hit = [unit for unit, each in times.items() if now in each]
             yield f"all after change {now} of {self.time}", dict.fromkeys(times, now)
             for rest in (math.inf, 0):
                 others = dict.fromkeys(small, rest)
                 yield f"change {now} of {self.time}", dict.fromkeys(hit, now - 1) | others
                 yield f"all but change {now} of {self.time}", dict.fromkeys(times, 0) | dict.fromkeys(hit, now) | others
-        for one in sorted(times.keys() - small):
+        for one in () if few else sorted(times.keys() - small):
             yield f"all but {labels[one]}", dict.fromkeys(times.keys() - small - {one}, 0)
         for number in range(drawn if times else 0):
             yield f"a random part, number {number}", {unit: chance.choice([0, *each]) for unit, each in times.items()}

@@ -2,10 +2,9 @@
 system names by itself. Whoever watches a storage calls ``reach``.
 """
 
-import contextlib
 import itertools
 import sys
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from threading import get_ident
 from typing import Any
 
@@ -60,28 +59,30 @@ def wait_for_others() -> None:
         waits()
 
 
-@contextlib.contextmanager
-def replaced(holder: object, name: str, value: object) -> Iterator[None]:
+class replaced:  # noqa: N801 - it is used as a function
     """Within the context, its attribute of this name has this value."""
-    before = getattr(holder, name)
-    setattr(holder, name, value)
-    try:
-        yield
-    finally:
-        setattr(holder, name, before)
+
+    def __init__(self, holder: object, name: str, value: object) -> None:
+        self.holder, self.name, self.value, self.before = holder, name, value, getattr(holder, name)
+
+    def __enter__(self) -> None:
+        setattr(self.holder, self.name, self.value)
+
+    def __exit__(self, *_: object) -> None:
+        setattr(self.holder, self.name, self.before)
 
 
-def when_waiting(action: Callable[[], object]) -> contextlib.AbstractContextManager[None]:
+def when_waiting(action: Callable[[], object]) -> replaced:
     """``action`` is called within the context each time that this thread waits for others."""
     return replaced(here(), "waits", action)
 
 
-def watched(action: Callable[[str], object]) -> contextlib.AbstractContextManager[None]:
+def watched(action: Callable[[str], object]) -> replaced:
     """``action`` gets the name of each place that a call reaches within the context."""
     return replaced(here(), "reached", action)
 
 
-def at_place(number: int, action: Callable[[str], object]) -> contextlib.AbstractContextManager[None]:
+def at_place(number: int, action: Callable[[str], object]) -> replaced:
     """``action`` gets the name of the place of this number, counted from 0."""
     numbers = itertools.count()
     return watched(lambda place: action(place) if next(numbers) == number else None)

@@ -17,6 +17,7 @@ Invariant = Callable[[Any, "Call", Any, object], bool]
 """Of a transition: the state before, the call, the state after, the reply."""
 Step = tuple[Any, object]
 """The state after a call, and its reply."""
+_allowed: dict[int, tuple[Model, dict[Any, dict[str, list[Call]]]]] = {}
 
 
 class Ticket(NamedTuple):
@@ -187,11 +188,21 @@ def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
     return model._steps(state, call)  # noqa: SLF001 - a public name could be that of an operation
 
 
+def allowed(model: Model, state: Any) -> Mapping[str, list[Call]]:
+    """What may be asked in this state, by operation. It is worked out once."""
+    known = _allowed.setdefault(id(model), (model, {}))[1]
+    if state not in known:
+        by_operation = known.setdefault(state, {})
+        for call in model.actions(state):
+            by_operation.setdefault(call.function, []).append(call)
+    return known[state]
+
+
 def in_any_order(model: Model, state: Any, chains: Sequence[Sequence[Call]]) -> bool:
     """Whether each of these calls may be asked in each order that keeps that of every chain."""
     for number, (call, *rest) in ((number, chain) for number, chain in enumerate(chains) if chain):
         others = [*chains[:number], rest, *chains[number + 1 :]]
-        if all(each.function != call.function for each in model.actions(state)):  # there, the model need not be right
+        if call.function not in allowed(model, state):  # there, the model need not be right
             return False
         if not all(in_any_order(model, after, others) for after, _ in steps(model, state, call)):
             return False
@@ -210,7 +221,7 @@ def unanswered(model: Model, state: Any, call: Call) -> set[Any]:
 
 def same(one: Any, other: Any) -> bool:
     """Whether two replies are equal and of the same type: 1 is not True. The keys of a dict have no order."""
-    if isinstance(other, Some):
+    if one is other or isinstance(other, Some):
         return bool(other == one)
     if type(one) is not type(other) and not (isinstance(one, tuple) and isinstance(other, tuple)):  # with names or not
         return False

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
 from itertools import product
 from typing import NamedTuple
 
@@ -50,11 +51,11 @@ class Stream(Model):
 
     empty = State()
 
-    @property
+    @cached_property
     def large(self) -> Model:
         return Stream(40, (7, 0, -1000, 1000, 1), sessions=True)
 
-    @property
+    @cached_property
     def hooks(self) -> dict[str, dict[str, bool]]:
         return {name: {"after-total": False, "after-commit": True} for name in ("apply_event", "consume_line")}
 
@@ -150,6 +151,7 @@ def written(seq: int, delta: int) -> bytes:
     return b"EVENT %d %d\n" % (seq, delta)
 
 
+@lru_cache(maxsize=1 << 12)
 def parsed(line: bytes) -> tuple[int, int] | None:
     """``(seq, delta)``, if these bytes are the one way to write an event; otherwise None."""
     found = EVENT.fullmatch(line) if len(line) <= 64 else None

@@ -9,6 +9,7 @@ from fencepost.model.base import Call, Done, Model, Raised, steps
 
 MOST, DEEPEST = 50_000, 500
 """No model has more states, or needs more calls to reach one."""
+PLAIN = str, bool, Raised, type(None)
 
 
 class Scene(NamedTuple):
@@ -23,7 +24,7 @@ class Scene(NamedTuple):
     @property
     def kind(self) -> tuple[object, ...]:
         """Scenes of one kind: the same operation gives the same sort of reply, from and to states of one shape."""
-        reply = self.reply if isinstance(self.reply, str | bool | Raised | None) else type(self.reply)
+        reply = self.reply if isinstance(self.reply, PLAIN) else type(self.reply)
         return self.call.function, reply, shape(self.before), shape(self.after)
 
 

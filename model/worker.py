@@ -5,7 +5,7 @@ All times are whole milliseconds that the caller names. Written from the contrac
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import combinations, product
 from math import floor
 from typing import Any, NamedTuple
@@ -84,11 +84,11 @@ class Queue(Model):
 
     empty = State()
 
-    @property
+    @cached_property
     def large(self) -> Model:
         return Queue(3, (1, 3, 16), (9, 60_000), (5, 1000), redrives=9, runs=True, skips=self.skips)
 
-    @property
+    @cached_property
     def hooks(self) -> dict[str, dict[str, bool]]:
         return {
             "claim": {"after-claim": False, "after-commit": True},

@@ -25,7 +25,7 @@ from fencepost.system.trial import Trial
 from fencepost.system.work import Work, by_operation
 
 coroutines = partial(by_operation, waits=True)
-SCENES, WAITS, PATIENCE_S = 12, 30, 0.5
+SCENES, ENDS, PATIENCE_S = 12, range(2, 60, 2), 0.5
 CANCELLED = "tasks cancelled"
 """What is counted; and the part of other techniques that does it, too."""
 NEVER = 10**6
@@ -57,34 +57,31 @@ def cancel(work: Work) -> None:
                 work.did["twice"] += _cancelled(work, scene, [moment, second]) >= second
 
 
-def within(disturb: Callable[[Work, Scene], object], work: Work) -> None:
+def within(disturb: Callable[[Work, Scene], object], work: Work, *, adds_waits: bool) -> None:
     """Let another technique disturb calls whose tasks are cancelled, too: at the end of each wait, and then twice."""
+
+    def attempt(scene: Scene, lot: Any, patience_s: float) -> None:
+        Cancelled.patience_s = patience_s
+        work.chance.setstate(lot)
+        disturb(work, scene)
+
+    def comes_to(scene: Scene, *moments: int) -> bool:
+        try:
+            always = _cancelled(work, scene, moments) >= moments[-1]
+        except Wrong:
+            return False  # ``cancel`` tells it
+        Cancelled.moments, Cancelled.came = moments, RawValue("i")
+        if always or (adds_waits and len(moments) == 1):
+            _patiently(partial(attempt, scene._replace(call=Cancelled(*scene.call)), work.chance.getstate()))
+        work.did[CANCELLED] += Cancelled.came.value
+        return always or Cancelled.came.value > 0
+
     with work.instance as instance:
         changes = {each.call.function: each for each in reversed(work.explored.short) if each.after != each.before}
         scenes = [each for name, each in changes.items() if instance.system.waits(name) and instance.reaches(each)]
-        both, ends = partial(_both, disturb, work), range(2, 2 * WAITS, 2)
-        once = [(scene, moment) for scene in work.share(scenes) for moment in takewhile(partial(both, scene), ends)]
+        once = [(scene, moment) for scene in work.share(scenes) for moment in takewhile(partial(comes_to, scene), ENDS)]
         for scene, moment in work.share(once) if "anyio" not in sys.modules else ():
-            both(scene, moment, moment + 1)
-
-
-def _both(disturb: Callable[[Work, Scene], object], work: Work, scene: Scene, *moments: int) -> bool:
-    """Cancel the call at these moments, and disturb it. False if later moments need no trial."""
-    call, lot, Cancelled.came = Cancelled(*scene.call), work.chance.getstate(), RawValue("i")
-    try:
-        call.moments, call.always = moments, _cancelled(work, scene, moments) >= moments[-1]
-    except Wrong:
-        return False  # ``cancel`` tells it
-
-    def attempt(patience_s: float) -> None:
-        Cancelled.patience_s = patience_s
-        work.chance.setstate(lot)
-        disturb(work, scene._replace(call=call))
-
-    if call.always or len(moments) == 1:
-        _patiently(attempt)
-    work.did[CANCELLED] += call.came.value
-    return call.always or call.came.value > 0
+            comes_to(scene, moment, moment + 1)
 
 
 def _patiently(attempt: Callable[[float], Any]) -> Any:

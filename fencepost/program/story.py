@@ -56,9 +56,9 @@ class Cut(NamedTuple):
 
 
 class Cancelled(Call):
-    """A call whose task is cancelled at these ``moments``. It ``always`` comes there, or only if it is disturbed."""
+    """A call whose task is cancelled at these ``moments``, whatever else happens to it."""
 
-    moments, always, patience_s = tuple[int, ...](), True, 0.0
+    moments, patience_s = tuple[int, ...](), 0.0
     came: Any  # how often it came there, in this process and in its copies
 
 

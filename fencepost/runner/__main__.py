@@ -190,7 +190,7 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
     try:
         system.solution = Path(check.solution) if check.solution else system.solution
         disturb = technique.in_scene if check.part == CANCELLED else None
-        within(disturb, work) if disturb else technique.run(work)
+        within(disturb, work, adds_waits=technique.adds_waits) if disturb else technique.run(work)
         said = {"verdict": "right", "headline": work.untried, "program": [*work.shows]}
     except Wrong as wrong:
         said = _broken(system, check, wrong)  # the time may be up before a simpler program is found

@@ -36,16 +36,17 @@ class Technique(NamedTuple):
     whole: bool = False
     by_luck: bool = False
     in_scene: Callable[[Work, Scene], object] | None = None
+    adds_waits: bool = False  # a call that it disturbs may wait more often, as for a rollback
 
 
 _drawn = partial(Technique, prepare=lambda _: import_module("hypothesis"))
 _whole = partial(Technique, explores=False, whole=True)
 TECHNIQUES: Mapping[str, Technique] = {
     "answers": Technique(answers.answers, answers.parts),
-    "blocked": Technique(blocked.blocked, in_scene=blocked.in_scene),
+    "blocked": Technique(blocked.blocked, in_scene=blocked.in_scene, adds_waits=True),
     "cancel": Technique(cancel, coroutines),
     "clauses": Technique(clauses.clauses, clauses.parts, explores=False, first=True),
-    "interleave": Technique(interleave.interleave, races=True, in_scene=interleave.in_scene),
+    "interleave": Technique(interleave.interleave, races=True, in_scene=interleave.in_scene, adds_waits=True),
     "interrupt": Technique(interrupt.interrupt, interrupt.parts),
     "programs": _drawn(programs.programs, lambda _: [*"1234"], sequential=True),
     "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
@@ -56,8 +57,8 @@ TECHNIQUES: Mapping[str, Technique] = {
     "forks": Technique(forks.forks, forks.parts),
     "kill": Technique(kill.kill, kill.parts, in_scene=kill.in_scene),
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"], in_scene=power_cut.in_scene),
-    "server": Technique(server.server, server.parts, in_scene=server.in_scene),
-    "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes),
+    "server": Technique(server.server, server.parts, in_scene=server.in_scene, adds_waits=True),
+    "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes, adds_waits=True),
     "together": _whole(workers.together, lambda _: ["1"]),
 } | {name: _whole(partial(workers.disturb, name), partial(workers.parts, name)) for name in EVENTS}
 

@@ -32,7 +32,10 @@ class Times:
 
 def begin(folder: str) -> None:
     """From now on, the files in this folder are those of the system. They all have their times."""
-    Times.folder, Times.changed = folder, mmap.mmap(-1, 1)  # shared with the copies of this process, but no other check
+    Times.changed = (
+        Times.changed if folder == Times.folder else mmap.mmap(-1, 1)
+    )  # shared with copies, not other checks
+    Times.folder, Times.changed[0] = folder, False
 
 
 def keep() -> None:

@@ -13,6 +13,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
+from io import FileIO
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -156,7 +157,11 @@ class Files:
     def load(self, folder: Path, image: Image, *, in_use: bool = False) -> None:
         """Make the folder hold this, and nothing else. If it is ``in_use``, that may end in an OSError."""
         if in_use:
-            _overwrite(folder, image)
+            if {*os.listdir(folder)} != image.keys() or not all(it.content.startswith(SQLITE) for it in image.values()):
+                raise OSError("only files of SQLite can be changed under their readers")
+            for name, kept in image.items():
+                with _unlocked(f"{folder}/{name}") as file:
+                    overwrite(file.fileno(), kept.content)
             return
         _remove(folder)
         folder.mkdir()
@@ -180,14 +185,21 @@ class Files:
         file_times.begin(str(folder))
 
 
-def _overwrite(folder: Path, image: Image) -> None:
-    """Only for files of SQLite that nobody has locked."""
-    if {*os.listdir(folder)} != image.keys() or not all(kept.content.startswith(SQLITE) for kept in image.values()):
-        raise OSError("only files of SQLite can be changed under their readers")
-    for name, kept in image.items():
-        with open(bytes(folder / name), "r+b", buffering=0) as file:  # ``file_times`` does not watch bytes
-            fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))  # it sees our own locks, too
-            overwrite(file.fileno(), kept.content)
+def _unlocked(file: str) -> FileIO:
+    """The open file; an OSError if somebody has a lock on it, even this process."""
+    opened = FileIO(os.fsencode(file), "r+")  # ``file_times`` does not watch bytes
+    fcntl.fcntl(opened, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))
+    return opened
+
+
+def fingerprint(path: str) -> int | None:
+    """Of a file of SQLite, without its counter of changes. None if it is locked, or if other files are beside it."""
+    with contextlib.suppress(OSError):
+        if len(os.listdir(path.rpartition("/")[0])) == 1:
+            with _unlocked(path) as file:
+                if (data := file.read()).startswith(SQLITE):
+                    return hash((data[:24], data[28:92], data[96:]))
+    return None
 
 
 def _stored(name: str, kept: Kept) -> tuple[object, ...]:

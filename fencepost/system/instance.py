@@ -6,10 +6,12 @@ import os
 import re
 import sqlite3
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, nullcontext, suppress
 from dataclasses import dataclass, field, replace
+from functools import cache
 from itertools import takewhile
 from pathlib import Path
 from typing import Any, Self
@@ -20,6 +22,7 @@ from fencepost.model.explore import Scene, way
 from fencepost.places import OURS, here, looking, replaced, wait_for_others, watch_this_thread, watched
 from fencepost.program import story
 from fencepost.program.tools import cancelled
+from fencepost.storage.files import fingerprint
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
 from fencepost.system.clock import START, Clock
@@ -36,6 +39,7 @@ makes of that.
 REUSED = "on the handle of an earlier trial, "
 LOOP = "different (event )?loop|event loop is closed|no running event loop|from async context|got bad yield"
 """How Python says that something of one event loop is used elsewhere, and how Trio says that this is not its own."""
+_text = cache(str)
 
 
 @dataclass(frozen=True)
@@ -72,7 +76,7 @@ class Instance:
         """That which uses the handles: a copy of it calls ``forked`` first."""
         self.tickets: dict[Ticket, object] = {}
         self.moments: dict[tuple[Call, ...], Moment] = {}
-        self.longest_sleep_s = 0.0
+        self.seen, self.tried, self.longest_sleep_s = dict[object, Any](), Counter[object](), 0.0
         self.tells: Callable[..., list[str]] = story.program
         """Makes a program of what was done."""
         self.making: list[story.Step] = []
@@ -139,9 +143,14 @@ class Instance:
         with closing(self):
             return trial(*arguments)
 
+    def was_tried(self, scene: Scene, *how: object) -> bool:
+        """Whether a similar scene was disturbed in this way before."""
+        self.tried[kind := (scene.kind[:2], scene.after == scene.before, *how)] += 1
+        return self.tried[kind] > 1
+
     def looked_at(self, look: Callable[[Self, Scene], Any], scene: Scene) -> Any:
         """Run ``look`` on new handles. If used handles give another result, stop reusing handles."""
-        found = look(self, scene)
+        found, self.may_keep = look(self, scene), self.may_keep and not isinstance(scene.call, story.Cancelled)
         if self.may_keep and self.on_open_handles(look, self, scene, known=True) != found:
             self.may_keep = False
         return found
@@ -193,7 +202,7 @@ class Instance:
             raise Wrong(headline, program).having(operation="open") from None
 
     def under_way(self, call: object) -> under_way:
-        return under_way(f"{REUSED * self.reused}{call}")
+        return under_way(f"{REUSED * self.reused}{_text(call) if self.system.solution else call}")
 
     def open_two(self) -> int:
         """Open the first two handles; how many places the first one has come to meanwhile."""
@@ -220,9 +229,10 @@ class Instance:
             must = inspect.isawaitable(handle) and not type(handle).__module__.startswith("redis.")  # those need not
             if waits and must and not self.moments and "await" not in inspect.getsource(function):
                 raise NoSystem(f"{story.line_of(function)}: open returns something that must be awaited there")
-        elif self.process != os.getpid() and hasattr(self.system.subject, "forked"):
+            self.process = os.getpid()
+        elif self.system.forks and self.process != os.getpid() and hasattr(self.system.subject, "forked"):
+            self.process = os.getpid()
             self.system.subject.forked(self.handles[number])
-        self.process = os.getpid()
         return self.handles[number]
 
     def close(self) -> None:
@@ -260,7 +270,8 @@ class Instance:
 
     def call_here(self, call: Call, handle: int) -> object:
         """The same in the thread of the handle."""
-        self.clock.wait(0.001)  # no two calls at the same instant: some libraries take the time for an order
+        if not self.system.solution:
+            self.clock.wait(0.001)  # no two calls at the same instant: some libraries take the time for an order
         if call.function == "wait":
             self.clock.wait(*call.arguments)
             if hasattr(self.system.subject, "wait"):
@@ -281,9 +292,11 @@ class Instance:
         outside = sys.exception()
         try:
             opened = self._handle(handle)
-            hurrying = nullcontext() if self.system.solution else self.clock.hurrying(self.longest_sleep_s)
-            with self.under_way(call), hurrying:
-                reply = self.loops.awaited(self._begun(call, opened))
+            with self.under_way(call):
+                if self.system.solution:  # it has no tickets, no coroutines and no clock
+                    return getattr(self.system.subject, call.function)(opened, *call.arguments)
+                with self.clock.hurrying(self.longest_sleep_s):
+                    reply = self.loops.awaited(self._begun(call, opened))
         except (KeyboardInterrupt, SystemExit, TimeUp, NoSystem):  # ours, or one that no call may raise
             raise
         except BaseException as error:  # noqa: BLE001 - whatever it is, it is a reply
@@ -359,13 +372,25 @@ class Instance:
 
     def observe(self) -> Any:
         """What is there now, for a handle that has had no part in it; the storage is of no use afterwards."""
-        if not self.keeps:
-            self.close()
-        if not self.observes:
-            return tuple(self.call(call, -self.keeps) for call in self.system.model.probes)
-        with self.under_way("observe('queue.db')"), nullcontext() if self.keeps else closing(self):
-            seen = self.loops.awaited(self.system.subject.observe(self.path))
-            return plain(seen) if self.system.plain else seen
+        if self.keeps:
+            return self.look()
+        self.close()
+        with closing(self) if self.observes else nullcontext():
+            return self.look()
+
+    def look(self) -> Any:
+        """The same while handles are open. In tables, and on reused handles, the same bytes are looked at once."""
+        content = (self.system.tables or self.keeps) and fingerprint(self.path)
+        key = content, self.system.tables or self.clock.now()
+        if content and key in self.seen:
+            return self.seen[key]
+        if self.observes:
+            with self.under_way("observe('queue.db')"):
+                seen = self.loops.awaited(self.system.subject.observe(self.path))
+                seen = plain(seen) if self.system.plain else seen
+        else:
+            seen = tuple(self.call(call, -self.keeps) for call in self.system.model.probes)
+        return self.seen.setdefault(key, seen) if content else seen
 
     def views(self, state: Any) -> Sequence[Any]:
         """What ``observe`` may return if the system is in this state."""

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from fencepost.errors import Wrong
-from fencepost.model.base import Call, Done, Model, Ticket, in_any_order, steps
+from fencepost.model.base import Call, Done, Model, Ticket, allowed, in_any_order, steps
 from fencepost.model.explore import Scene
 from fencepost.system.work import Work
 
@@ -24,13 +24,14 @@ def _drawn(work: Work, model: Model, scene: Scene) -> list[Call]:
     """
     calls: list[Call] = []
     state, most = work.chance.choice([scene.before, scene.after]), work.chance.randint(1, CALLS)
-    usual = {call.function for call in model.actions(state)} - {"wait"}  # the large world has whole sessions, too
+    usual = frozenset(allowed(model, state)) - {"wait"}  # the large world has whole sessions, too
     while len(calls) < most:
-        possible: dict[object, list[Call]] = {}
-        for call in filter(lambda call: call.function in usual, model.large.actions(state)):
-            for after, reply in steps(model, state, call):
-                if after != state or len(calls) == most - 1:
-                    possible.setdefault((call.function, type(reply)), []).append(call)
+        if (possible := work.rivals.get(key := (state, usual, last := len(calls) == most - 1))) is None:
+            possible = work.rivals[key] = {}
+            for call in filter(lambda call: call.function in usual, model.large.actions(state)):
+                for after, reply in steps(model, state, call):
+                    if after != state or last:
+                        possible.setdefault((call.function, type(reply)), []).append(call)
         if not possible:
             break
         call = work.chance.choice(work.chance.choice(list(possible.values())))
