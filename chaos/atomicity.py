@@ -2,7 +2,7 @@
 
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable
 
 from fencepost.model.base import NO_REPLY, Done, Raised, same
 from fencepost.model.explore import Scene
@@ -21,13 +21,12 @@ def parts(explored: Explored) -> list[str]:
     return [*by_operation(explored), NEW_FILE]
 
 
-def scenes(work: Work, most: int) -> Iterator[Scene]:
+def scenes(work: Work, most: int) -> Iterable[Scene]:
     """States, each with a call that is made there. For a new file, one call that changes something is enough."""
     if work.part == NEW_FILE:
         first = [scene for scene in work.explored.kinds if not scene.program]
-        yield max(first, key=lambda scene: scene.after != scene.before)
-    else:
-        yield from work.scenes(most)
+        return [max(first, key=lambda scene: scene.after != scene.before)]
+    return work.scenes(most)
 
 
 def begin(work: Work, scene: Scene) -> Trial:
@@ -72,4 +71,4 @@ def judge_disturbed(trial: Trial, scene: Scene, reply: object, what: str, cut: C
     if isinstance(reply, Raised) and not same(reply, scene.reply):
         trial.judge(done._replace(reply=NO_REPLY), cut=cut or done)
     else:
-        trial.judge(done, concurrent=bool(what), cut=cut)
+        trial.judge(done, concurrent=bool(what) and reply != NO_REPLY, cut=cut)

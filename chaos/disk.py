@@ -17,12 +17,9 @@ from typing import Any, NamedTuple
 from fencepost.storage.files import Image, Kept
 
 SECTOR = 512
-SIZE, MODE = -1, -2
-"""They take the place of a sector's offset in the units of a file's size and of its permissions."""
-NAMES = 0
-"""Takes the place of a file's number in the units of names."""
-STORAGE = 1
-"""The number of the folder that a power cut is about."""
+SIZE, MODE = -1, -2  # they take the place of a sector's offset in the units of a file's size and of its permissions
+NAMES = 0  # takes the place of a file's number in the units of names
+STORAGE = 1  # the number of the folder that a power cut is about
 TICK_NS = 1000
 """Each change is so much later than the one before: less would be lost in the seconds that ``getmtime`` returns."""
 

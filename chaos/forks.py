@@ -23,8 +23,7 @@ from fencepost.system.process import Process, send
 from fencepost.system.trial import Trial
 from fencepost.system.work import SHORT, Explored, Work, by_operation
 
-SCENES, PLACES = 10, 6
-"""So many situations; the copy is killed at one of the first places."""
+SCENES, KILL_PLACES = 10, 6
 AT_ONCE, IN_THE_MIDDLE = "at the same time", "in the middle"
 """Parts in which both make a call."""
 TIMES, PATIENCE_S = 10, 5
@@ -51,7 +50,7 @@ def forks(work: Work) -> None:
                 _closes(instance, scene, instance.close)
                 _closes(instance, scene, instance.handles.clear)  # as its end does
                 _uses(instance, scene, -1)
-                _uses(instance, scene, work.chance.randrange(PLACES))
+                _uses(instance, scene, work.chance.randrange(KILL_PLACES))
                 work.did["copies of the process"] += 4
 
 

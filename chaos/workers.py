@@ -26,8 +26,7 @@ from fencepost.system.work import Explored, Work
 
 QUIET_S, PATIENCE_S = 1.5, 6
 """Workers get their usual time and ``QUIET_S`` more. If a job is still not done, they get ``PATIENCE_S``, too."""
-WORKERS, OFTEN = 3, 4
-"""So many places of one name are tried; three times as many while jobs are not done."""
+WORKERS, OFTEN = 3, 4  # so many places of one name are tried; three times as many while jobs are not done
 LOST, TWICE, WAITS, LEFT = range(4)
 """What is found is told in this order."""
 TIDY = Clause("left", "advice", "When all jobs are done, none is stored as if it were not.", "It piles up.", ())

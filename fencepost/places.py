@@ -10,10 +10,8 @@ from typing import Any
 
 OURS = "fencepost"
 """How the names of the threads begin that are not the library's own."""
-LOOK_S = 0.002
-"""So often, we look whether a call has to wait for others."""
-PATIENCE = 500
-"""Whoever asks the same so often in a row waits for somebody else."""
+LOOK_S = 0.002  # so often, we look whether a call has to wait for others
+MAX_REPEATS = 500
 
 
 class _Watch:
@@ -43,7 +41,7 @@ def reach(place: str) -> None:
     watch = here()
     watch.times = watch.times + 1 if place == watch.latest else 0
     watch.latest = place
-    if watch.times > PATIENCE:  # it asks again and again whether something is free now
+    if watch.times > MAX_REPEATS:  # it asks again and again whether something is free now
         wait_for_others()
     if watch.reached is not None:
         reached, watch.reached = watch.reached, None

@@ -214,11 +214,6 @@ def first(states: Collection[Any]) -> Any:
     return min(states, key=repr) if len(states) > 1 else next(iter(states))
 
 
-def unanswered(model: Model, state: Any, call: Call) -> set[Any]:
-    """All that a call without a reply may leave: it was made whole, up to one of its commits, or not at all."""
-    return {state, *model.between(state, call), *(after for after, _ in steps(model, state, call))}
-
-
 def same(one: Any, other: Any) -> bool:
     """Whether two replies are equal and of the same type: 1 is not True. The keys of a dict have no order."""
     if one is other or isinstance(other, Some):
@@ -296,8 +291,8 @@ def ends(model: Model, state: Any, done: Done, *, concurrent: bool) -> set[Any]:
     """The states in which this call may end with its reply."""
     call, reply, _ = done
     right = [*steps(model, state, call), *(model.beside(state, call) if concurrent else ())]
-    if reply == NO_REPLY:
-        return {*unanswered(model, state, call), *(after for after, _ in right)}
+    if reply == NO_REPLY:  # it was made whole, up to one of its commits, or not at all
+        return {state, *model.between(state, call), *(after for after, _ in right)}
     left = {after for after, expected in right if same(reply, expected)}
     if concurrent and model.excused(call, reply):
         left |= {state, *model.between(state, call)}

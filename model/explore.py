@@ -7,8 +7,7 @@ from typing import Any, NamedTuple
 
 from fencepost.model.base import Call, Done, Model, Raised, steps
 
-MOST, DEEPEST = 50_000, 500
-"""No model has more states, or needs more calls to reach one."""
+MAX_STATES, MAX_DEPTH = 50_000, 500
 PLAIN = str, bool, Raised, type(None)
 
 
@@ -51,10 +50,8 @@ class StateSpace:
         """By the number of a state, the shortest program that was found last: a real system may remember how it got
         there. If the model takes several states for one, it may lead to another one of these.
         """
-        self.known = {model.key(model.empty): 0}
-        """The number of each state, by its key."""
-        self.looked_at = 0
-        """So many of the states: what may be asked in the others is not known."""
+        self.known = {model.key(model.empty): 0}  # the number of each state, by its key
+        self.looked_at = 0  # so many of the states: what may be asked in the others is not known
         invariants, (most, deepest) = model.invariants.items(), model._most  # noqa: SLF001 - it is not for everybody
         for number, (before, program) in enumerate(self.states):  # the list grows meanwhile: it is the queue
             if number == few or self.transitions.total() >= most or len(program) > deepest:
@@ -78,7 +75,7 @@ class StateSpace:
         number = self.known.setdefault(self.model.key(state), len(self.states))
         if number == len(self.states):
             self.states.append((state, program))
-            if number == MOST or len(program) > DEEPEST:
+            if number == MAX_STATES or len(program) > MAX_DEPTH:
                 raise Endless(f"the model has too many states, such as {str(state)[:200]}")
         return number
 

@@ -28,8 +28,7 @@ coroutines = partial(by_operation, waits=True)
 SCENES, ENDS, PATIENCE_S = 12, range(2, 60, 2), 0.5
 CANCELLED = "tasks cancelled"
 """What is counted; and the part of other techniques that does it, too."""
-NEVER = 10**6
-"""No call waits so often."""
+NEVER = 10**6  # no call waits so often
 
 
 def cancel(work: Work) -> None:

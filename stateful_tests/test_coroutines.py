@@ -156,7 +156,7 @@ def test_a_right_one_is_right(technique: str, tmp_path: Path) -> None:
     assert sum(result.did.values())
 
 
-@pytest.mark.parametrize("technique", ["interleave", "blocked", "kill"])
+@pytest.mark.parametrize("technique", ["interleave", "blocked", "kill", "crowd", "syscalls", "power_cut"])
 def test_a_right_one_may_be_cancelled_meanwhile(technique: str, tmp_path: Path) -> None:
     result = judged(tmp_path, TRANSFER + MOVE.format(**RIGHT), technique, "tasks cancelled")
     assert (result.verdict, result.did["tasks cancelled"] >= 4) == ("right", True)

@@ -31,8 +31,7 @@ CALLS = 30
 JOB = {"put", "claim", "ack"}
 Taken = dict[str, list[float]]
 """Microseconds of each call, by operation."""
-loaded = cache(load_calls)
-"""Each file is loaded once in its process."""
+load_once = cache(load_calls)
 
 
 def run(options: argparse.Namespace, _more: list[str]) -> int:
@@ -76,7 +75,7 @@ def measure(file: Path, folder: str, seed: int, pinned: Mapping[str, str]) -> tu
     """Random programs, each on a new storage, for ``TURN_S``; and what the library itself sets of ``pinned``."""
     chance, taken, until = random.Random(seed), defaultdict[str, list[float]](list), time.monotonic() + TURN_S
     try:
-        system = loaded(file)
+        system = load_once(file)
         system.begin()
         own = pin(dict.fromkeys(pinned, "") if system.power_cut == "durable" else pinned)
         while time.monotonic() < until:

@@ -18,8 +18,7 @@ import psutil
 
 from fencepost.program.inside import FOLDER, board
 
-GRACE_S = 10
-"""So long, a worker may take to stop: Docker kills it then, Kubernetes after 30 s."""
+GRACE_S = 10  # so long, a worker may take to stop: Docker kills it then, Kubernetes after 30 s
 
 
 class Deployment(contextlib.ExitStack):

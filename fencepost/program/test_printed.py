@@ -91,6 +91,24 @@ async def _there_and_back(q):
     await _do(q, "UPDATE a SET v = v + 1")
     await _do(q, "UPDATE a SET v = v - 1")
 """
+IF_TWICE = CLEANS_UP.replace(
+    "await asyncio.shield(_there_and_back(q))",
+    "try: await asyncio.sleep(0)\n        except asyncio.CancelledError: await _there_and_back(q)",
+)
+LOSES_SLOTS = """
+LOST = []
+async def add(q):
+    if LOST.count(q) < 2:
+        LOST.append(q)
+        try:
+            await _do(q, "UPDATE a SET v = v + 2")
+        except Exception:
+            LOST.remove(q)
+            raise
+        LOST.remove(q)
+    else:
+        await _write(q, 999)
+"""
 SLEEPS = """
 import time
 def add(q):
@@ -163,6 +181,30 @@ def test_a_fault_that_needs_a_cancellation_and_something_else(
         assert [runner.run(Check(name, "short", seed=1)).headline for name in (technique, "cancel")] == ["", ""]
         assert Check(technique, "tasks cancelled") in runner.checks
         shows(runner.run(Check(technique, "tasks cancelled", seed=1)))
+
+
+def test_a_fault_that_needs_two_cancellations_and_a_kill(tmp_path: Path, shows: Shows) -> None:
+    (tmp_path / "mine.py").write_text(MODEL + DRIVERS["sqlite"] + IF_TWICE)
+    with Runner(tmp_path / "mine.py") as runner:
+        shows(result := runner.run(Check("kill", "tasks cancelled", seed=1)))
+    assert "await cancelled(task, 2, 3)" in map(str.strip, result.program)
+
+
+@pytest.mark.parametrize(("technique", "part"), [("syscalls", "short"), ("power_cut", "1")])
+def test_a_fault_that_needs_a_cancellation_and_the_disk(technique: str, part: str, tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(MODEL + DRIVERS["sqlite"] + CLEANS_UP)
+    with Runner(tmp_path / "mine.py") as runner:
+        assert runner.run(Check(technique, part, seed=1, effort=0.2)).headline == ""
+        result = runner.run(Check(technique, "tasks cancelled", seed=1))
+    assert re.search(r"there is [35], must be", result.headline), result
+    assert any("await cancelled(task, 2" in line for line in result.program)
+
+
+def test_a_crowd_cancels_many_tasks_of_one_handle(tmp_path: Path, shows: Shows) -> None:
+    (tmp_path / "mine.py").write_text(re.sub(r"state < \d+", "state < 200", MODEL) + DRIVERS["sqlite"] + LOSES_SLOTS)
+    with Runner(tmp_path / "mine.py") as runner:
+        assert runner.run(Check("cancel", "short", seed=1)).headline == ""
+        shows(runner.run(Check("crowd", "tasks cancelled", seed=1)))
 
 
 def test_a_rival_stands_still_where_it_sleeps(tmp_path: Path, shows: Shows) -> None:

@@ -16,12 +16,10 @@ from typing import Any, Literal
 
 from fencepost.errors import NoSystem
 
-PATIENCE_S = 20.0
-"""No call takes so long: a lock is waited for a few seconds at most."""
+PATIENCE_S = 20.0  # no call takes so long: a lock is waited for a few seconds at most
 WHOLE = "1-of-1"
 """The part of ``replay`` that tells whether a system keeps a variant of its model."""
-MODELS = 50
-"""So many variants of a model are tried at most, to find the one that a system follows."""
+MAX_VARIANTS = 50
 
 Variants = tuple[str, ...]
 """Names: the first is a variant of the model, the second is a variant of that variant, and so on."""
@@ -119,7 +117,7 @@ def fit(replay: Callable[[Variants], Result]) -> tuple[Variants, Result]:
         """How much is right, for comparison."""
         return not results[variants].failed, results[variants].did.get("steps", 0)
 
-    while ahead and len(results) < MODELS and not any(right(each)[0] for each in results):
+    while ahead and len(results) < MAX_VARIANTS and not any(right(each)[0] for each in results):
         ahead.remove(changed := max(ahead, key=right))
         for name in results[changed].variants:
             if name not in seen:

@@ -35,30 +35,23 @@ from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
 from fencepost.stateful_tests.cancel import CANCELLED, within
 from fencepost.stateful_tests.replay import repeat
 from fencepost.storage.files import ours, own_folder
-from fencepost.system.current_call import clear, current
 from fencepost.system.instance import REUSED, Instance, causes
 from fencepost.system.jobs import Jobs
 from fencepost.system.load import System, load
 from fencepost.system.process import Process, move_into
-from fencepost.system.stopwatch import Stopwatch
+from fencepost.system.stopwatch import Stopwatch, clear, current
 from fencepost.system.trial import Trial
 from fencepost.system.undisturbed.model import Undisturbed
 from fencepost.system.work import SHORT, Explored, Work
 
-LIMIT_S = 60.0
-"""How long a check may take, with an effort of 1."""
-SHARE = 0.6
-"""After this share of it, a check ends by itself, unless a call is just being made: that one may hang."""
+LIMIT_S = 60.0  # how long a check may take, with an effort of 1
+SHARE = 0.55  # after this share of it, a check ends by itself, unless a call is just being made: that one may hang
 PR_SET_CHILD_SUBREAPER = 36
-PROGRAM_S = 2.0
-"""So long, a check in which a call hangs may take to say which program leads there."""
-ENOUGH = 100
-"""So many states tell which variant it is."""
-HINTS = 5
-"""So many variants that explain a failure are tried."""
+PROGRAM_S = 2.0  # so long, a check in which a call hangs may take to say which program leads there
+STATES_PER_VARIANT = 100
+MAX_HINTS = 5
 DIFFERS = "the same calls do not always do the same (random on purpose, a memory in the object, or a bug)"
-TRACEBACK = 12
-"""So many lines are shown of an error that is not the system's."""
+TRACEBACK_LINES = 12
 
 
 def main(path: str, exercise: str) -> None:
@@ -80,7 +73,7 @@ def main(path: str, exercise: str) -> None:
     @cache
     def replayed(variants: Variants) -> Result:
         """What ``replay`` says of this variant of the model; if there are many states, a part of them tells."""
-        effort = max(0.25, ENOUGH / sum(len(space.states) for space in explored.spaces))
+        effort = max(0.25, STATES_PER_VARIANT / sum(len(space.states) for space in explored.spaces))
         return _run(explored, TECHNIQUES["replay"], Check("replay", WHOLE, effort=effort, variants=variants), orders)
 
     for order in orders:
@@ -93,7 +86,7 @@ def main(path: str, exercise: str) -> None:
             check = replace(check, variants=followed)
             result = _run(explored, technique, check, orders)
         if check.part != WHOLE:
-            hints = [name for name in result.variants[:HINTS] if not replayed((*check.variants, name)).failed]
+            hints = [name for name in result.variants[:MAX_HINTS] if not replayed((*check.variants, name)).failed]
             result = replace(result, hints=hints)
         answers.write(json.dumps(asdict(result)) + "\n")
 
@@ -147,8 +140,8 @@ def _run(given: Explored, technique: Technique, check: Check, orders: FileIO) ->
     with own_folder() as folder:
         clear()
         chance = random.Random(f"{check.seed} {check.technique} {check.part}")
-        made = partial(Work, explored, folder, check.part, chance, check.effort, time_s)
-        process = Process(lambda pipe: _work(made(), technique, check, pipe))
+        work = Work(explored, folder, check.part, chance, check.effort)
+        process = Process(partial(_work, work, technique, check))
         try:
             said = _hear(process, orders, time_s, limit_s, check.patience_s)
         except Wrong as wrong:
@@ -186,7 +179,7 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
         os._exit(0)  # whatever it would close might hang, too
 
     signal.signal(signal.SIGUSR1, tell_what_hangs)
-    signal.signal(signal.SIGALRM, _time_is_up)
+    signal.signal(signal.SIGALRM, partial(_time_is_up, work))
     try:
         system.solution = Path(check.solution) if check.solution else system.solution
         disturb = technique.in_scene if check.part == CANCELLED else None
@@ -200,7 +193,7 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
     except Exception as error:  # noqa: BLE001 - of the harness, or of the adapter
         said = {"verdict": "right" if isinstance(error, NotHere) else "unknown", "headline": _told(error)}
         if not isinstance(error, NoSystem | NotHere):
-            said["program"] = traceback.format_exc().splitlines()[-TRACEBACK:]
+            said["program"] = traceback.format_exc().splitlines()[-TRACEBACK_LINES:]
     except TimeUp as end:  # it was right in what was tried, or just making a wrong program shorter
         found = next((error for error in causes(end) if isinstance(error, Wrong)), None)
         right: dict[str, object] = {"verdict": "right", "headline": work.untried and "there was no time"}
@@ -212,9 +205,10 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
             answer(said)
 
 
-def _time_is_up(*_: object) -> None:
+def _time_is_up(work: Work, *_: object) -> None:
     began, call = current()
-    if not call or time.monotonic() - began < 1:  # a call may hang: then the check goes on until that is known
+    work.warnings += 1  # two each second: a technique may end by itself first
+    if work.warnings > 6 and (not call or time.monotonic() - began < 1):  # if a call may hang, wait until that is known
         raise TimeUp
 
 

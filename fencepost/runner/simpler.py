@@ -8,6 +8,7 @@ from fencepost.chaos import kill
 from fencepost.errors import Wrong
 from fencepost.model.base import LOCKED, NO_REPLY, Done, Raised, first, follow, in_any_order, one_by_one, steps
 from fencepost.model.explore import Scene
+from fencepost.places import replaced
 from fencepost.program.story import Cancelled, opened_at_once
 from fencepost.stateful_tests import interleave
 from fencepost.system.trial import shortest
@@ -18,7 +19,9 @@ def undisturbed(work: Work, wrong: Wrong) -> Wrong | None:
     """How the same calls go wrong one after another, as ``replay`` tells it; None if they are right then."""
     if wrong.calls and not work.explored.system.solution:
         with contextlib.suppress(Exception), work.instance as instance:
-            return shortest(instance, wrong.calls)
+            with replaced(Cancelled, "patience_s", 0):  # search quickly, then confirm
+                found = shortest(instance, wrong.calls)
+            return shortest(instance, found.calls) if found and Cancelled.patience_s else found
     return None
 
 

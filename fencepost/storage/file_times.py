@@ -17,8 +17,7 @@ from fencepost.storage.sql_time import Leading
 
 EVENTS = ("open", "os.mkdir", "os.rename", "os.scandir", "os.utime")
 """How Python names what changes a file or a folder, or shows their times."""
-LATELY_NS = 3600 * 10**9
-"""No check takes so long: a real time that is younger was written by it."""
+LATELY_NS = 3600 * 10**9  # no check takes so long: a real time that is younger was written by it
 
 
 class Times:

@@ -32,8 +32,7 @@ atexit.register(until_the_end.close)
 SQLITE = b"SQLite format 3"
 SHARED_MEMORY = ("-shm", "lock.mdb")
 """How the names of files end that whoever opens the database makes anew: of SQLite and of LMDB."""
-KINDS = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
-"""What is kept: files, folders and symbolic links."""
+KEPT_TYPES = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
 
 
 class Kept(NamedTuple):
@@ -125,7 +124,7 @@ class Files:
             with os.scandir(folder / inside) as entries:
                 for entry in entries:
                     name, state = inside + entry.name, entry.stat(follow_symlinks=False)
-                    if stat.S_IFMT(state.st_mode) in KINDS and not name.endswith(SHARED_MEMORY):
+                    if stat.S_IFMT(state.st_mode) in KEPT_TYPES and not name.endswith(SHARED_MEMORY):
                         content = _content(entry.path, state.st_mode)
                         image[name] = Kept(state.st_mode, content, state.st_mtime_ns, state.st_ino)
                         folders += [f"{name}/"] if stat.S_ISDIR(state.st_mode) else []
@@ -185,11 +184,12 @@ class Files:
         file_times.begin(str(folder))
 
 
-def _unlocked(file: str) -> FileIO:
+@contextlib.contextmanager
+def _unlocked(path: str) -> Iterator[FileIO]:
     """The open file; an OSError if somebody has a lock on it, even this process."""
-    opened = FileIO(os.fsencode(file), "r+")  # ``file_times`` does not watch bytes
-    fcntl.fcntl(opened, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))
-    return opened
+    with FileIO(os.fsencode(path), "r+") as file:  # ``file_times`` does not watch bytes
+        fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hh28x", fcntl.F_WRLCK, 0))
+        yield file
 
 
 def fingerprint(path: str) -> int | None:

@@ -28,10 +28,8 @@ from fencepost.storage.sql_time import Leading
 
 PR_SET_PDEATHSIG, START_S = 1, 30
 LIBRARY = "vendor/libfaketime/src/libfaketime.so.1"
-WIDTH = 30
-"""That of a line in the file that says what time it is."""
-INSTANT_NS = 1000
-"""The time between a statement and what comes before and after it: the smallest that PostgreSQL knows."""
+LINE_WIDTH = 30
+INSTANT_NS = 1000  # the time between a statement and what comes before and after it: the smallest that PostgreSQL knows
 
 
 def given(kind: str) -> str:
@@ -74,7 +72,7 @@ class ServerClock:
             folder.chmod(0o755)  # the server may be another user
             shutil.copy(Path(found.origin).parent / LIBRARY, folder)
             self.file = folder / "time"
-            self.file.write_text(f"{'#':{WIDTH}}\n{'+0':{WIDTH}}\n")
+            self.file.write_text(f"{'#':{LINE_WIDTH}}\n{'+0':{LINE_WIDTH}}\n")
             with self.file.open("r+b") as file:
                 self._text = mmap.mmap(file.fileno(), 0)  # shared with every copy of this process
 
@@ -118,11 +116,11 @@ class ServerClock:
         """Libfaketime reads the first line without a ``#``. So the other one is written, and then a single letter: who
         reads meanwhile finds the old time or the new one.
         """
-        line = text.ljust(WIDTH).encode()
+        line = text.ljust(LINE_WIDTH).encode()
         if self._text[:1] == b"#":
-            self._text[1:WIDTH], self._text[:1] = line[1:], line[:1]
+            self._text[1:LINE_WIDTH], self._text[:1] = line[1:], line[:1]
         else:
-            self._text[WIDTH + 1 : -1], self._text[:1] = line, b"#"
+            self._text[LINE_WIDTH + 1 : -1], self._text[:1] = line, b"#"
 
     def stand_still(self) -> None:
         """At Python's time, to the microsecond. The half one that is added keeps libfaketime from rounding it down."""

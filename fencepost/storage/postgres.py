@@ -26,7 +26,7 @@ from fencepost.program import postgres
 from fencepost.program.postgres import lock, relations, shut
 from fencepost.program.tools import ANSWER
 from fencepost.storage.own_server import Asked, clock
-from fencepost.storage.postgres_server import GIVEN, Unwatched, await_server, connected, manage, pair, server
+from fencepost.storage.postgres_server import GIVEN, Unwatched, await_server, connected, pair, server
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import Watch
 from fencepost.storage.tables import Tables
@@ -52,8 +52,7 @@ class Latest:
     """The connection that has asked last, or its socket."""
 
     con: Any = None
-    process = 0
-    """That of the server which answers."""
+    process = 0  # that of the server which answers
 
 
 def about_to_ask(con: Any, process: int, query: str) -> None:
@@ -75,7 +74,8 @@ psycopg.Connection.wait = psycopg.AsyncConnection.wait = _wait  # type: ignore[m
 
 
 def _end_session() -> None:
-    manage("SELECT pg_terminate_backend(%s)", Latest.process)
+    with connected() as con:
+        con.execute("SELECT pg_terminate_backend(%s)", [Latest.process])
     select.select([Latest.con], [], [])  # until the client knows
 
 
@@ -92,8 +92,7 @@ class Postgres:
 
     name, tools = postgres.URL, postgres
     """The address in the programs that are printed, and where they find their tools."""
-    is_ours = not GIVEN
-    """Whether the server may be killed."""
+    is_ours = not GIVEN  # whether the server may be killed
     pair, shift, drivers = staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
     closed_errors = (Exception,)  # each driver has its own
     faults: Mapping[str, Callable[[], None]] = {
@@ -107,10 +106,8 @@ class Postgres:
         server(with_clock=True)  # one for all processes that are copied from this one
         self.con: psycopg.Connection[Any] | None = None
         os.register_at_fork(after_in_child=lambda: setattr(self, "con", None))  # two cannot use the same one
-        self.made: dict[Sequence[str], str] = {}
-        """By its form: a database that can be copied."""
-        self.expects_one = False
-        """Whether the server expects one row in each table, or many."""
+        self.made: dict[Sequence[str], str] = {}  # by its form: a database that can be copied
+        self.expects_one = False  # whether the server expects one row in each table, or many
 
     def answers(self, function: object) -> bool:
         return function is ANSWER

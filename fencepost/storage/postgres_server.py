@@ -133,9 +133,3 @@ def await_server(url: str = "") -> None:
 def connected() -> psycopg.Connection[Any]:
     """A connection to the server itself."""
     return Unwatched.connect(f"{server()}/postgres", autocommit=True)
-
-
-def manage(command: str, *values: object) -> None:
-    """Give a command to the server itself."""
-    with connected() as con:
-        con.execute(command, values)

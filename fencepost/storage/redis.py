@@ -60,8 +60,7 @@ class Redis:
     closed_errors = (OSError, AttributeError)  # the second, if no socket was ever seen
     name, tools = "redis://127.0.0.1:6379/0", network
     """The address in the programs that are printed, and where they find their tools."""
-    busy = "OOM command not allowed when used memory > 'maxmemory'"
-    """What it says if its memory is full."""
+    busy = "OOM command not allowed when used memory > 'maxmemory'"  # what it says if its memory is full
 
     def __init__(self) -> None:
         self.faults = {
@@ -70,12 +69,10 @@ class Redis:
             "the server closes the connection": self._end_session,
         }
         """What can happen to the line that was used last."""
-        self.server: Any = None
-        """That of this process and of all that are copied from it, once something was loaded."""
+        self.server: Any = None  # that of this process and of all that are copied from it, once something was loaded
         self.forgets_scripts = False
         """Whether the server knows no script any more when a situation begins, as after its restart."""
-        self.is_ours = not given("redis")
-        """Whether it may be killed, and its settings changed."""
+        self.is_ours = not given("redis")  # whether it may be killed, and its settings changed
         if not self.is_ours:
             self.remove()  # NoSystem if it cannot be used
             atexit.register(self._leave)

@@ -23,8 +23,7 @@ class Watch:
     sending: Callable[[bytes], bytes]
     latest: Any = None
     loses = False
-    asked = False
-    """Whether it has asked something, and not just greeted the server."""
+    asked = False  # whether it has asked something, and not just greeted the server
 
 
 def answers(function: Any) -> bool:

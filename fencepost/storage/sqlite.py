@@ -47,12 +47,6 @@ def watch_connections(patience_ms: int | None, *, sets_time: bool = False) -> No
     Watch.patience_ms, Watch.sets_time = patience_ms, sets_time
 
 
-def look_at_statements(con: object, *, on: bool) -> None:
-    """Whether those of this connection are places, as they are at first. That takes time."""
-    if isinstance(con, _Connection):
-        con.set_trace_callback(con.statement if on else None)
-
-
 def lock_in_memory() -> None:
     """From now on, no other process uses the files that are opened here: their locks need no system calls."""
     with contextlib.suppress(AttributeError):  # some Pythons hide their SQLite: then it is only slower
@@ -104,11 +98,10 @@ class _Connection(sqlite3.Connection):
             with replaced(self, "autocommit", value=True) if hasattr(self, "autocommit") else contextlib.nullcontext():
                 super().executescript("".join(f"PRAGMA {name} = {it};" for name, it in Watch.pinned.items() if it))
             self.set_authorizer(_keep_pinned)
-        # The first field of the object is the connection of SQLite's library.
-        self.statement = partial(_statement, ctypes.c_void_p.from_address(id(self) + object.__basicsize__))
         if Watch.patience_ms is not None:
             super().execute(f"PRAGMA busy_timeout = {Watch.patience_ms}").close()
-            self.set_trace_callback(self.statement)
+            # The first field of the object is the connection of SQLite's library.
+            self.set_trace_callback(partial(_statement, ctypes.c_void_p.from_address(id(self) + object.__basicsize__)))
             if not options.get("check_same_thread", True):
                 _shared.add(self)
         if Watch.sets_time:
@@ -160,7 +153,7 @@ class _AnsweringCursor(sqlite3.Cursor):
 
 def _connect(*args: Any, **options: Any) -> Any:
     factory = _Answering if Watch.pinned.get("journal_mode") else _Connection
-    return connect_unwatched(*args, **(options if len(args) > FACTORY else {"factory": factory} | options))
+    return connect_unwatched(*args, **(options if len(args) > FACTORY_INDEX else {"factory": factory} | options))
 
 
 def _opened(event: str, arguments: tuple[Any, ...]) -> None:
@@ -171,8 +164,7 @@ def _opened(event: str, arguments: tuple[Any, ...]) -> None:
 
 JOURNAL = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?journal_mode\s*[=(]\s*['\"]?(\w+)", re.IGNORECASE)
 threading.Thread.start = _start  # type: ignore[assignment, method-assign]
-FACTORY = 5
-"""Its place among the arguments of ``sqlite3.connect``."""
+FACTORY_INDEX = 5
 sqlite3.connect = sqlite3.dbapi2.connect = _connect
 sqlite3.Connection = sqlite3.dbapi2.Connection = _Connection  # type: ignore[misc]  # some libraries call it themselves
 sys.addaudithook(_opened)

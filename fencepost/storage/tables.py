@@ -52,8 +52,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
         self.con = connect_unwatched(path, isolation_level=None, timeout=0)
         self.columns = {table: ", ".join(form._fields) for table, form in tables.forms.items()}
         self.file, self.version, self.there = -1, None, None
-        self.written, self.content = None, b""
-        """The state that was written last, and the file as it was then."""
+        self.written, self.content = None, b""  # the state that was written last, and the file as it was then
 
     def __exit__(self, *_: object) -> None:
         self.con.close()

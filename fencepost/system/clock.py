@@ -59,10 +59,7 @@ class Clock:
         self._travel = time_machine.travel(START, tick=False)
         self._set = self._travel.start()
         self.now, self.move_to = time.time, self._set.move_to
-
-    def really_ns(self) -> int:
-        """What time it is outside, in nanoseconds."""
-        return int(time_machine.escape_hatch.time.time_ns())
+        self.really_ns = time_machine.escape_hatch.time.time_ns  # what time it is outside
 
     def go_on_since(self, real_ns: int) -> None:
         """It has gone on since that moment: processes that say the same agree on what came first."""

@@ -26,9 +26,9 @@ from fencepost.storage.files import fingerprint
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
 from fencepost.system.clock import START, Clock
-from fencepost.system.current_call import under_way
 from fencepost.system.load import System
 from fencepost.system.loops import Loops
+from fencepost.system.stopwatch import under_way
 from fencepost.system.undisturbed.examples import Example
 from fencepost.system.undisturbed.plain import plain
 
@@ -61,28 +61,21 @@ class Instance:
         self.system, self.folder, self.temporary = system, folder / "storage", set[str]()
         self.clock: Clock  # since the context began
         self.handles: dict[int, Any] = {}
-        self.threads: dict[int, ThreadPoolExecutor] = {}
-        """Of the further handles, if they are used in threads of their own."""
+        self.threads: dict[int, ThreadPoolExecutor] = {}  # of the further handles, if they have any
         self.loops = Loops()
         self.uses_threads = not system.solution
-        """Whether they are: as in another process, their calls can wait, and a library may keep something for each
-        thread. The solution of an exercise keeps nothing: there, it would only take longer.
+        """In threads, as in other processes, their calls can wait, and a library may keep something for each one.
+        The solution of an exercise keeps nothing: there, it would only take longer.
         """
-        self.keeps = self.reused = False
-        """Whether the handles stay open now, from one trial to the next; and whether they have done so."""
-        self.observes = hasattr(system.subject, "observe")
-        """Whether the system looks into its storage by itself; if not, it is asked the probes of its model."""
-        self.process = 0
-        """That which uses the handles: a copy of it calls ``forked`` first."""
+        self.keeps = self.reused = False  # whether handles may stay open between trials, and whether they did
+        self.observes = hasattr(system.subject, "observe")  # if not, it is asked the probes of its model
+        self.process = 0  # that which uses the handles: a copy of it calls ``forked`` first
         self.tickets: dict[Ticket, object] = {}
         self.moments: dict[tuple[Call, ...], Moment] = {}
         self.seen, self.tried, self.longest_sleep_s = dict[object, Any](), Counter[object](), 0.0
-        self.tells: Callable[..., list[str]] = story.program
-        """Makes a program of what was done."""
-        self.making: list[story.Step] = []
-        """The calls that have not returned yet, and remarks on them: in the middle of one, another may be made."""
-        self.way: list[Done] = []
-        """The calls that have led from a new storage to here, as long as no trial knows them."""
+        self.tells: Callable[..., list[str]] = story.program  # makes a program of what was done
+        self.making: list[story.Step] = []  # the calls that have not returned yet, and remarks on them
+        self.way: list[Done] = []  # the calls that have led from a new storage to here, as long as no trial knows them
 
     def __enter__(self) -> Self:
         self.system.begin()
@@ -155,16 +148,16 @@ class Instance:
             self.may_keep = False
         return found
 
-    def go(self, scene: Scene) -> Sequence[Done]:
-        """To where the scene begins; the calls that lead there."""
-        if self.system.tables is not None and scene.program not in self.moments:
+    def go(self, scene: Scene | None) -> Sequence[Done]:
+        """Go to where the scene begins, or to an empty storage. Returns the calls that lead there."""
+        if scene and self.system.tables and scene.program not in self.moments:
             self.load(self.moments[()])
             with suppress(sqlite3.DatabaseError), self.system.tables.at(self.path) as rows:
                 rows.hurry()
                 rows.write(scene.before)  # if its tables do not take that, the system must get there by itself
                 way_there = way(self.system.model, self.system.model.empty, scene.program, scene.before)
                 self.moments[scene.program] = replace(self.save(), made=tuple(way_there or ()))
-        self.load(moment := self.after(scene.program))
+        self.load(moment := self.after(scene.program if scene else ()))
         return moment.made
 
     def reaches(self, scene: Scene) -> bool:
@@ -191,7 +184,7 @@ class Instance:
     def handle(self, number: int = 0) -> Any:
         """The handle of this number; Wrong if the system cannot open it, as nobody is at work."""
         try:
-            return self._in_its_thread(number, self._handle, number)
+            return self._in_its_thread(0 if number in self.handles else number, self._handle, number)
         except NoSystem:
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, nobody has a reason for it
@@ -323,7 +316,7 @@ class Instance:
 
         if not here().reached:
             let_threads_share()
-        with under_way(f"{tool.__name__}({call})"):
+        with self.under_way(f"{tool.__name__}({call})"):
             options = {"other": other if others else None, "patience_s": patience_s, "scope": scope}
             count = self.loops.awaited(looking(wait_for_others, tool(first, *moments, **options)))  # it may need a lock
         self.making.remove(cut)

@@ -8,7 +8,7 @@ from typing import Any
 
 from fencepost.places import OURS
 from fencepost.system.clock import hurry
-from fencepost.system.current_call import under_way
+from fencepost.system.stopwatch import under_way
 
 
 class Loops(dict[int, asyncio.Runner]):

@@ -6,15 +6,16 @@ It is never copied while a handle is open here: SQLite's locks and journals do n
 import contextlib
 import os
 import pickle
-import signal
 import tempfile
 from collections.abc import Callable, Mapping
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
 from typing import Any
 
+import psutil
+
 from fencepost.model.base import NO_REPLY, Ticket
-from fencepost.system.current_call import clear
+from fencepost.system.stopwatch import clear
 
 
 class Process(contextlib.AbstractContextManager["Process"]):
@@ -32,6 +33,7 @@ class Process(contextlib.AbstractContextManager["Process"]):
             finally:
                 os._exit(0)
         theirs.close()
+        self.process = psutil.Process(self.pid)  # if its number goes to another process, that one is never killed
 
     def __exit__(self, *_: object) -> None:
         self.kill()
@@ -55,10 +57,9 @@ class Process(contextlib.AbstractContextManager["Process"]):
 
     def kill(self) -> None:
         """SIGKILL, and wait until it is gone: then its locks are too."""
-        with contextlib.suppress(ChildProcessError):  # it is gone, and another process may have its number
-            if not self.pipe.closed and not os.waitpid(self.pid, os.WNOHANG)[0]:
-                os.kill(self.pid, signal.SIGKILL)
-                os.waitpid(self.pid, 0)
+        with contextlib.suppress(psutil.NoSuchProcess):  # it has ended by itself
+            self.process.kill()
+            self.process.wait()
         clear()  # its call has not returned, but nobody waits for it
         self.pipe.close()
 

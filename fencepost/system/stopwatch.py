@@ -1,14 +1,41 @@
-"""How long a process could work: on a busy machine, it stands in line for a processor, and that is not its fault."""
+"""Tells a call that hangs from a busy machine: which call is under way, and how long its process could work."""
 
 import contextlib
-import os
+import mmap
 import time
 from pathlib import Path
+from struct import Struct
 
 import psutil
 
-MOST = 0.9
-"""At most this share of the time counts as waiting: so a call that hangs is told on any machine."""
+MOST = 0.9  # at most this share of the time counts as waiting: so a call that hangs is told on any machine
+_FORM = Struct("d256p")
+_LINE = mmap.mmap(-1, _FORM.size)
+"""When it began, and the call. Shared with every copy of this process."""
+
+
+class under_way:  # noqa: N801 - it is used as a function
+    """Within the context, this call is under way; afterwards, the one that was so before, if there was one."""
+
+    def __init__(self, call: str) -> None:
+        self.call = call
+
+    def __enter__(self) -> None:
+        self.before, _LINE[:] = _LINE[:], _FORM.pack(time.monotonic(), self.call.encode())
+
+    def __exit__(self, *_: object) -> None:
+        _LINE[:] = self.before
+
+
+def clear() -> None:
+    """Whatever was under way is so no longer: its process has ended."""
+    _LINE[:] = bytes(_FORM.size)
+
+
+def current() -> tuple[float, str]:
+    """When the call began that is under way, and the call; an empty one if there is none."""
+    began, call = _FORM.unpack(_LINE[:])
+    return began, call.decode(errors="replace")
 
 
 class Stopwatch:
@@ -36,8 +63,3 @@ def waited_s(process: int) -> float:
     with contextlib.suppress(OSError):
         return int(Path(f"/proc/{process}/schedstat").read_text().split()[1]) / 1e9
     return 0.0
-
-
-def own_s() -> float:
-    """A clock that stands still while this process has to wait."""
-    return time.monotonic() - waited_s(os.getpid())

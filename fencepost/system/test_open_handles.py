@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.runner import Check, Result, Runner
-from fencepost.storage.files import Files
+from fencepost.storage.files import Files, fingerprint
 
 COUNTER = """
 import os, threading
@@ -48,10 +48,10 @@ STORAGES = {
 }
 
 
-def judged(folder: Path, line: str, storage: str = "sqlite") -> Result:
+def judged(folder: Path, line: str, storage: str = "sqlite", technique: str = "interleave") -> Result:
     (folder / "mine.py").write_text(COUNTER.format(line) + STORAGES[storage])
     with Runner(folder / "mine.py") as runner:
-        return runner.run(Check("interleave", "add", seed=1, patience_s=2))
+        return runner.run(Check(technique, "add", seed=1, patience_s=2))
 
 
 @pytest.mark.parametrize("storage", STORAGES)
@@ -87,3 +87,35 @@ def test_a_file_that_is_locked_is_not_changed_under_its_handle(statement: str, t
         assert con.execute("SELECT * FROM a").fetchall() == []
         with pytest.raises(OSError, match=r"unavailable|only files of SQLite"):
             Files().load(tmp_path, empty, in_use=True)
+
+
+def test_what_a_traced_process_remembers_of_other_trials_is_no_fault(tmp_path: Path) -> None:
+    remembers = """pids = vars(add).setdefault("pids", []); pids.append(os.getpid())
+    if os.getpid() != os.getpgrp() and pids.count(os.getpid()) > 4: os.write(NOTES, b"!"); return -1"""
+    result = judged(tmp_path, remembers, technique="syscalls")
+    assert (result.verdict, result.did["system calls cut"]) == ("right", 40)
+    assert "!" in (tmp_path / "mine.py.opened").read_text()
+
+
+def test_a_call_in_a_crowd_that_hangs_is_found_though_others_return(tmp_path: Path) -> None:
+    only_the_last = """if os.getpid() != os.getpgrp():
+        os.write(NOTES, b"!" * 1000)
+        threading.Event().wait(None if os.fstat(NOTES).st_size >= 3000 else 0.3)"""
+    assert judged(tmp_path, only_the_last, technique="crowd").headline == "add() does not return within 2 s"
+
+
+def test_a_file_is_known_again_only_if_it_is_the_same_and_free(tmp_path: Path) -> None:
+    with closing(sqlite3.connect(path := str(tmp_path / "queue.db"), isolation_level=None)) as con:
+        con.execute("CREATE TABLE a AS SELECT 5 AS v")
+
+        def after(statement: str) -> int | None:
+            con.execute(statement)
+            return fingerprint(path)
+
+        five = fingerprint(path)
+        assert after("UPDATE a SET v = 6") != five == after("UPDATE a SET v = 5")
+        assert fingerprint(path) != after("PRAGMA user_version = 1")
+        assert after("BEGIN IMMEDIATE") is None
+        assert after("ROLLBACK") is not None
+        (tmp_path / "more").touch()
+        assert fingerprint(path) is None

@@ -7,8 +7,7 @@ from fencepost.model.explore import Scene
 from fencepost.program.story import replied
 from fencepost.system.work import Explored
 
-ALIKE, WIDE = 2, 70
-"""So many answers of one sort are shown of a function, and so much of each."""
+MAX_SIMILAR, MAX_WIDTH = 2, 70
 
 
 def table(explored: Explored) -> Iterator[str]:
@@ -19,7 +18,7 @@ def table(explored: Explored) -> Iterator[str]:
         known, changes = firsts.setdefault(scene.call.function, {}), scene.before != scene.after
         answer = replied(scene.reply), changes
         alike = sum(_sort(each.reply) == _sort(scene.reply) for each in known.values())
-        if answer in known or alike >= ALIKE or (not changes and (answer[0], True) in known):
+        if answer in known or alike >= MAX_SIMILAR or (not changes and (answer[0], True) in known):
             continue  # to do something again may change nothing
         known[answer] = scene
     for name, answered in firsts.items():
@@ -27,7 +26,7 @@ def table(explored: Explored) -> Iterator[str]:
         changing = any(changes for _, changes in answered)
         for (reply, changes), scene in answered.items():
             idle = "" if changes or not changing else ", which changes nothing"
-            yield f"  {reply[:WIDE]:<20} after {', '.join(map(str, (*scene.program, scene.call)))}{idle}"
+            yield f"  {reply[:MAX_WIDTH]:<20} after {', '.join(map(str, (*scene.program, scene.call)))}{idle}"
 
 
 def _sort(reply: object) -> object:

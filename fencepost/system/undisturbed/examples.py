@@ -29,8 +29,7 @@ BY_TYPE: Mapping[Any, Sequence[Any]] = {
     Path: (Path("a"), Path("b")),
 }
 """Examples that one reads easily. Hypothesis has some of all other types, and makes them of these."""
-MOST = 3
-"""So many examples are taken of one type."""
+EXAMPLES_PER_TYPE = 3
 
 
 @dataclass(frozen=True)
@@ -91,11 +90,9 @@ def _choices(function: Any, others: Mapping[str, object]) -> Iterator[Choices]:
 
 def _can_be_hashed(value: object) -> bool:
     """A tuple can be, unless it holds a list."""
-    try:
-        hash(value)
-    except TypeError:
-        return False
-    return True
+    with contextlib.suppress(TypeError):
+        return bool({value})
+    return False
 
 
 def of_type(kind: Any) -> list[Any]:
@@ -111,7 +108,7 @@ def of_type(kind: Any) -> list[Any]:
         strategies.register_type_strategy(known, strategies.sampled_from(BY_TYPE[known]))
     found: list[Any] = []
     with contextlib.suppress(errors.HypothesisException, AttributeError, pickle.PicklingError):
-        while len(found) < MOST:
+        while len(found) < EXAMPLES_PER_TYPE:
             new = find(strategies.from_type(kind), lambda value: value not in found, settings=few)
             pickle.dumps(new)  # it goes to other processes
             found.append(new)

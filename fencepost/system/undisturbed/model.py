@@ -16,8 +16,7 @@ from fencepost.program.story import line_of
 from fencepost.system.undisturbed.examples import functions
 from fencepost.system.undisturbed.quiet import Program, Quiet
 
-AGAIN = 3
-"""So often a call is made that shows what is left, if it changes that."""
+PROBE_ROUNDS = 3
 
 
 class Undisturbed(Model):
@@ -30,14 +29,12 @@ class Undisturbed(Model):
         self.subject, self.functions = subject, functions(subject)
         self.givers = {each for choices in self.functions.values() for each in choices if isinstance(each, str)}
         self.seconds: int | None = getattr(subject, "WAIT", None)
-        self.quiet: Quiet
-        """Whoever loads the file sets it: it asks the system that has this model."""
+        self.quiet: Quiet  # whoever loads the file sets it: it asks the system that has this model
         self.made: dict[tuple[Program, Call], Step] = {}
         self.tickets: dict[Program, Mapping[Ticket, str]] = {(): {}}
         """In each state, which function has handed out each ticket."""
         self.seen: dict[Program, object] = {}
-        self.states: dict[Hashable, Program] = {}
-        """For each that was found, the first program that led there."""
+        self.states: dict[Hashable, Program] = {}  # for each that was found, the first program that led there
 
     @property
     def operations(self) -> list[str]:
@@ -96,7 +93,7 @@ class Undisturbed(Model):
         numbers = itertools.count(9001)
         return tuple(
             call._replace(ticket=Ticket(next(numbers))) if call.function in self.givers else call
-            for call in [*reading, *(call for _ in range(AGAIN) for call in telling if call not in reading)]
+            for call in [*reading, *(call for _ in range(PROBE_ROUNDS) for call in telling if call not in reading)]
         )
 
     @cached_property

@@ -7,13 +7,11 @@ from typing import Any
 
 from fencepost.model.base import Raised, Some, same
 
-MOST = 1000
-"""So much is taken of what an iterator brings."""
-DEEP = 3
-"""So many objects within another are looked at."""
+MAX_ITEMS = 1000
+MAX_DEPTH = 3
 
 
-def plain(value: Any, deep: int = DEEP) -> Any:
+def plain(value: Any, deep: int = MAX_DEPTH) -> Any:
     """The reply as a plain value: an object is its type and what it holds; what can only be gone through is a list."""
     if value is None or isinstance(value, bool | int | float | str | bytes | Raised):
         return value
@@ -24,7 +22,7 @@ def plain(value: Any, deep: int = DEEP) -> Any:
     if isinstance(value, tuple | sqlite3.Row):
         return tuple(plain(each, deep) for each in value)
     if isinstance(value, list | Iterator):
-        return [plain(each, deep) for each in itertools.islice(value, MOST)]
+        return [plain(each, deep) for each in itertools.islice(value, MAX_ITEMS)]
     names = [*getattr(value, "__slots__", ()), *getattr(value, "__dict__", ())] if deep else []
     held = {name: plain(getattr(value, name, None), deep - 1) for name in names if isinstance(name, str)}
     if not held and "__repr__" in dir(type(value)) and repr(value)[0] != "<":  # as of a date

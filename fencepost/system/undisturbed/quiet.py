@@ -24,10 +24,8 @@ from fencepost.system.load import System
 from fencepost.system.process import Process, move_into
 from fencepost.system.undisturbed.plain import plain, shared
 
-LATER_S = 40 * 86_400 + 1234.5
-"""The second one begins so much later."""
-PATIENCE_S = 20
-"""No call takes so long while nobody disturbs it."""
+SECOND_START_S = 40 * 86_400 + 1234.5
+CALL_TIMEOUT_S = 20
 
 WAITS, MOST = (), 5000
 """The answer of a system that has waited so many times for others."""
@@ -71,7 +69,7 @@ class Quiet:
         if None not in answers and WAITS not in answers:
             return [answer for (answer,) in answers]
         self.end()
-        hangs = WAITS in answers or time.monotonic() - began > PATIENCE_S - 1
+        hangs = WAITS in answers or time.monotonic() - began > CALL_TIMEOUT_S - 1
         *before, last = program or [Call("open")]
         told = f"{line_of(getattr(self.system.subject, last.function))}: {last.function}"
         told += " does not return" if hangs else " ends its process"
@@ -80,7 +78,7 @@ class Quiet:
     def _answers(self, *question: object) -> list[Any]:
         """What each of them says: None if it has ended."""
         if not self.processes:  # a check that starts them has them for itself
-            self.processes += [Process(partial(_serve, self.system, later_s)) for later_s in (0, LATER_S)]
+            self.processes += [Process(partial(_serve, self.system, later_s)) for later_s in (0, SECOND_START_S)]
             ours.update(process.pid for process in self.processes)
         # A check may be told to end at any moment: but not between a question and its answer, which the next would get.
         held = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGALRM, signal.SIGUSR1})
@@ -113,7 +111,7 @@ def _serve(system: System, later_s: float, pipe: Connection) -> None:
             answered = cache(partial(_answer, instance))
             with contextlib.suppress(EOFError):  # nobody will ask any more
                 while question := pipe.recv():
-                    signal.alarm(PATIENCE_S)
+                    signal.alarm(CALL_TIMEOUT_S)
                     with when_waiting(partial(_wait, pipe, itertools.count())):
                         try:
                             answered(*question)
