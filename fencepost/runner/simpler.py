@@ -1,12 +1,12 @@
 """Looks for a simpler program that shows what a check has found."""
 
 import contextlib
-from functools import partial
+from collections.abc import Sequence
 from itertools import chain, pairwise, permutations
 
 from fencepost.chaos import kill
 from fencepost.errors import Wrong
-from fencepost.model.base import LOCKED, NO_REPLY, Done, Raised, first, follow, in_any_order, one_by_one, steps
+from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, first, follow, in_any_order, one_by_one, steps
 from fencepost.model.explore import Scene
 from fencepost.places import replaced
 from fencepost.program.story import Cancelled, opened_at_once
@@ -27,24 +27,29 @@ def undisturbed(work: Work, wrong: Wrong) -> Wrong | None:
 
 def without_luck(work: Work, wrong: Wrong) -> Wrong:
     """Try to repeat a race with two calls in fixed turns, or with one killed call. Returns ``wrong`` if that fails."""
-    system, calls, before = work.explored.system, wrong.calls, list[Done]()
+    system, calls, program = work.explored.system, wrong.calls, tuple[Call, ...]()
     rounds = [calls[a:b] for a, b in pairwise([*(at for at, done in enumerate(calls) if done.handle == 0), None])]
     errors = [done for made in rounds[-1:] for done in made if isinstance(done.reply, Raised) and done.reply != LOCKED]
     if errors and len(rounds) == 1 and (others := [done for done in calls if done is not errors[0]]):
         return wrong.having(program=opened_at_once(system.subject, errors[0], others[0]))
-    with contextlib.suppress(Exception), work.instance as instance:
-        for made in () if system.solution else rounds:  # its checks cannot end early, and this may take long
-            program, model = tuple(done.call for done in before), system.model.large
-            state = first(follow(model, one_by_one(instance.after(program).made)))
-            for (call, reply, _), (rival, _, _) in permutations(made, 2):
-                scene = Scene(program, state, call, *steps(model, state, call)[0])
-                instance.go(scene)
-                if instance.can(call) and in_any_order(model, state, [[call], [rival]]):
-                    try:
-                        dies = reply == NO_REPLY and not isinstance(call, Cancelled)
-                        (kill.in_scene if dies else partial(interleave.in_scene, rival=rival))(work, scene)
-                    except Wrong as found:  # another error is another bug
-                        return found if all(it.reply in [one.reply for one in found.calls] for it in errors) else wrong
-            some = ([done for done in made if done.reply not in out] for out in ([LOCKED, NO_REPLY], [LOCKED]))
-            before += next(it for it in chain(*map(permutations, some)) if follow(model, one_by_one(it), [state]))
+    with contextlib.suppress(Exception), work.instance:
+        try:
+            for made in () if system.solution else rounds:  # its checks cannot end early, and this may take long
+                program = _try_pairs(work, program, made)
+        except Wrong as found:  # another error is another bug
+            return found if all(error.reply in [done.reply for done in found.calls] for error in errors) else wrong
     return wrong
+
+
+def _try_pairs(work: Work, program: tuple[Call, ...], made: Sequence[Done]) -> tuple[Call, ...]:
+    """After the program, try each pair of calls of this round. Returns a program that leads to the next round."""
+    instance, model = work.instance, work.explored.system.model.large
+    state = first(follow(model, one_by_one(instance.after(program).made)))
+    for (call, reply, _), (rival, _, _) in permutations(made, 2):
+        instance.go(scene := Scene(program, state, call, *steps(model, state, call)[0]))
+        if instance.can(call) and in_any_order(model, state, [[call], [rival]]):
+            was_killed = reply == NO_REPLY and not isinstance(call, Cancelled)
+            kill.in_scene(work, scene) if was_killed else interleave.in_scene(work, scene, rival)
+    counted = ([done for done in made if done.reply not in out] for out in ([LOCKED, NO_REPLY], [LOCKED]))
+    order = next(each for each in chain(*map(permutations, counted)) if follow(model, one_by_one(each), [state]))
+    return (*program, *(done.call for done in order))
