@@ -259,3 +259,9 @@ def test_a_mistake_is_told_in_a_line(old: str, new: str, told: str, tmp_path: Pa
     text = (TRANSFER + MOVE.format(**RIGHT)).replace(old, new)
     with pytest.raises(NoSystem, match=told):  # it may be told before the first check
         raise NoSystem(judged(tmp_path, text, "kill").headline)
+
+
+def test_an_open_that_raises_is_told(tmp_path: Path) -> None:
+    result = judged(tmp_path, TRANSFER.replace(" IF NOT EXISTS", "") + MOVE.format(**RIGHT), "cancel")
+    assert result.verdict == "wrong"
+    assert result.headline.endswith("raises OperationalError(table a already exists), must not")

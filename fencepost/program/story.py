@@ -90,7 +90,7 @@ def program(
             lines += [line, *(f"    global {each}" for each in tickets if line.endswith(("call():", "other():")))]
     lines = printing(lines) if prints and not last else lines
     if _awaits(lines):
-        looks = ["await asyncio.sleep(0.5)", f"print({LEFT[left]})"] if (left := str(steps[-1])) in LEFT else []
+        looks = ["await asyncio.sleep(0.5)", f"print({left})"] if steps and (left := LEFT.get(str(steps[-1]))) else []
         lines = ["    nonlocal q" if line == "    global q" else line for line in lines]
         lines = [*_function("main", [*_until_closed(subject, lines, begins, opened), *looks]), "asyncio.run(main())"]
     lines += printing([*last]) if prints else last

@@ -212,3 +212,11 @@ def test_a_rival_stands_still_where_it_sleeps(tmp_path: Path, shows: Shows) -> N
     with Runner(tmp_path / "mine.py") as runner:
         shows(result := runner.run(Check("interleave", "short", seed=1)))
     assert "both_halfway(call, 4, other, 0)" in result.program
+
+
+def test_a_task_on_redis_may_wait_for_a_thread(tmp_path: Path) -> None:
+    waits = "async def add(q):\n    await asyncio.to_thread(time.sleep, 0.01)\n    await q.incrby('v', 2)\n"
+    (tmp_path / "mine.py").write_text(f"import time\n{MODEL}{DRIVERS['redis']}{waits}")
+    with Runner(tmp_path / "mine.py") as runner:
+        result = runner.run(Check("kill", "short", seed=1, patience_s=5))
+    assert (result.verdict, result.headline) == ("right", "")

@@ -41,7 +41,7 @@ def say(line: socket.socket, data: bytes) -> None:
 
 def _is_watched(line: Any) -> bool:
     try:
-        return Watch.port > 0 and line.getpeername()[1] == Watch.port
+        return Watch.port > 0 and line.getpeername()[1:2] == (Watch.port,)  # some have no port
     except (AttributeError, OSError):  # it is no socket, or not connected
         return False
 
