@@ -10,7 +10,6 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import takewhile
 from multiprocessing import RawValue
 from typing import Any
 
@@ -58,6 +57,7 @@ def cancel(work: Work) -> None:
 
 def within(disturb: Callable[[Work, Scene], object], work: Work, *, adds_waits: bool) -> None:
     """Let another technique disturb calls whose tasks are cancelled, too: at the end of each wait, and then twice."""
+    cleans_up = list[Any]()  # the scenes and moments after which a cancelled call waits again
 
     def attempt(scene: Scene, lot: Any, patience_s: float) -> None:
         Cancelled.patience_s = patience_s
@@ -66,20 +66,22 @@ def within(disturb: Callable[[Work, Scene], object], work: Work, *, adds_waits: 
 
     def comes_to(scene: Scene, *moments: int) -> bool:
         try:
-            always = _cancelled(work, scene, moments) >= moments[-1]
+            count = _cancelled(work, scene, moments)
         except Wrong:
             return False  # ``cancel`` tells it
         Cancelled.moments, Cancelled.came = moments, RawValue("i")
-        if always or (adds_waits and len(moments) == 1):
+        if (always := count >= moments[-1]) or adds_waits:
             _patiently(partial(attempt, scene._replace(call=Cancelled(*scene.call)), work.chance.getstate()))
         work.did[CANCELLED] += Cancelled.came.value
+        cleans_up.extend([(scene, *moments)] * (count > moments[-1]))
         return always or Cancelled.came.value > 0
 
     with work.instance as instance:
         changes = {each.call.function: each for each in reversed(work.explored.short) if each.after != each.before}
         scenes = [each for name, each in changes.items() if instance.system.waits(name) and instance.reaches(each)]
-        once = [(scene, moment) for scene in work.share(scenes) for moment in takewhile(partial(comes_to, scene), ENDS)]
-        for scene, moment in work.share(once) if "anyio" not in sys.modules else ():
+        for scene in work.share(scenes):
+            all(comes_to(scene, moment) for moment in ENDS)  # up to the first one that it never comes to
+        for scene, moment in work.share(cleans_up) if "anyio" not in sys.modules else ():
             comes_to(scene, moment, moment + 1)
 
 

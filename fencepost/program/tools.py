@@ -308,13 +308,14 @@ def until_quiet() -> Iterator[None]:
     """Goes on until three looks in a row find no other thread of this process at work, and no copy of it. Only Linux
     tells.
     """
-    quiet, own = 0, f"/{threading.get_native_id()}/"
+    quiet, own = 0, f"/{threading.get_native_id()}"
     while quiet < 3:
         yield
         try:
-            copies = [child for each in glob("/proc/self/task/*/children") for child in Path(each).read_text().split()]
-            others = [each for each in glob("/proc/self/task/*/stat") if own not in each]
-            stats = [Path(each).read_text() for each in [*others, *(f"/proc/{copy}/stat" for copy in copies)]]
+            threads = glob("/proc/self/task/*")
+            lists = (Path(each, "children").read_text() for each in threads if os.access(f"{each}/children", os.R_OK))
+            copies = [f"/proc/{copy}" for copy in " ".join(lists).split()]
+            stats = [Path(each, "stat").read_text() for each in threads + copies if not each.endswith(own)]
         except OSError:  # one has just ended
             stats = ["(thread) ended"]
         quiet = quiet + 1 if all(stat.rpartition(")")[2].split()[0] in "SZ" for stat in stats) else 0

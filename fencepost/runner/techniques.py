@@ -36,7 +36,7 @@ class Technique(NamedTuple):
     whole: bool = False
     by_luck: bool = False
     in_scene: Callable[[Work, Scene], object] | None = None
-    adds_waits: bool = False  # a call that it disturbs may wait more often, as for a rollback
+    adds_waits: bool = False  # a call that it disturbs may wait more often, as when it tries again
 
 
 _drawn = partial(Technique, prepare=lambda _: import_module("hypothesis"))
@@ -58,7 +58,7 @@ TECHNIQUES: Mapping[str, Technique] = {
     "kill": Technique(kill.kill, kill.parts, in_scene=kill.in_scene),
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"], in_scene=power_cut.in_scene),
     "server": Technique(server.server, server.parts, in_scene=server.in_scene, adds_waits=True),
-    "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes, adds_waits=True),
+    "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes),
     "together": _whole(workers.together, lambda _: ["1"]),
 } | {name: _whole(partial(workers.disturb, name), partial(workers.parts, name)) for name in EVENTS}
 

@@ -31,9 +31,8 @@ class Times:
 
 def begin(folder: str) -> None:
     """From now on, the files in this folder are those of the system. They all have their times."""
-    Times.changed = (
-        Times.changed if folder == Times.folder else mmap.mmap(-1, 1)
-    )  # shared with copies, not other checks
+    if folder != Times.folder:
+        Times.changed = mmap.mmap(-1, 1)  # shared with the copies of this process, but with no other check
     Times.folder, Times.changed[0] = folder, False
 
 

@@ -72,7 +72,8 @@ class Instance:
         self.process = 0  # that which uses the handles: a copy of it calls ``forked`` first
         self.tickets: dict[Ticket, object] = {}
         self.moments: dict[tuple[Call, ...], Moment] = {}
-        self.seen, self.tried, self.longest_sleep_s = dict[object, Any](), Counter[object](), 0.0
+        self.seen, self.reached, self.tried = dict[object, Any](), dict[object, bool](), Counter[object]()
+        self.longest_sleep_s = 0.0
         self.tells: Callable[..., list[str]] = story.program  # makes a program of what was done
         self.making: list[story.Step] = []  # the calls that have not returned yet, and remarks on them
         self.way: list[Done] = []  # the calls that have led from a new storage to here, as long as no trial knows them
@@ -162,10 +163,10 @@ class Instance:
 
     def reaches(self, scene: Scene) -> bool:
         """Whether the system comes to where the scene begins. If not, ``replay`` says so; nothing else begins there."""
-        if self.system.tables is None:
+        if (start := scene[:2]) not in self.reached and not self.system.tables:
             may_be_in = follow(self.system.model, one_by_one(self.go(scene)))
-            return scene.before in may_be_in and self.observe() in self.views(scene.before)
-        return True
+            self.reached[start] = scene.before in may_be_in and self.observe() in self.views(scene.before)
+        return self.reached.get(start, True)
 
     def after(self, program: tuple[Call, ...]) -> Moment:
         """The moment after this program. It is kept, and the next one goes on from there."""

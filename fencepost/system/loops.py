@@ -30,8 +30,11 @@ class Loops(dict[int, asyncio.Runner]):
         if threading.get_ident() in self:
             if self.left is not None:
                 self.left |= self.awaited(self._still_at_work(storage, folder))
+            loop = (runner := self.pop(threading.get_ident())).get_loop()
+            has_work = any(getattr(loop, name, True) for name in ("_ready", "_asyncgens", "_default_executor"))
             with under_way("asyncio.run(main())"):  # it ends once its tasks have
-                self.pop(threading.get_ident()).close()
+                (runner if has_work or asyncio.all_tasks(loop) else loop).close()
+            asyncio.set_event_loop(None)
 
     async def _still_at_work(self, storage: Any, folder: Path) -> set[str]:
         """What does not end within half a second, unless it never does."""

@@ -130,8 +130,7 @@ def _wait(pipe: Connection, times: Iterator[int]) -> None:
 
 def _answer(instance: Instance, program: Program, probes: Sequence[Call] | None) -> Any:
     """What ``make`` asks; with ``probes``, what ``look`` asks."""
-    known = program in instance.moments
-    moment = instance.after(program)
+    known, moment = program in instance.moments, instance.after(program)
     if probes is None:
         since = round(moment.time - instance.moments[()].time) if hasattr(instance.system.subject, "WAIT") else 0
         tickets = {ticket: plain(given) for ticket, given in moment.tickets.items()}
