@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.chaos.syscalls import _injections
 from fencepost.errors import NoSystem
 from fencepost.program.story import alone
 from fencepost.runner import Check, Result, Runner
@@ -265,3 +266,9 @@ def test_an_open_that_raises_is_told(tmp_path: Path) -> None:
     result = judged(tmp_path, TRANSFER.replace(" IF NOT EXISTS", "") + MOVE.format(**RIGHT), "cancel")
     assert result.verdict == "wrong"
     assert result.headline.endswith("raises OperationalError(table a already exists), must not")
+
+
+def test_system_calls_of_two_threads_may_be_those_of_one_next_time() -> None:
+    trace = "7 fsync(3</data/queue.db>) = 0\n8 fsync(3</data/queue.db>) = 0\n"
+    kills = {what for what, _ in _injections(trace, "/data") if "KILL" in what}
+    assert kills == {"fsync:signal=SIGKILL:when=1", "fsync:signal=SIGKILL:when=2"}

@@ -204,7 +204,7 @@ def test_a_crowd_cancels_many_tasks_of_one_handle(tmp_path: Path, shows: Shows) 
     (tmp_path / "mine.py").write_text(re.sub(r"state < \d+", "state < 200", MODEL) + DRIVERS["sqlite"] + LOSES_SLOTS)
     with Runner(tmp_path / "mine.py") as runner:
         assert runner.run(Check("cancel", "short", seed=1)).headline == ""
-        shows(runner.run(Check("crowd", "tasks cancelled", seed=1)))
+        shows(runner.run(Check("crowd", "tasks cancelled", seed=1, effort=0.6)))
 
 
 def test_a_rival_stands_still_where_it_sleeps(tmp_path: Path, shows: Shows) -> None:
