@@ -21,6 +21,8 @@ class NotHere(Exception):
 class TimeUp(BaseException):
     """The check has had its time: what it has done until now counts."""
 
+    was_raised = False  # the code under test may swallow it: what goes wrong later is not its fault
+
 
 class Clause(NamedTuple):
     """``must``: the source demands it in so many words. ``advice``: the source is silent, and we read it so."""
@@ -44,7 +46,7 @@ class Wrong(Exception):
 
     def __init__(self, headline: str, program: list[str]) -> None:
         super().__init__(headline, program)
-        self.headline, self.program = headline, program
+        self.headline, self.program, self.is_late = headline, program, TimeUp.was_raised
         self.operation, self.must, self.harm, self.script = "", False, 0, list[str]()
         self.clauses: Sequence[Clause] = ()
         self.variants: Sequence[str] = ()

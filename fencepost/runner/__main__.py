@@ -185,19 +185,18 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
         disturb = technique.in_scene if check.part == CANCELLED else None
         within(disturb, work, adds_waits=technique.adds_waits) if disturb else technique.run(work)
         said = {"verdict": "right", "headline": work.untried, "program": [*work.shows]}
-    except Wrong as wrong:
-        said = _broken(system, check, wrong)  # the time may be up before a simpler program is found
-        plain = undisturbed(work, wrong)
-        simpler = plain or (without_luck(replace(work, did=Counter()), wrong) if technique.by_luck else wrong)
-        said = _broken(system, check, simpler) | {"undisturbed": bool(plain)}
+    except (Wrong, TimeUp) as end:  # the time may also be up while a wrong program is made shorter or simpler
+        said = {"verdict": "right", "headline": work.untried and "there was no time"}
+        if wrong := next((each for each in causes(end) if isinstance(each, Wrong) and not each.is_late), None):
+            said = _broken(system, check, wrong)
+        if wrong is end:
+            plain = undisturbed(work, wrong)
+            simpler = plain or (without_luck(replace(work, did=Counter()), wrong) if technique.by_luck else wrong)
+            said = said if simpler.is_late else _broken(system, check, simpler) | {"undisturbed": bool(plain)}
     except Exception as error:  # noqa: BLE001 - of the harness, or of the adapter
         said = {"verdict": "right" if isinstance(error, NotHere) else "unknown", "headline": _told(error)}
         if not isinstance(error, NoSystem | NotHere):
             said["program"] = traceback.format_exc().splitlines()[-TRACEBACK_LINES:]
-    except TimeUp as end:  # it was right in what was tried, or just making a wrong program shorter
-        found = next((error for error in causes(end) if isinstance(error, Wrong)), None)
-        right: dict[str, object] = {"verdict": "right", "headline": work.untried and "there was no time"}
-        said = _broken(system, check, found) if found else right
     except BaseException as error:  # noqa: BLE001 - no call may do this
         said = _fatal(system, check, f"raises {type(error).__name__}, which ends its process")
     finally:
@@ -209,6 +208,7 @@ def _time_is_up(work: Work, *_: object) -> None:
     began, call = current()
     work.warnings += 1  # two each second: a technique may end by itself first
     if work.warnings > 6 and (not call or time.monotonic() - began < 1):  # if a call may hang, wait until that is known
+        TimeUp.was_raised = True
         raise TimeUp
 
 

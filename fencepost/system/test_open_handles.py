@@ -10,7 +10,7 @@ from fencepost.runner import Check, Result, Runner
 from fencepost.storage.files import Files, fingerprint
 
 COUNTER = """
-import os, threading
+import os, signal, threading
 from fencepost import Call, Model
 
 class Counter(Model):
@@ -119,3 +119,10 @@ def test_a_file_is_known_again_only_if_it_is_the_same_and_free(tmp_path: Path) -
         assert after("ROLLBACK") is not None
         (tmp_path / "more").touch()
         assert fingerprint(path) is None
+
+
+def test_a_call_that_our_time_limit_has_cut_is_no_fault(tmp_path: Path) -> None:
+    swallows = """try: [signal.raise_signal(signal.SIGALRM) for _ in range(9) if os.fstat(NOTES).st_size > 2]
+    except BaseException: return -1"""
+    result = judged(tmp_path, swallows, technique="power_cut")
+    assert (result.verdict, result.did["disks after a power cut"]) == ("right", 1)
