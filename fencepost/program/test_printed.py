@@ -196,7 +196,7 @@ def test_a_fault_that_needs_a_cancellation_and_the_disk(technique: str, part: st
     with Runner(tmp_path / "mine.py") as runner:
         assert runner.run(Check(technique, part, seed=1, effort=0.2)).headline == ""
         result = runner.run(Check(technique, "tasks cancelled", seed=1, effort=8))
-    assert re.search(r"there is [35], must be", result.headline), result
+    assert re.search(r"there is [357], must be", result.headline), result  # 3, and up to two more calls
     assert any("await cancelled(task, 2" in line for line in result.program)
 
 

@@ -122,7 +122,7 @@ def test_a_file_is_known_again_only_if_it_is_the_same_and_free(tmp_path: Path) -
 
 
 def test_a_call_that_our_time_limit_has_cut_is_no_fault(tmp_path: Path) -> None:
-    swallows = """try: [signal.raise_signal(signal.SIGALRM) for _ in range(9) if os.fstat(NOTES).st_size > 2]
+    swallows = """try: [signal.raise_signal(signal.SIGALRM) for _ in range(9) if os.getpid() == os.getpgrp()]
     except BaseException: return -1"""
     result = judged(tmp_path, swallows, technique="power_cut")
     assert (result.verdict, result.did["disks after a power cut"]) == ("right", 1)
