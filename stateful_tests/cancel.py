@@ -86,7 +86,7 @@ def within(disturb: Callable[[Work, Scene], object], work: Work, *, adds_waits: 
 
 
 def _patiently(attempt: Callable[[float], Any]) -> Any:
-    """What is wrong must also be wrong if everybody waits for a while: some clean up a little later."""
+    """If the attempt fails, try again with a pause after the cancellation: some libraries clean up a little later."""
     with suppress(Wrong):
         return attempt(0)
     return attempt(PATIENCE_S)

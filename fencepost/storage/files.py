@@ -193,7 +193,7 @@ def _unlocked(path: str) -> Iterator[FileIO]:
 
 
 def fingerprint(path: str) -> int | None:
-    """Of a file of SQLite, without its counter of changes. None if it is locked, or if other files are beside it."""
+    """A hash of an SQLite file, without its change counter. None if it is locked, or not alone in its folder."""
     with contextlib.suppress(OSError):
         if len(os.listdir(path.rpartition("/")[0])) == 1:
             with _unlocked(path) as file:
