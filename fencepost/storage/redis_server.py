@@ -57,18 +57,13 @@ class Connection:
     def _answer(self) -> Any:
         line = self.file.readline()
         kind, rest = line[:1], line[1:-2]
-        match kind:
-            case b"":
-                raise ConnectionResetError("it has closed the connection")
-            case b"-":
-                raise Refused(rest.decode())
-            case b"$":
-                return None if rest == b"-1" else self.file.read(int(rest) + 2)[:-2]
-            case b"*":
-                return [self._answer() for _ in range(int(rest))]
-            case b":":
-                return int(rest)
-        return rest
+        if kind in (b"", b"-"):
+            raise Refused(rest.decode()) if kind else ConnectionResetError("it has closed the connection")
+        if kind == b"$":
+            return None if rest == b"-1" else self.file.read(int(rest) + 2)[:-2]
+        if kind == b"*":
+            return [self._answer() for _ in range(int(rest))]
+        return int(rest) if kind == b":" else rest
 
 
 def packed(command: Sequence[object]) -> bytes:
@@ -156,6 +151,9 @@ class Server(AnyServer):
         program = next(Path(found.origin).parent.rglob("valkey-server"))
         self.process = self.clock.start([program, *SETTINGS, str(self.port)], self.folder)
         self.con: Connection = connect_soon(lambda: Connection(self.port), OSError, Refused, why=self._last_words)
+        for name in ("faketime_shm", "sem.faketime_sem"):  # a killed server would leave these files of libfaketime
+            with contextlib.suppress(OSError):
+                os.unlink(f"/dev/shm/{name}_{self.process.pid}")  # noqa: S108
 
     def _last_words(self) -> str:
         return "".join((self.folder / "log").read_text().splitlines()[-1:]) if self.process.poll() else ""

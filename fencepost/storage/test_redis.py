@@ -203,3 +203,9 @@ def test_without_libfaketime_a_key_that_ends_cannot_be_judged(
         instance.clock.wait(100)
         with pytest.raises(NoSystem, match="the clock of this server cannot be set"):
             instance.call(Call("lent"))
+
+
+def test_a_killed_server_leaves_no_files_of_its_clock(tmp_path: Path) -> None:
+    (killed := Server(tmp_path)).die()
+    assert killed.clock.file
+    assert [*Path("/dev/shm").glob(f"*faketime_*_{killed.process.pid}")] == []  # noqa: S108
