@@ -50,8 +50,7 @@ class Wrong(Exception):
         self.operation, self.must, self.harm, self.script = "", False, 0, list[str]()
         self.clauses: Sequence[Clause] = ()
         self.variants: Sequence[str] = ()
-        self.lanes: list[tuple[int, str]] = []
-        self.rows: list[tuple[str, str]] = []
+        self.lanes, self.rows = list[tuple[int, str]](), list[tuple[str, str]]()
         self.files: Mapping[str, bytes] = {}
         self.calls: Sequence[Done] = ()
 

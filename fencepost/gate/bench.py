@@ -106,6 +106,5 @@ def _program(system: System, handle: Any, chance: random.Random, taken: Taken) -
         taken[call.function].append((time.perf_counter() - started) * 1e6)
         if call.ticket is not None and isinstance(reply, tuple):
             reply, tickets[call.ticket] = reply
-        states = follow(model, one_by_one([Done(call, reply)]), states)
-        if not states:
+        if not (states := follow(model, one_by_one([Done(call, reply)]), states)):
             raise NoSystem(f"{system.name}: {call} returns {reply!r}; `fencepost gate` says more about that")

@@ -7,7 +7,7 @@ import pkgutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from fencepost.errors import NoSystem, Wrong
 from fencepost.program.inline import can_be_written
@@ -86,9 +86,7 @@ def _open(kind: type) -> str:
 
 def _functions(kind: type, left_out: dict[str, str]) -> Iterator[tuple[str, str]]:
     """A function for each method that can be called."""
-    for name, line in ITEMS.items():
-        if hasattr(kind, name):
-            yield line[4 : line.index("(")], line
+    yield from ((line[4 : line.index("(")], line) for name, line in ITEMS.items() if hasattr(kind, name))
     for name in dict.fromkeys(name for base in reversed(kind.__mro__[:-1]) for name in vars(base)):
         method = inspect.getattr_static(kind, name)
         if name.startswith("_") or name in NOT_CALLED or keyword.iskeyword(name) or not inspect.isfunction(method):
@@ -118,8 +116,7 @@ def _example(parameter: inspect.Parameter) -> tuple[Any, ...]:
 
 def _answers(path: Path) -> list[str]:
     explored = Explored(load(path.absolute()))
-    model = explored.system.model
-    assert isinstance(model, Undisturbed)  # noqa: S101 - for mypy
+    model = cast(Undisturbed, explored.system.model)
     try:
         answers = [*table(explored)]
         model.complain()

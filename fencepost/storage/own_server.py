@@ -84,13 +84,11 @@ class ServerClock:
             self._write("+0")
             self.file = self.file if follows else None
 
-    def start(
-        self, command: Sequence[str | Path], folder: Path, by: int = signal.SIGKILL, **options: Any
-    ) -> subprocess.Popen[bytes]:
+    def start(self, command: Sequence[str | Path], folder: Path, by: int = signal.SIGKILL, **options: Any) -> Any:
         """Start a server whose clock this is. Ctrl-C is not for it; once this process is gone, it gets the signal."""
-        environment = dict(os.environ)
+        options["preexec_fn"] = lambda: ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, by)
         if self.file:
-            environment |= {
+            options["env"] = os.environ | {
                 "LD_PRELOAD": str(self.file.with_name(Path(LIBRARY).name)),
                 "FAKETIME_TIMESTAMP_FILE": str(self.file),
                 "FAKETIME_NO_CACHE": "1",
@@ -99,16 +97,7 @@ class ServerClock:
                 "TZ": "UTC",  # otherwise the C library looks for the time zone each time
             }
         with (folder / "log").open("w") as log:
-            process = subprocess.Popen(  # noqa: S603 - our own command
-                command,
-                stdout=log,
-                stderr=log,
-                cwd=folder,
-                env=environment,
-                start_new_session=True,
-                preexec_fn=lambda: ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, by),  # noqa: PLW1509 - it starts nothing
-                **options,
-            )
+            process = subprocess.Popen(command, stdout=log, stderr=log, cwd=folder, start_new_session=True, **options)  # noqa: S603
         ours.add(process.pid)
         return process
 

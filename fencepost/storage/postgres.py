@@ -129,9 +129,8 @@ class Postgres:
     def environment(self, folder: Path) -> Mapping[str, str]:
         url = self.path(folder)
         parts = psycopg.conninfo.conninfo_to_dict(url)
-        return {"DATABASE_URL": url, "PGDATABASE": str(parts.pop("dbname"))} | {
-            f"PG{name.upper()}": str(part) for name, part in parts.items()
-        }
+        parts["database"] = parts.pop("dbname")
+        return {"DATABASE_URL": url} | {f"PG{name.upper()}": str(part) for name, part in parts.items()}
 
     def _name(self, folder: Path) -> str:
         return folder.parent.name.replace("-", "_")

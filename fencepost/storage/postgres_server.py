@@ -20,18 +20,7 @@ from fencepost.storage.files import own_folder, until_the_end
 from fencepost.storage.own_server import clock, connect_soon, given
 
 NOBODY = 65534
-SETTINGS = (
-    "listen_addresses=",
-    "fsync=off",
-    "full_page_writes=off",
-    "shared_buffers=32MB",
-    "max_connections=200",
-    "autovacuum=off",  # it looks at the clock, which jumps
-    "wal_sender_timeout=0",
-    "wal_receiver_timeout=0",
-    "dynamic_shared_memory_type=mmap",  # in its folder
-    "wal_writer_delay=10s",  # what a COMMIT has not written itself is lost if the server dies
-)
+SETTINGS = Path(__file__).with_name("postgres.conf").read_text()
 
 
 class Unwatched(psycopg.Connection[Any]):
@@ -54,8 +43,8 @@ class Server:
             self.do(f"pg_basebackup -h {primary.folder} -U postgres -D data -R -c fast --no-sync")
         else:
             self.do("initdb -D data -U postgres -A trust -E UTF8 --no-sync")
-        command: list[str | Path] = [_programs() / "postgres", "-D", "data", "-k", folder]
-        command += [f"-c{setting}" for setting in (*SETTINGS, *settings)]
+            (folder / "data" / "postgresql.auto.conf").write_text(SETTINGS)  # a standby copies it
+        command = [f"{_programs()}/postgres", "-D", "data", "-k", str(folder), *(f"-c{each}" for each in settings)]
         self.process = clock.start(command, folder, signal.SIGQUIT, **self.who)
         stack.callback(self.die)
         await_server(self.url)

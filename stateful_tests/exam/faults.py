@@ -17,10 +17,6 @@ SHIPPED = HERE.parents[1]
 VERDICTS = {"breaks": "wrong", "ignores": "advice", "right": "right"}
 
 
-class Stale(Exception):
-    """The lines that a change replaces are not in the shipped file, or not once."""
-
-
 class Candidate(NamedTuple):
     """A solution of an exercise, what its verdict must be, and why. One that is ``advised`` may ignore advice."""
 
@@ -50,13 +46,13 @@ def candidates(exercise: str) -> Iterator[Candidate]:
 
 
 def changed(text: str, name: str, changes: str) -> str:
-    """The text with each block replaced; Stale if one does not fit."""
+    """The text with each block replaced; ValueError if one does not fit."""
     lines, found = text.splitlines(), []
     for block in changes.split("\n@\n"):
         old, new = ([line[1:] for line in block.splitlines() if line[0] == sign] for sign in "-+")
         places = [place for place in range(len(lines)) if lines[place : place + len(old)] == old]
         if len(places) != 1:
-            raise Stale(f"{name}: {old} does not stand in the shipped file once")
+            raise ValueError(f"{name}: {old} does not stand in the shipped file once")
         found.append((places[0], len(old), new))
     for place, count, new in sorted(found, reverse=True):
         lines[place : place + count] = new

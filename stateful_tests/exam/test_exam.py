@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from fencepost.stateful_tests.exam.faults import Stale, candidates, changed
+from fencepost.stateful_tests.exam.faults import candidates, changed
 
 ALL = [each for exercise in ("worker", "client") for each in candidates(exercise)]
 
@@ -26,7 +26,7 @@ def test_blocks_take_the_place_of_lines() -> None:
 
 @pytest.mark.parametrize("text", ["b\n", "a\na\n"])
 def test_a_line_that_is_not_there_once_is_told(text: str) -> None:
-    with pytest.raises(Stale, match="once"):
+    with pytest.raises(ValueError, match="once"):
         changed(text, "", "-a\n+x")
 
 

@@ -58,17 +58,16 @@ class Undisturbed(Model):
 
     def _steps(self, state: Program, call: Call) -> Sequence[Step]:
         if not self.states:
-            self.states[self.quiet.make(()).leaves] = ()
+            self.states[self.quiet.make(())[-1]] = ()
         if any(isinstance(each, Ticket) and each not in self.tickets[state] for each in call.arguments):
             return []  # nobody has it yet
         if (state, call) not in self.made:
-            program = (*state, call)
-            answer = self.quiet.make(program)
-            after = self.states.setdefault(answer.leaves, program)
+            reply, tickets, leaves = self.quiet.make(program := (*state, call))
+            after = self.states.setdefault(leaves, program)
             if after not in self.tickets:
-                new = {call.ticket: call.function} if call.ticket in answer.tickets else {}
+                new = {call.ticket: call.function} if call.ticket in tickets else {}
                 self.tickets[after] = {**self.tickets[state], **new}
-            self.made[state, call] = after, answer.reply
+            self.made[state, call] = after, reply
         return [self.made[state, call]]
 
     def view(self, state: Program) -> object:
@@ -97,13 +96,10 @@ class Undisturbed(Model):
         )
 
     @cached_property
-    def idle(self) -> Mapping[str, Sequence[object]]:
-        """Of each function that changes something: how it says that there is nothing to do."""
-        idle = defaultdict[str, list[object]](list)
-        for (state, call), (after, reply) in self.made.items():
-            if call.function in self.changing and after == state and (reply in (None, []) or isinstance(reply, Raised)):
-                idle[call.function].append(reply)
-        return idle
+    def idle(self) -> list[tuple[str, object]]:
+        """The functions that change something, each with a reply that says that there is nothing to do."""
+        idle = ((call.function, reply) for (state, call), (after, reply) in self.made.items() if after == state)
+        return [(name, it) for name, it in idle if name in self.changing and (it in (None, []) or type(it) is Raised)]
 
     def complain(self) -> None:
         """NoSystem if its functions show nothing, as their examples are wrong."""
@@ -124,4 +120,4 @@ class Undisturbed(Model):
 
     def excused(self, call: Call, reply: object) -> bool:
         """Whoever changes something may find nothing to do, because somebody else is at work; who reads may not."""
-        return super().excused(call, reply) or any(same(reply, other) for other in self.idle.get(call.function, ()))
+        return super().excused(call, reply) or any(same(reply, it) for name, it in self.idle if name == call.function)

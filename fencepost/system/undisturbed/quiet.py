@@ -11,7 +11,7 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from multiprocessing.connection import Connection
-from typing import Any, NamedTuple
+from typing import Any
 
 from fencepost.errors import NoSystem
 from fencepost.model.base import Call, Ticket
@@ -33,16 +33,6 @@ WAITS, MOST = (), 5000
 Program = tuple[Call, ...]
 
 
-class Answer(NamedTuple):
-    """What a program does: the reply of its last call, the tickets that there are then, and what it ``leaves``: two
-    programs that leave the same are in the same state.
-    """
-
-    reply: Any
-    tickets: frozenset[Ticket]
-    leaves: Hashable
-
-
 class Quiet:
     """Asks the two processes, which are started when they are first needed."""
 
@@ -54,10 +44,10 @@ class Quiet:
         while self.processes:
             self.processes.pop().kill()
 
-    def make(self, program: Program) -> Answer:
-        """What this program does in both."""
-        one, other = self._ask(program, None)
-        return Answer(shared(one.reply, other.reply), one.tickets, (one.leaves, other.leaves))
+    def make(self, program: Program) -> tuple[Any, set[Ticket], Hashable]:
+        """The reply of its last call, the tickets that there are then, and a hash of the state that it leaves."""
+        replies, tickets, leaves = zip(*self._ask(program, None), strict=True)
+        return shared(*replies), tickets[0], leaves
 
     def look(self, program: Program, probes: Sequence[Call]) -> Any:
         """What ``observe`` sees after it, or what these calls reply."""
@@ -135,7 +125,7 @@ def _answer(instance: Instance, program: Program, probes: Sequence[Call] | None)
         since = round(moment.time - instance.moments[()].time) if hasattr(instance.system.subject, "WAIT") else 0
         tickets = {ticket: plain(given) for ticket, given in moment.tickets.items()}
         leaves = hash(repr((instance.system.storage.content(moment.image), since, tickets)))
-        return Answer(moment.made[-1].reply if program else None, frozenset(moment.tickets), leaves)
+        return moment.made[-1].reply if program else None, {*moment.tickets}, leaves
     if known:
         instance.load(moment)
     return plain(instance.observe()) if instance.observes else tuple(map(instance.call, probes))
