@@ -11,6 +11,8 @@ import math
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import groupby
+from operator import attrgetter
 from typing import Any, NamedTuple
 
 Invariant = Callable[[Any, "Call", Any, object], bool]
@@ -193,8 +195,8 @@ def allowed(model: Model, state: Any) -> Mapping[str, list[Call]]:
     known = _allowed.setdefault(id(model), (model, {}))[1]
     if state not in known:
         by_operation = known.setdefault(state, {})
-        for call in model.actions(state):
-            by_operation.setdefault(call.function, []).append(call)
+        for name, calls in groupby(model.actions(state), attrgetter("function")):
+            by_operation.setdefault(name, []).extend(calls)
     return known[state]
 
 
@@ -274,6 +276,8 @@ def outcomes(model: Model, state: Any, calls: Sequence[Done | _Begun], *, concur
     for number, made in enumerate(calls):
         rest = [*calls[:number], *calls[number + 1 :]]
         if isinstance(made, Done):
+            if number and 0 != made.handle == getattr(calls[number - 1], "handle", 0):
+                continue  # it began after that one; only the first handle is shared by tasks or threads
             left = ends(model, state, made, concurrent=concurrent)
             stops: Sequence[Any] = [stop for stop in model.between(state, made.call) if stop != state] if rest else ()
         elif state == made.at:

@@ -64,6 +64,12 @@ def test_calls_of_one_time_have_any_order() -> None:
     assert left(Done(ADD, 2), Done(ADD, 1)) == {2}
 
 
+def test_the_calls_of_a_second_handle_keep_their_order() -> None:
+    assert left(Done(ADD, 1, handle=1), Done(ADD, 3, handle=1), Done(ADD, 2)) == {3}
+    assert left(Done(ADD, 3, handle=1), Done(ADD, 1, handle=1), Done(ADD, 2)) == set()
+    assert left(Done(ADD, 3, handle=1), Done(ADD, 1, handle=2), Done(ADD, 2)) == {3}
+
+
 def test_a_call_without_a_reply_was_made_or_not() -> None:
     assert left(Done(ADD, NO_REPLY)) == {0, 1}
     assert left(Done(TWICE, NO_REPLY)) == {0, 1, 2}
