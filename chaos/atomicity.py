@@ -42,26 +42,24 @@ def check(work: Work, trial: Trial) -> None:
     trial.instance.system.storage.settle(trial.instance.folder)
     goes_on = work.chance.random() < 0.5
     if not goes_on:
-        _check_file(trial)
+        _check_file(trial, is_new=work.part == NEW_FILE)
     if goes_on or work.part == NEW_FILE:
         trial.go_on(handles=(0,))  # this process makes one more call, and looks at what is there then
     else:
         trial.end()  # it only looks: one more call could hide a fault
 
 
-def _check_file(trial: Trial) -> None:
+def _check_file(trial: Trial, *, is_new: bool) -> None:
     """Wrong if SQLite finds a fault in its file, or if only some tables are there: one transaction makes them."""
     path, system = trial.instance.path, trial.instance.system
     if found := fault(path):
         raise trial.wrong(f"afterwards SQLite finds a fault in the file: {found}")
-    tables = getattr(system.tables, "forms", ())
-    if not tables or not os.path.isfile(path):
-        return
-    with contextlib.closing(connect_unwatched(path)) as con:
-        there = [name for (name,) in con.execute("SELECT name FROM sqlite_master") if name in tables]
-    if 0 < len(there) < len(tables):
-        wrong = trial.wrong(f"afterwards there is only {', '.join(there)}: the tables are not made in one transaction")
-        raise wrong.having(clauses=system.clauses_on("tables made"))
+    if is_new and system.tables and os.path.isfile(path):
+        with contextlib.closing(connect_unwatched(path)) as con:
+            there = [name for (name,) in con.execute("SELECT name FROM sqlite_master") if name in system.tables.forms]
+        if 0 < len(there) < len(system.tables.forms):
+            headline = f"afterwards there is only {', '.join(there)}: the tables are not made in one transaction"
+            raise trial.wrong(headline).having(clauses=system.clauses_on("tables made"))
 
 
 def judge_disturbed(trial: Trial, scene: Scene, reply: object, what: str, cut: Cut | None = None) -> None:

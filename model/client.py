@@ -3,8 +3,8 @@
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property, lru_cache
-from itertools import product
+from functools import cache, cached_property, lru_cache
+from itertools import product, starmap
 from typing import NamedTuple
 
 from fencepost.model.base import Call, Invariant, Model, Raised, Step
@@ -127,14 +127,16 @@ class Stream(Model):
     def actions(self, state: State) -> Iterator[Call]:
         """Each known event and the next, with each delta; the one after that, a far one, and what is no line."""
         following = len(state.ledger)
-        events = [*product(range(min(following + 1, self.events)), self.deltas), (following + 1, 7), (FAR, 0)]
-        for event in events:
-            yield Call("apply_event", event)
-            yield Call("consume_line", (written(*event),))
-        for line in NO_LINES:
-            yield Call("consume_line", (line,))
+        known = product(range(min(following + 1, self.events)), self.deltas)
+        yield from _calls(*known, (following + 1, 7), (FAR, 0))
         if self.sessions and following + 2 <= self.events:
             yield from (Call("receive", (sent,)) for sent in _sessions(following))
+
+
+@cache
+def _calls(*events: tuple[int, int]) -> list[Call]:
+    lines = [*starmap(written, events), *NO_LINES]
+    return [Call("apply_event", event) for event in events] + [Call("consume_line", (line,)) for line in lines]
 
 
 def _sessions(following: int) -> Iterator[bytes]:

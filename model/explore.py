@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from fencepost.model.base import Call, Done, Model, Raised, steps
 
 MAX_STATES, MAX_DEPTH = 50_000, 500
+SCENES = "situations"  # the word by which reports count them
 PLAIN = str, bool, Raised, type(None)
 
 
@@ -21,10 +22,14 @@ class Scene(NamedTuple):
     reply: object
 
     @property
+    def sort(self) -> tuple[str, object]:
+        """The operation, and its sort of reply."""
+        return self.call.function, self.reply if isinstance(self.reply, PLAIN) else type(self.reply)
+
+    @property
     def kind(self) -> tuple[object, ...]:
-        """Scenes of one kind: the same operation gives the same sort of reply, from and to states of one shape."""
-        reply = self.reply if isinstance(self.reply, PLAIN) else type(self.reply)
-        return self.call.function, reply, shape(self.before), shape(self.after)
+        """Scenes of one kind are of one sort, and lead from and to states of one shape."""
+        return *self.sort, shape(self.before), shape(self.after)
 
 
 class Broken(Exception):
@@ -56,9 +61,9 @@ class StateSpace:
         for number, (before, program) in enumerate(self.states):  # the list grows meanwhile: it is the queue
             if number == few or self.transitions.total() >= most or len(program) > deepest:
                 break
-            self.looked_at = number + 1
-            for scene in scenes_from(model, before, program):
-                _, _, call, after, reply = scene
+            self.looked_at, last = number + 1, None
+            made = [(call, step) for call in model.actions(before) for step in steps(model, before, call)]
+            for call, (after, reply) in made:
                 for name, holds in invariants:
                     if not holds(before, call, after, reply):
                         raise Broken(f"{name}: not after {', '.join(map(str, (*program, call)))}")
@@ -67,13 +72,12 @@ class StateSpace:
                     there = self._number(after, (*program, call))
                     if len(self.states[there][1]) == len(program) + 1:
                         self.others[there] = (*self.others[number], call)
-                if call.function != "wait":
-                    self.kinds.setdefault(scene.kind, scene)
+                if call.function != "wait" and last != (last := (call.function, after, reply)):  # if not, it is known
+                    self.kinds.setdefault((scene := Scene(program, before, call, after, reply)).kind, scene)
 
     def _number(self, state: Any, program: tuple[Call, ...]) -> int:
         """The number of this state, to which the program leads."""
-        number = self.known.setdefault(self.model.key(state), len(self.states))
-        if number == len(self.states):
+        if (number := self.known.setdefault(self.model.key(state), len(self.states))) == len(self.states):
             self.states.append((state, program))
             if number == MAX_STATES or len(program) > MAX_DEPTH:
                 raise Endless(f"the model has too many states, such as {str(state)[:200]}")
@@ -122,7 +126,7 @@ def way(model: Model, start: Any, program: Sequence[Call], end: Any) -> list[Don
     return None
 
 
-@lru_cache(maxsize=1 << 16)
+@lru_cache(maxsize=1 << 11)
 def shape(value: object) -> object:
     """The value with each number replaced by its sign."""
     if isinstance(value, tuple):

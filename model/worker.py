@@ -6,7 +6,7 @@ All times are whole milliseconds that the caller names. Written from the contrac
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
-from itertools import combinations, product
+from itertools import combinations, product, repeat
 from math import floor
 from typing import Any, NamedTuple
 
@@ -64,6 +64,7 @@ class Lease(NamedTuple):
 
 remembered = lru_cache(maxsize=1 << 16)
 """For functions of one row: a search asks for the same few rows over and over."""
+_call = remembered(Call)
 
 
 @dataclass(frozen=True)
@@ -139,8 +140,7 @@ class Queue(Model):
     def redrive(self, state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> Step:
         for job in state.jobs:
             if job.id == job_id and job.status == "dead":
-                fresh = job._replace(status="pending", attempts=0, reason=None)
-                again = fresh._replace(available_at=now_ms, deadline=now_ms + ttl_ms)
+                again = Job(*job[:3], "pending", 0, job.max_attempts, job.token, now_ms, now_ms + ttl_ms)
                 audit = Audit(len(state.redrives) + 1, job.id, job.token, now_ms, note)
                 return State(_put(state, again).jobs, (*state.redrives, audit)), True
         return state, REFUSED
@@ -201,8 +201,8 @@ class Queue(Model):
         held = {job.owner for job in state.jobs}
         new = next((owner for owner in self.owners if owner not in held), None)  # all who hold nothing are alike
         yield from _calls("claim", tuple([each for each in self.owners if each in {*held, new}]), times, self.leases)
-        if self.runs:
-            yield from _runs(times, self.leases)
+        for first in times if self.runs else ():
+            yield from _runs(first, self.leases)
         for job in state.jobs:
             yield from _finishes(job, times, self.owners)
             if job.status != "dead":
@@ -214,7 +214,7 @@ class Queue(Model):
 @remembered
 def _calls(function: str, *choices: tuple[Any, ...]) -> tuple[Call, ...]:
     """The function with every combination of these arguments."""
-    return tuple(Call(function, arguments) for arguments in product(*choices))
+    return tuple(map(_call, repeat(function), product(*choices)))
 
 
 def _times(state: State) -> tuple[int, ...]:
@@ -226,18 +226,11 @@ def _times(state: State) -> tuple[int, ...]:
 
 
 @remembered
-def _runs(times: tuple[int, ...], leases: tuple[int, ...]) -> tuple[Call, ...]:
+def _runs(first: int, leases: tuple[int, ...]) -> tuple[Call, ...]:
     """With each answer, with clocks that stand still, go on and go back, and with a lease that ends meanwhile."""
-    readings = [(first, first + by) for first in times for by in (-1, 0, 1, leases[0])]
-    answers = [
-        (answer, jitter)
-        for answer in (True, False, (True,), "Retryable", "Permanent", "KeyError")
-        for jitter in ((0.5, 1) if answer == "Retryable" else (1,))
-    ]
-    return tuple(
-        Call("run_once", ("v", first, answer, second, jitter, ms))
-        for (first, second), (answer, jitter), ms in product(readings, answers, leases)
-    )
+    answers = (True, 1), (False, 1), ((True,), 1), ("Retryable", 0.5), ("Retryable", 1), ("Permanent", 1)
+    choices = product((-1, 0, 1, leases[0]), (*answers, ("KeyError", 1)), leases)
+    return tuple(Call("run_once", ("v", first, answer, first + by, jitter, ms)) for by, (answer, jitter), ms in choices)
 
 
 @remembered

@@ -38,12 +38,12 @@ def cancel(work: Work) -> None:
                 moments = _cancelled(work, scene, [NEVER])
                 instance.close()
                 instance.loops.usual |= instance.loops.left or set()
-                step = 2 if scene.kind[:2] in known else 1  # the beginning and the end of a wait mostly agree
+                step = 2 if scene.sort in known else 1  # the beginning and the end of a wait mostly agree
                 for moment in range(step, moments + 1, step):
                     work.did[CANCELLED] += 1
                     count = _cancelled(work, scene, [moment])
                     every += [(scene, moment, count)] if step == 1 else []
-                known.add(scene.kind[:2])
+                known.add(scene.sort)
         for scene, moment, _ in every if not isinstance(instance.system.storage, Files) else ():
             work.did["early"] += _cancelled(work, scene, [moment], tool=cancelled_unanswered) >= moment
         for scene, moment, _ in every if instance.system.shared else ():

@@ -42,14 +42,26 @@ async def session(con: sqlite3.Connection, sent: bytes) -> bytes:
     cursor = con.cursor()
     cursor.row_factory = None
     _, _, path = cursor.execute("PRAGMA database_list").fetchall()[0]
-    with listen() as server:
-        publisher = asyncio.create_task(publish(server, sent))
-        try:
-            with contextlib.suppress(client.Conflict, client.Gap, ValueError, EOFError):
-                await client.run_client(path, *server.getsockname(), 5, fault=reach)
-            return await asyncio.wait_for(publisher, 5)
-        finally:
-            publisher.cancel()
+    loop, heard = asyncio.get_running_loop(), b""
+    with listen() as server, contextlib.ExitStack() as stack:
+
+        def publish() -> None:
+            """Send all at once: whoever reads a bad line has read what follows, so no reset takes away his answers."""
+            loop.remove_reader(server.fileno())
+            connected.set_result(peer := stack.enter_context(server.accept()[0]))
+            peer.settimeout(0)
+            peer.sendall(sent)
+            peer.shutdown(socket.SHUT_WR)
+
+        connected = loop.create_future()
+        loop.add_reader(server.fileno(), publish)
+        with contextlib.suppress(client.Conflict, client.Gap, ValueError, EOFError):
+            await client.run_client(path, *server.getsockname(), 5, fault=reach)
+        async with asyncio.timeout(5):
+            with contextlib.suppress(ConnectionError):
+                while piece := await loop.sock_recv(await connected, 4096):
+                    heard += piece
+    return heard
 
 
 def listen() -> socket.socket:
@@ -61,15 +73,3 @@ def listen() -> socket.socket:
     latest[:] = server.getsockname()
     server.settimeout(0)
     return server
-
-
-async def publish(server: socket.socket, sent: bytes) -> bytes:
-    """Send all at once: whoever reads a bad line has read what follows, so that no reset takes away his answers."""
-    loop, heard = asyncio.get_running_loop(), b""
-    peer, _ = await loop.sock_accept(server)
-    with peer, contextlib.suppress(ConnectionError):
-        await loop.sock_sendall(peer, sent)
-        peer.shutdown(socket.SHUT_WR)
-        while piece := await loop.sock_recv(peer, 4096):
-            heard += piece
-    return heard

@@ -54,12 +54,11 @@ def returned(number: int, function: str) -> Now:
 
 def at_return(call: Callable[[], object], now: Now, action: Callable[[], object]) -> bool:
     """Make the call; at this moment, take the action. Whether it came so far."""
-    came = False
+    came, waits = False, ("Connection.wait", "AsyncConnection.wait") if "psycopg" in sys.modules else ()
 
     def profiler(frame: FrameType, event: str, function: object) -> None:
         nonlocal came
-        waited = event == "return" and frame.f_code.co_qualname in ("Connection.wait", "AsyncConnection.wait")
-        if waited and not isinstance(function, Awaitable):
+        if waits and event == "return" and frame.f_code.co_qualname in waits and not isinstance(function, Awaitable):
             event, function = "c_return", ANSWER
         if event == "c_return" and now(frame, function):
             sys.setprofile(None)

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from fencepost.errors import NoSystem
+from fencepost.model.explore import SCENES
 
 PATIENCE_S = 20.0  # no call takes so long: a lock is waited for a few seconds at most
 WHOLE = "1-of-1"
@@ -71,6 +72,11 @@ class Result:
     def failed(self) -> bool:
         """Whether it is to be told; advice changes no verdict."""
         return self.verdict in ("wrong", "unknown")
+
+
+def did_something(did: dict[str, int]) -> bool:
+    """Whether there is a count of something that was done: to choose scenes is nothing yet."""
+    return any(count for word, count in did.items() if word not in ("of", SCENES))
 
 
 class Runner(contextlib.AbstractContextManager["Runner"]):

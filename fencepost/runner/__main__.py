@@ -28,8 +28,9 @@ import psutil
 
 from fencepost.chaos.workers import walk
 from fencepost.errors import NoSystem, NotHere, TimeUp, Wrong
+from fencepost.model.explore import SCENES
 from fencepost.program.deployment import EVENTS
-from fencepost.runner import WHOLE, Check, Result, Variants, fit
+from fencepost.runner import WHOLE, Check, Result, Variants, did_something, fit
 from fencepost.runner.simpler import undisturbed, without_luck
 from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
 from fencepost.stateful_tests.cancel import CANCELLED, within
@@ -184,9 +185,9 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
         system.solution = Path(check.solution) if check.solution else system.solution
         disturb = technique.in_scene if check.part == CANCELLED else None
         within(disturb, work, adds_waits=technique.adds_waits) if disturb else technique.run(work)
-        said = {"verdict": "right", "headline": work.untried, "program": [*work.shows]}
+        said = {"verdict": "right", "headline": _untried(work), "program": [*work.shows]}
     except (Wrong, TimeUp) as end:  # the time may also be up while a wrong program is made shorter or simpler
-        said = {"verdict": "right", "headline": work.untried and "there was no time"}
+        said = {"verdict": "right", "headline": _untried(work) and "there was no time"}
         if wrong := next((each for each in causes(end) if isinstance(each, Wrong) and not each.is_late), None):
             said = _broken(system, check, wrong)
         if wrong is end:
@@ -202,6 +203,15 @@ def _work(work: Work, technique: Technique, check: Check, pipe: Connection) -> N
     finally:
         if os.getpid() == pid:  # not a copy that the code under test has made
             answer(said)
+
+
+def _untried(work: Work) -> str:
+    """Why nothing was done, if that is so for an operation."""
+    if work.part not in work.explored.system.model.operations or did_something(work.did):
+        return ""
+    if not work.did[SCENES]:
+        return "the system does not get so far"
+    return "it never waits" if work.explored.system.waits(work.part) else "it comes to no place to be cut"
 
 
 def _time_is_up(work: Work, *_: object) -> None:
@@ -281,3 +291,4 @@ def _end(process: Process) -> None:
 if __name__ == "__main__":
     with contextlib.suppress(BrokenPipeError):  # nobody waits for an answer any more
         main(*sys.argv[1:])
+    gc.freeze()  # or Python looks through everything for garbage as it ends

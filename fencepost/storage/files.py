@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from io import FileIO
+from itertools import filterfalse
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -29,6 +30,7 @@ ours: set[int] = set()
 until_the_end = contextlib.ExitStack()
 """What ends with this process."""
 atexit.register(until_the_end.close)
+_sound: set[int] = set()  # the fingerprints of files in which SQLite has found no fault
 SQLITE = b"SQLite format 3"
 SHARED_MEMORY = ("-shm", "lock.mdb")
 """How the names of files end that whoever opens the database makes anew: of SQLite and of LMDB."""
@@ -105,12 +107,12 @@ class Files:
     def locked(self, folder: Path, *, writes: bool) -> Iterator[None]:
         """Somebody else reads or writes meanwhile, and keeps his lock. An OperationalError if he cannot."""
         with contextlib.ExitStack() as stack:
-            for file in folder.rglob("*"):
-                if file.is_file() and file.read_bytes()[:15] == SQLITE:
+            for file in (f"{place}/{name}" for place, _, names in os.walk(folder) for name in names):
+                if _is_database(file):
                     con = connect_unwatched(file, isolation_level=None, timeout=0, check_same_thread=False)
                     stack.enter_context(contextlib.closing(con))
                     con.execute("BEGIN IMMEDIATE" if writes else "BEGIN")
-                    con.execute("SELECT count(*) FROM sqlite_master").fetchall()
+                    con.execute("PRAGMA schema_version").fetchall()
             yield
 
     def save(self, folder: Path) -> Image:
@@ -162,8 +164,7 @@ class Files:
                 with _unlocked(f"{folder}/{name}") as file:
                     overwrite(file.fileno(), kept.content)
             return
-        _remove(folder)
-        folder.mkdir()
+        _empty(folder)
         made: dict[int, str] = {}
         for name, kept in image.items():
             path = f"{folder}/{name}"
@@ -193,9 +194,10 @@ def _unlocked(path: str) -> Iterator[FileIO]:
 
 
 def fingerprint(path: str) -> int | None:
-    """A hash of an SQLite file, without its change counter. None if it is locked, or not alone in its folder."""
+    """A hash of an SQLite file, without its change counter. None if it is locked, or if other files count, too."""
     with contextlib.suppress(OSError):
-        if len(os.listdir(path.rpartition("/")[0])) == 1:
+        count = len(os.listdir(path.rpartition("/")[0]))
+        if count == 1 or (count == 2 and not any(Path(f"{path}-journal").read_bytes()[:1])):  # SQLite ignores that one
             with _unlocked(path) as file:
                 if (data := file.read()).startswith(SQLITE):
                     return hash((data[:24], data[28:92], data[96:]))
@@ -225,26 +227,39 @@ def _content(path: str, mode: int) -> bytes:
         return Path(path).read_bytes()
 
 
+def _empty(folder: Path) -> None:
+    try:
+        for name in os.listdir(folder):
+            os.unlink(f"{folder}/{name}")
+        folder.rmdir()
+    except OSError:  # it holds more than files: this takes longer
+        _remove(folder)
+    folder.mkdir()
+
+
 def _remove(folder: Path) -> None:
     """Delete the folder, even if a folder in it may not be changed."""
     shutil.rmtree(folder, ignore_errors=True)
-    if os.access(folder, os.F_OK):
-        for place, folders, _ in os.walk(folder):
-            for name in folders:
-                if not os.path.islink(path := f"{place}/{name}"):
-                    os.chmod(path, stat.S_IRWXU)
-        shutil.rmtree(folder, ignore_errors=True)
+    for place, folders, _ in os.walk(folder):
+        for path in filterfalse(os.path.islink, (f"{place}/{name}" for name in folders)):
+            os.chmod(path, stat.S_IRWXU)
+    shutil.rmtree(folder, ignore_errors=True)
+
+
+def _is_database(file: str) -> bool:
+    return os.path.isfile(file) and Path(file).read_bytes().startswith(SQLITE)
 
 
 def fault(file: str) -> str:
     """What SQLite finds wrong in this file; nothing if it is none of SQLite's."""
-    if not os.path.isfile(file) or not Path(file).read_bytes().startswith(SQLITE):
+    if (content := fingerprint(file)) in _sound or not _is_database(file):
         return ""
     with contextlib.closing(connect_unwatched(file)) as con:
         try:
             ((found, *_), *_) = con.execute("PRAGMA integrity_check").fetchall()
         except sqlite3.DatabaseError as error:
             return str(error)
+    _sound.update([content] if content and found == "ok" else [])
     return "" if found == "ok" else str(found)
 
 

@@ -13,7 +13,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Mapping
-from functools import partial
+from functools import lru_cache, partial
 from sqlite3 import Connection
 from typing import Any
 
@@ -87,7 +87,8 @@ def _keep_pinned(action: int, name: str | None, value: str | None, *_: object) -
 
 
 def _statement(database: ctypes.c_void_p, text: str) -> None:
-    _set_patience(database, Watch.patience_ms or 0)  # the library may have changed it
+    if "busy_timeout" in text.lower():  # the library may have changed it
+        _set_patience(database, Watch.patience_ms or 0)
     reach(text)
 
 
@@ -158,13 +159,13 @@ def _connect(*args: Any, **options: Any) -> Any:
 
 def _opened(event: str, arguments: tuple[Any, ...]) -> None:
     """Python opens a file that the system keeps beside its database, or in its place."""
-    if event == "open" and here().reached and is_data(file := str(arguments[0]), (os.getcwd(),)):
+    if event == "open" and here().reached and _is_data(file := str(arguments[0]), (os.getcwd(),)):
         reach(f"the opening of {found[0] if (found := re.search('queue.db.*', file)) else 'another file'}")
 
 
 JOURNAL = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?journal_mode\s*[=(]\s*['\"]?(\w+)", re.IGNORECASE)
 threading.Thread.start = _start  # type: ignore[assignment, method-assign]
-FACTORY_INDEX = 5
+FACTORY_INDEX, _is_data = 5, lru_cache(is_data)
 sqlite3.connect = sqlite3.dbapi2.connect = _connect
 sqlite3.Connection = sqlite3.dbapi2.Connection = _Connection  # type: ignore[misc]  # some libraries call it themselves
 sys.addaudithook(_opened)

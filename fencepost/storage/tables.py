@@ -68,9 +68,8 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
 
     def read(self) -> Any:
         """The state that the file is in; it is read again only if somebody else has committed a change."""
-        version = self._version()
-        if version != self.version:
-            found = (self.con.execute(f"SELECT {self.columns[name]} FROM {name} ORDER BY 1") for name in self.columns)
+        if (version := self._version()) != self.version:
+            found = [self.con.execute(f"SELECT {self.columns[name]} FROM {name} ORDER BY 1") for name in self.columns]
             self.version, self.there = version, self.tables.state(*map(self.tables.made, self.columns, found))
         return self.there
 

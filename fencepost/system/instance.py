@@ -63,6 +63,7 @@ class Instance:
         self.handles: dict[int, Any] = {}
         self.threads: dict[int, ThreadPoolExecutor] = {}  # of the further handles, if they have any
         self.loops = Loops()
+        self.rows: Any = None  # reads the tables while handles stay open
         self.uses_threads = not system.solution
         """In threads, as in other processes, their calls can wait, and a library may keep something for each one.
         The solution of an exercise keeps nothing: there, it would only take longer.
@@ -71,7 +72,7 @@ class Instance:
         self.observes = hasattr(system.subject, "observe")  # if not, it is asked the probes of its model
         self.process = 0  # that which uses the handles: a copy of it calls ``forked`` first
         self.tickets: dict[Ticket, object] = {}
-        self.moments: dict[tuple[Call, ...], Moment] = {}
+        self.moments, self.states = dict[tuple[Call, ...], Moment](), dict[tuple[Call, ...], set[Any]]()  # by program
         self.seen, self.reached, self.tried = dict[object, Any](), dict[object, bool](), Counter[object]()
         self.longest_sleep_s = 0.0
         self.tells: Callable[..., list[str]] = story.program  # makes a program of what was done
@@ -137,10 +138,10 @@ class Instance:
         with closing(self):
             return trial(*arguments)
 
-    def was_tried(self, scene: Scene, *how: object) -> bool:
-        """Whether a similar scene was disturbed in this way before."""
-        self.tried[kind := (scene.kind[:2], scene.after == scene.before, *how)] += 1
-        return self.tried[kind] > 1
+    def was_tried(self, scene: Scene, *how: object, times: int = 1) -> bool:
+        """Whether a similar scene was disturbed in this way before, so many times."""
+        self.tried[kind := (scene.sort, scene.after == scene.before, *how)] += 1
+        return self.tried[kind] > times
 
     def looked_at(self, look: Callable[[Self, Scene], Any], scene: Scene) -> Any:
         """Run ``look`` on new handles. If used handles give another result, stop reusing handles."""
@@ -230,6 +231,7 @@ class Instance:
         return self.handles[number]
 
     def close(self) -> None:
+        self.rows = self.rows and self.rows.con.close()
         while self.handles:
             number, handle = self.handles.popitem()
             self._in_its_thread(number, self._close, handle)
@@ -378,7 +380,10 @@ class Instance:
         key = content, self.system.tables or self.clock.now()
         if content and key in self.seen:
             return self.seen[key]
-        if self.observes:
+        if self.keeps and self.system.tables:
+            self.rows = self.rows or self.system.tables.at(self.path)
+            seen = self.rows.read()
+        elif self.observes:
             with self.under_way("observe('queue.db')"):
                 seen = self.loops.awaited(self.system.subject.observe(self.path))
                 seen = plain(seen) if self.system.plain else seen

@@ -33,7 +33,6 @@ class Process(contextlib.AbstractContextManager["Process"]):
             finally:
                 os._exit(0)
         theirs.close()
-        self.process = psutil.Process(self.pid)  # if its number goes to another process, that one is never killed
 
     def __exit__(self, *_: object) -> None:
         self.kill()
@@ -57,9 +56,10 @@ class Process(contextlib.AbstractContextManager["Process"]):
 
     def kill(self) -> None:
         """SIGKILL, and wait until it is gone: then its locks are too."""
-        with contextlib.suppress(psutil.NoSuchProcess):  # it has ended by itself
-            self.process.kill()
-            self.process.wait()
+        with contextlib.suppress(ChildProcessError, psutil.NoSuchProcess):  # gone: another one may have its number
+            if not self.pipe.closed and not os.waitpid(self.pid, os.WNOHANG)[0]:
+                psutil.Process(self.pid).kill()
+                os.waitpid(self.pid, 0)
         clear()  # its call has not returned, but nobody waits for it
         self.pipe.close()
 

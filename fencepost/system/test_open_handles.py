@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.runner import Check, Result, Runner
-from fencepost.storage.files import Files, fingerprint
+from fencepost.storage.files import Files, fault, fingerprint
 
 COUNTER = """
 import os, signal, threading
@@ -119,6 +119,26 @@ def test_a_file_is_known_again_only_if_it_is_the_same_and_free(tmp_path: Path) -
         assert after("ROLLBACK") is not None
         (tmp_path / "more").touch()
         assert fingerprint(path) is None
+        journal = (tmp_path / "more").rename(f"{path}-journal")
+        assert fingerprint(path) is not None
+        journal.write_bytes(b"\xd9")  # so begins a journal that SQLite would roll back
+        assert fingerprint(path) is None
+
+
+def test_a_broken_file_is_told_each_time(tmp_path: Path) -> None:
+    with closing(sqlite3.connect(path := str(tmp_path / "queue.db"))) as con:
+        con.execute("CREATE TABLE a (v)")
+        assert fault(path) == ""
+        con.execute("CREATE TABLE b (v)")
+        con.executescript("PRAGMA writable_schema = ON; DELETE FROM sqlite_master WHERE name = 'b'")
+    assert ["never used" in fault(path) for _ in range(2)] == [True, True]
+
+
+def test_a_crowd_goes_on_where_the_model_cannot_say_what_is_right() -> None:
+    with Runner(Path(__file__).parents[2] / "worker.py") as runner:
+        result = runner.run(Check("crowd", "1", seed=1))
+    assert result.verdict == "right"
+    assert result.did["calls at the same time"] > 190  # of 234; a history also ends if too many states are possible
 
 
 def test_a_call_that_our_time_limit_has_cut_is_no_fault(tmp_path: Path) -> None:

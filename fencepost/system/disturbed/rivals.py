@@ -24,17 +24,17 @@ def _drawn(work: Work, model: Model, scene: Scene) -> list[Call]:
     """
     calls: list[Call] = []
     state, most = work.chance.choice([scene.before, scene.after]), work.chance.randint(1, CALLS)
-    usual = frozenset(allowed(model, state)) - {"wait"}  # the large world has whole sessions, too
+    usual = sorted(allowed(model, state).keys() - {"wait"})  # the large world has whole sessions, too
     while len(calls) < most:
-        if (possible := work.rivals.get(key := (state, usual, last := len(calls) == most - 1))) is None:
-            possible = work.rivals[key] = {}
-            for call in filter(lambda call: call.function in usual, model.large.actions(state)):
+        by_reply: dict[type, list[Call]] = {}
+        for name in work.chance.sample(usual, len(usual)):  # the first operation that has such calls
+            for call in () if by_reply else allowed(model.large, state).get(name, ()):
                 for after, reply in steps(model, state, call):
-                    if after != state or last:
-                        possible.setdefault((call.function, type(reply)), []).append(call)
-        if not possible:
+                    if after != state or len(calls) == most - 1:
+                        by_reply.setdefault(type(reply), []).append(call)
+        if not by_reply:
             break
-        call = work.chance.choice(work.chance.choice(list(possible.values())))
+        call = work.chance.choice(work.chance.choice(list(by_reply.values())))
         if call.ticket is not None:
             call = call._replace(ticket=Ticket(1000 + len(calls)))  # one that the scene does not use
         calls.append(call)
