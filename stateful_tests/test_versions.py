@@ -54,7 +54,8 @@ def judged(folder: Path, monkeypatch: pytest.MonkeyPatch, new: dict[str, str]) -
 
 def test_jobs_that_the_new_version_does_not_see_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     result = judged(tmp_path, monkeypatch, WRONG)
-    assert result.headline.endswith("# None, must be 'a'")
+    assert result.headline.endswith("# None, must be 'b'")
+    assert len(result.lanes) == 2  # Hypothesis has drawn another put and take, which can only be left out together
     monkeypatch.delenv("PYTHONPATH")
     command = [sys.executable, "-c", "\n".join(alone(result.program))]
     ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)  # noqa: S603
