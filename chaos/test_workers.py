@@ -163,6 +163,16 @@ def test_a_wrong_worker_is_found(text: str, checks: dict[str, str], tmp_path: Pa
             assert "worker()" in "".join(result.program)
 
 
+def test_the_first_checks_disturb_a_worker_that_has_just_taken_a_job(tmp_path: Path) -> None:
+    registers = """con = opened(); con.execute("INSERT INTO jobs (status) VALUES ('a worker')")"""
+    (tmp_path / "mine.py").write_text(BEGIN + MARKED.replace("con = opened()", registers))
+    with Runner(tmp_path / "mine.py") as runner:
+        checks = [(check.technique, check.part) for check in runner.checks]
+    taken = "the answer to UPDATE jobs SET status #1"
+    assert checks[:2] == [("stopped", taken), ("killed", taken)]
+    assert ("killed", "INSERT INTO jobs status #1") in checks, "what comes before is tried later"
+
+
 def test_a_job_is_lost_with_the_answer_of_the_server(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(TAKEN)
     with Runner(tmp_path / "mine.py") as runner:

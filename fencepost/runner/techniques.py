@@ -51,7 +51,7 @@ TECHNIQUES: Mapping[str, Technique] = {
     "programs": _drawn(programs.programs, lambda _: [*"1234"], sequential=True),
     "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
     "threads": Technique(threads.threads, threads.parts),
-    "tidy": Technique(tidy.tidy, tidy.parts, prepare=lambda explored: explored.large),
+    "tidy": Technique(tidy.tidy, tidy.parts),
     "versions": _drawn(programs.versions, programs.pairs),
     "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True, in_scene=crowd.in_scene),
     "forks": Technique(forks.forks, forks.parts),
@@ -59,8 +59,9 @@ TECHNIQUES: Mapping[str, Technique] = {
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"], in_scene=power_cut.in_scene),
     "server": Technique(server.server, server.parts, in_scene=server.in_scene, adds_waits=True),
     "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes),
+    **{it: _whole(partial(workers.disturb, it), partial(workers.parts, it), first=it == "stopped") for it in EVENTS},
     "together": _whole(workers.together, lambda _: ["1"]),
-} | {name: _whole(partial(workers.disturb, name), partial(workers.parts, name)) for name in EVENTS}
+}
 
 
 def in_turn(explored: Explored) -> list[tuple[str, str]]:
