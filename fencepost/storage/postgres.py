@@ -87,13 +87,52 @@ class Image(NamedTuple):
     sequences: Mapping[str, tuple[int, bool]] = {}
 
 
+class Rows(AbstractContextManager["Rows"]):
+    """As ``storage.Rows``; its errors, too, are those of ``sqlite3``."""
+
+    def __init__(self, tables: Tables, path: str) -> None:
+        self.tables = tables
+        self.con = Unwatched.connect(path, autocommit=True, cursor_factory=psycopg.ClientCursor)
+        self.looks = "SELECT " + ", ".join(
+            f"(SELECT coalesce(json_agg(json_build_array({', '.join(form._fields)})), '[]') FROM "
+            f"(SELECT {', '.join(form._fields)} FROM {table} ORDER BY 1) AS row)"
+            for table, form in tables.forms.items()
+        )
+
+    def __exit__(self, *_: object) -> None:
+        self.con.close()
+
+    def read(self) -> Any:
+        """The state that the database is in."""
+        ((*found,),) = self._execute(self.looks).fetchall()
+        return self.tables.state(*(self.tables.made(*each) for each in zip(self.tables.forms, found, strict=True)))
+
+    def write(self, state: Any) -> None:
+        """Put the database into this state, in one message."""
+        commands, values = ["BEGIN"], list[object]()
+        for (table, form), rows in zip(self.tables.forms.items(), state, strict=True):
+            names, key = ", ".join(form._fields), form._fields[0]
+            new = f"SELECT {names} FROM json_populate_recordset(NULL::{table}, %s)"
+            commands += [f"DELETE FROM {table}", f"INSERT INTO {table} ({names}) {new}"]
+            values.append(json.dumps([row._asdict() for row in rows]))
+            last = f"(SELECT coalesce(max({key}), 0) FROM {table})"
+            commands.append(f"SELECT setval(pg_get_serial_sequence('{table}', '{key}'), {last} + 1, false)")
+        self._execute("; ".join([*commands, "COMMIT"]), values)
+
+    def _execute(self, command: str, values: Sequence[object] = ()) -> psycopg.Cursor[Any]:
+        try:
+            return self.con.execute(command, values)
+        except psycopg.Error as error:
+            raise sqlite3.OperationalError(str(error)) from error
+
+
 class Postgres:
     """As ``storage.Files``, which says what each method is for; here, a database holds the state."""
 
     name, tools = postgres.URL, postgres
     """The address in the programs that are printed, and where they find their tools."""
     is_ours = not GIVEN  # whether the server may be killed
-    pair, shift, drivers = staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
+    Rows, pair, shift, drivers = Rows, staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
     closed_errors = (Exception,)  # each driver has its own
     faults: Mapping[str, Callable[[], None]] = {
         "the statement is lost": lambda: shut(Latest.con, socket.SHUT_RDWR),
@@ -254,45 +293,3 @@ def _form(con: psycopg.Connection[Any]) -> Sequence[str]:
     if any(line.startswith("m ") for line in lines):
         lines += [str(con.execute(f"TABLE {view}").fetchall()) for view in relations(con, "m")]
     return tuple(lines)
-
-
-class Rows(AbstractContextManager["Rows"]):
-    """As ``storage.Rows``; its errors, too, are those of ``sqlite3``."""
-
-    def __init__(self, tables: Tables, path: str) -> None:
-        self.tables = tables
-        self.con = Unwatched.connect(path, autocommit=True, cursor_factory=psycopg.ClientCursor)
-        self.looks = "SELECT " + ", ".join(
-            f"(SELECT coalesce(json_agg(json_build_array({', '.join(form._fields)})), '[]') FROM "
-            f"(SELECT {', '.join(form._fields)} FROM {table} ORDER BY 1) AS row)"
-            for table, form in tables.forms.items()
-        )
-
-    def __exit__(self, *_: object) -> None:
-        self.con.close()
-
-    def read(self) -> Any:
-        """The state that the database is in."""
-        ((*found,),) = self._execute(self.looks).fetchall()
-        return self.tables.state(*(self.tables.made(*each) for each in zip(self.tables.forms, found, strict=True)))
-
-    def hurry(self) -> None:
-        """There is nothing to be done: our server never waits for a disk."""
-
-    def write(self, state: Any) -> None:
-        """Put the database into this state, in one message."""
-        commands, values = ["BEGIN"], list[object]()
-        for (table, form), rows in zip(self.tables.forms.items(), state, strict=True):
-            names, key = ", ".join(form._fields), form._fields[0]
-            new = f"SELECT {names} FROM json_populate_recordset(NULL::{table}, %s)"
-            commands += [f"DELETE FROM {table}", f"INSERT INTO {table} ({names}) {new}"]
-            values.append(json.dumps([row._asdict() for row in rows]))
-            last = f"(SELECT coalesce(max({key}), 0) FROM {table})"
-            commands.append(f"SELECT setval(pg_get_serial_sequence('{table}', '{key}'), {last} + 1, false)")
-        self._execute("; ".join([*commands, "COMMIT"]), values)
-
-    def _execute(self, command: str, values: Sequence[object] = ()) -> psycopg.Cursor[Any]:
-        try:
-            return self.con.execute(command, values)
-        except psycopg.Error as error:
-            raise sqlite3.OperationalError(str(error)) from error

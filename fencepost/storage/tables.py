@@ -19,6 +19,8 @@ class Tables:
     ``numbered`` it means nothing else: there the rows count from 1 on, whatever numbers SQLite has left out.
     """
 
+    storage: Any = None  # a server has ``Rows`` of its own
+
     def __init__(self, state: type[Any], numbered: Collection[str] = (), **forms: type[Any]) -> None:
         self.state, self.numbered, self.forms = state, numbered, forms
 
@@ -29,11 +31,7 @@ class Tables:
 
     def at(self, path: str) -> Any:
         """The rows of the storage at this path."""
-        if path.startswith("postgresql:"):
-            from fencepost.storage import postgres  # noqa: PLC0415 - it needs psycopg
-
-            return postgres.Rows(self, path)
-        return Rows(self, path)
+        return getattr(self.storage, "Rows", Rows)(self, path)
 
     def made(self, table: str, rows: Iterable[Sequence[object]]) -> tuple[Any, ...]:
         """These rows as the state holds them."""
@@ -73,13 +71,11 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
             self.version, self.there = version, self.tables.state(*map(self.tables.made, self.columns, found))
         return self.there
 
-    def hurry(self) -> None:
-        """What is written need not last."""
-        self.file = os.open(os.fsencode(self.path), os.O_RDWR)  # to close it ends all locks of this process on the file
-        hurry(self.con)
-
     def write(self, state: Any) -> None:
-        """Put the file into this state; the numbers of the rows begin at 1 again."""
+        """Put the file into this state; the numbers of the rows begin at 1 again. It need not last."""
+        if self.file < 0:
+            self.file = os.open(os.fsencode(self.path), os.O_RDWR)  # to close it ends all our locks on the file
+            hurry(self.con)
         if state is self.written and self.content[18:19] != WAL:
             overwrite(self.file, self.content)
         else:

@@ -25,8 +25,8 @@ from fencepost.program.tools import cancelled
 from fencepost.storage.files import fingerprint
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
+from fencepost.system.base import System
 from fencepost.system.clock import START, Clock
-from fencepost.system.load import System
 from fencepost.system.loops import Loops
 from fencepost.system.stopwatch import under_way
 from fencepost.system.undisturbed.examples import Example
@@ -155,7 +155,6 @@ class Instance:
         if scene and self.system.tables and scene.program not in self.moments:
             self.load(self.moments[()])
             with suppress(sqlite3.DatabaseError), self.system.tables.at(self.path) as rows:
-                rows.hurry()
                 rows.write(scene.before)  # if its tables do not take that, the system must get there by itself
                 way_there = way(self.system.model, self.system.model.empty, scene.program, scene.before)
                 self.moments[scene.program] = replace(self.save(), made=tuple(way_there or ()))
