@@ -6,7 +6,7 @@ A state is the calls that have changed something, in their order.
 import itertools
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any
 
 from fencepost.errors import NoSystem
@@ -33,7 +33,6 @@ class Undisturbed(Model):
         self.made: dict[tuple[Program, Call], Step] = {}
         self.tickets: dict[Program, Mapping[Ticket, str]] = {(): {}}
         """In each state, which function has handed out each ticket."""
-        self.seen: dict[Program, object] = {}
         self.states: dict[Hashable, Program] = {}  # for each that was found, the first program that led there
 
     @property
@@ -70,10 +69,9 @@ class Undisturbed(Model):
             self.made[state, call] = after, reply
         return [self.made[state, call]]
 
+    @cache  # noqa: B019 - a model lives as long as its process
     def view(self, state: Program) -> object:
-        if state not in self.seen:
-            self.seen[state] = self.quiet.look(state, self.probes)
-        return self.seen[state]
+        return self.quiet.look(state, self.probes)
 
     @cached_property
     def changing(self) -> set[str]:
