@@ -1,9 +1,13 @@
-"""How many tests run at the same time, and that Ctrl-C works in them."""
+"""How many tests run at the same time, that Ctrl-C works in them, and that a seed always draws the same."""
 
 import os
 import signal
 
 import pytest
+from hypothesis.internal.conjecture import providers
+
+# Hypothesis would draw constants from each file of ours that is imported: so it would matter which tests are run.
+vars(providers)["is_local_module_file"] = lambda _: False
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as a shell does for whatever it starts with ``&``
     signal.signal(signal.SIGINT, signal.default_int_handler)

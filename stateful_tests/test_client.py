@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import rule
 
@@ -42,3 +43,14 @@ def test_a_wrong_total_would_be_found() -> None:
     told = failure(Receiver, "a total forgets what it was")
     assert told.startswith("after apply_event, checkpoint[0].total is 0, must be 7")
     assert "state.apply_event(delta=7, seq=0)\nstate.apply_event(delta=0, seq=1)" in told
+
+
+@pytest.mark.parametrize(
+    ("fault", "told"),
+    [
+        ("the ACK has no LF", r"consume_line returns b'ACK 0', must be b'ACK 0\n'"),
+        ("RESUME names the next event", r"receive returns b'RESUME 0\n', must be b'RESUME -1\n'"),
+    ],
+)
+def test_a_fault_in_each_other_operation_would_be_found(fault: str, told: str) -> None:
+    assert told in failure(Receiver, fault)

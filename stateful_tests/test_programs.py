@@ -4,7 +4,11 @@ from itertools import combinations
 from operator import eq
 from pathlib import Path
 
+from hypothesis import given, seed
+from hypothesis import strategies as st
+
 from fencepost.runner import Check, Result, Runner
+from fencepost.system.base import module_at
 
 ECHO = """
 import os, signal
@@ -42,3 +46,17 @@ def test_no_program_is_almost_a_copy_of_another(tmp_path: Path) -> None:
 def test_a_wrong_program_counts_if_no_time_is_left_to_repeat_it(tmp_path: Path) -> None:
     result = judged(tmp_path, "if number == 7: return signal.raise_signal(signal.SIGALRM)")
     assert (result.verdict, result.headline) == ("wrong", "say(q, 7)  # None, must be 7")
+
+
+def test_a_seed_draws_the_same_whatever_else_is_imported(tmp_path: Path) -> None:
+    """Otherwise, what failed among all tests would not come back with its seed in one test."""
+
+    def drawn() -> list[int]:
+        numbers = list[int]()
+        seed(7)(given(st.integers())(lambda number: numbers.append(number)))()  # noqa: PLW0108 - it needs the name
+        return numbers
+
+    before = drawn()
+    (tmp_path / "constants.py").write_text(f"NUMBERS = {[*range(1000, 1900)]}")
+    module_at(tmp_path / "constants.py", "constants")
+    assert drawn() == before

@@ -9,6 +9,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, ClassVar
 
+import pytest
 from hypothesis import Phase, seed, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import (
@@ -165,3 +166,16 @@ def test_a_late_finish_would_be_found() -> None:
     assert "'status': 'done'}, must be {'id': 'a', 'token': 1, 'status': 'stale'}" in told
     assert "state.run_once(answer=True, first=0, jitter=0, lease_ms=1, owner='v', second=1)" in told
     assert "@reproduce_failure(" in told
+
+
+@pytest.mark.parametrize(
+    ("fault", "told"),
+    [
+        ("a new job has the token 1", "after enqueue, jobs[0].token is 1, must be 0"),
+        ("the ticket has the attempt before", "attempt=0, lease_until=1), must be Lease("),
+        ("a finish counts its delay against the lease", "finish returns False, must be 'done'"),
+        ("the audit has the next token", "after redrive, redrives[0].token is 1, must be 0"),
+    ],
+)
+def test_a_fault_in_each_other_operation_would_be_found(fault: str, told: str) -> None:
+    assert told in failure(LeaseQueue, fault)
