@@ -6,7 +6,7 @@ import signal
 import pytest
 from hypothesis.internal.conjecture import providers
 
-# Hypothesis would draw constants from each file of ours that is imported: so it would matter which tests are run.
+# Hypothesis also draws constants from our imported files. Without this, a seed depends on which tests are run.
 vars(providers)["is_local_module_file"] = lambda _: False
 
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as a shell does for whatever it starts with ``&``

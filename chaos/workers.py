@@ -125,14 +125,14 @@ class Walk(Run):
     """Nobody disturbs the worker: at each of its places, we look whether it has written something."""
 
     seen: Sequence[tuple[float, set[tuple[str, str]]]] = ()
-    before_jobs: Sequence[str] = ()  # the places at which all is still there that ``put`` has written
+    before_jobs: tuple[str, ...] = ()  # the places before the worker takes its first job
 
     def came(self, place: str, address: bytes, asked: float, _process: int, _thread: int, limit: int) -> None:
         number, of_job = int(place.rpartition("#")[2]), place.startswith(OF_JOBS)
         if self.seen and number <= OFTEN * (3 if self.missing() else 1):
             if (rows := self.storage.rows(self.jobs.home)) != self.seen[-1][1]:
                 self.seen = [*self.seen, (time.monotonic(), rows)]
-            self.before_jobs = [*self.before_jobs, place] if self.seen[0][1] <= rows else self.before_jobs
+            self.before_jobs += (place,) if self.seen[0][1] <= rows else ()  # no row of ``put`` has changed yet
             written = self.seen[-1][0] > asked or of_job  # another thread may have come to its place first
             # A killed worker leaves only what it has written; one that goes on may act on what it has read.
             goes_on = ["stopped", "limited", *["held_up"] * (self.jobs.promises["held_up"] != "at least once")]
@@ -154,7 +154,7 @@ def walk(work: Work) -> None:
             said = run.said(worker) and f" (it has said: {run.said(worker)})"
             raise NoSystem(f"although nobody disturbs the worker, {wrong}; {ends}{said}")
         words = _words(set().union(*(rows for _, rows in run.seen))) - _words(run.storage.rows(run.jobs.home))
-    places = dict(sorted(places.items(), key=lambda each: each[0] in run.before_jobs))  # first where a job is taken
+    places = dict(sorted(places.items(), key=lambda each: each[0] in run.before_jobs))  # these are tried last
     if all(place.startswith(OF_JOBS) for place in places):
         places[UNSEEN] = ["killed", "stopped"]
     work.shows = [json.dumps({"places": places, "words": [*words], "usual_s": usual_s})]

@@ -25,8 +25,7 @@ from fencepost.model.base import Raised, same
 from fencepost.model.worker import Lease
 from fencepost.stateful_tests.exam.faults import candidates
 from fencepost.storage.files import own_folder
-from fencepost.system.base import System
-from fencepost.system.load import load
+from fencepost.system.load import System, load
 from fencepost.system.trial import difference
 
 SETTINGS = settings(

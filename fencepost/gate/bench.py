@@ -23,8 +23,7 @@ from fencepost.model.base import Done, Raised, Ticket, follow, one_by_one
 from fencepost.model.explore import changing
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.storage.sqlite import pin
-from fencepost.system.base import System
-from fencepost.system.load import load_calls
+from fencepost.system.load import System, load_calls
 
 TURN_S = 0.5
 DURABLE = {"journal_mode": "DELETE", "synchronous": "EXTRA"}

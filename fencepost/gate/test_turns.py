@@ -9,8 +9,8 @@ from types import SimpleNamespace
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fencepost.gate.plugin import Turns
 from fencepost.gate.test_gate import INBOX, gate, written
-from fencepost.gate.turns import Turns
 
 
 def checks(names: str, make: Callable[[], object] = lambda: None) -> list[SimpleNamespace]:

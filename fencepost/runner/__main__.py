@@ -36,10 +36,9 @@ from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
 from fencepost.stateful_tests.cancel import CANCELLED, within
 from fencepost.stateful_tests.replay import repeat
 from fencepost.storage.files import ours, own_folder
-from fencepost.system.base import System
 from fencepost.system.instance import REUSED, Instance, causes
 from fencepost.system.jobs import Jobs
-from fencepost.system.load import load
+from fencepost.system.load import System, load
 from fencepost.system.process import Process, move_into
 from fencepost.system.stopwatch import Stopwatch, clear, current
 from fencepost.system.trial import Trial

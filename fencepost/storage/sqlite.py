@@ -47,10 +47,8 @@ def watch_connections(patience_ms: int | None, *, sets_time: bool = False) -> No
     Watch.patience_ms, Watch.sets_time = patience_ms, sets_time
 
 
-def for_one_process(path: str) -> None:
+def lock_in_memory() -> None:
     """From now on, no other process uses the files that are opened here: their locks need no system calls."""
-    for name in ("journal", "wal") if os.path.isfile(path) else ():
-        os.close(os.open(f"{path}-{name}", os.O_CREAT))  # SQLite looks for them all the time: empty ones are quicker
     with contextlib.suppress(AttributeError):  # some Pythons hide their SQLite: then it is only slower
         _library.sqlite3_vfs_find.restype = ctypes.c_void_p
         _library.sqlite3_vfs_register(ctypes.c_void_p(_library.sqlite3_vfs_find(b"unix-excl")), 1)

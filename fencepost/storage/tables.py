@@ -19,10 +19,9 @@ class Tables:
     ``numbered`` it means nothing else: there the rows count from 1 on, whatever numbers SQLite has left out.
     """
 
-    storage: Any = None  # a server has ``Rows`` of its own
-
     def __init__(self, state: type[Any], numbered: Collection[str] = (), **forms: type[Any]) -> None:
         self.state, self.numbered, self.forms = state, numbered, forms
+        self.storage: Any = None  # set when the system is loaded: a server has its own class ``Rows``
 
     def observe(self, path: str) -> Any:
         """The state that the storage is in."""

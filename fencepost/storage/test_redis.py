@@ -16,9 +16,8 @@ from fencepost.storage import redis_server, sockets
 from fencepost.storage.own_server import ServerClock
 from fencepost.storage.redis import _hurried
 from fencepost.storage.redis_server import GivenServer, Refused, Server, packed
-from fencepost.system.base import System
 from fencepost.system.instance import Instance
-from fencepost.system.load import load
+from fencepost.system.load import System, load
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 RIGHT, WRONG = (EXAMPLES / f"{name}.py" for name in ("redis_list", "redis_list_wrong"))

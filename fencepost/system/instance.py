@@ -25,8 +25,8 @@ from fencepost.program.tools import cancelled
 from fencepost.storage.files import fingerprint
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
-from fencepost.system.base import System
 from fencepost.system.clock import START, Clock
+from fencepost.system.load import System
 from fencepost.system.loops import Loops
 from fencepost.system.stopwatch import under_way
 from fencepost.system.undisturbed.examples import Example

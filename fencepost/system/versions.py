@@ -16,10 +16,9 @@ from fencepost.model.base import Call, Ticket
 from fencepost.program.story import with_versions
 from fencepost.program.tools import packages
 from fencepost.storage.sqlite import watch_connections
-from fencepost.system.base import System
 from fencepost.system.clock import Clock
 from fencepost.system.instance import Instance
-from fencepost.system.load import load
+from fencepost.system.load import System, load
 from fencepost.system.process import Process
 
 

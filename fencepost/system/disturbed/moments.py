@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from fencepost.model.explore import Scene
 from fencepost.program.tools import Now, at_return, returned
-from fencepost.system.base import System
 from fencepost.system.instance import Instance
+from fencepost.system.load import System
 from fencepost.system.trial import Trial
 
 WATCHING = {"fencepost", "time_machine"}

@@ -18,9 +18,9 @@ from fencepost.model.base import Call, Ticket
 from fencepost.places import when_waiting
 from fencepost.program.story import line_of
 from fencepost.storage.files import Files, ours, own_folder
-from fencepost.system.base import System
 from fencepost.system.clock import START
 from fencepost.system.instance import Instance, Moment
+from fencepost.system.load import System
 from fencepost.system.process import Process, move_into
 from fencepost.system.undisturbed.plain import plain, shared
 
