@@ -65,7 +65,7 @@ def inlined(function: Any, values: Mapping[str, object], result: str = "", ticke
             return [called(function, values)]  # no line would show its reply
     used = {name for node in body for name in names_in(node)}
     stay = {name: value for name, value in function.__globals__.items() if name in used and isinstance(value, Hashable)}
-    put_in = _PutInValues({name: value for name, value in stay.items() if can_be_written(value)} | known)
+    put_in = PutIn({name: value for name, value in stay.items() if can_be_written(value)} | known)
     return "\n".join(ast.unparse(put_in.visit(node)) for node in body).split("\n")
 
 
@@ -132,7 +132,7 @@ class Untyped(_WithoutHooks):
         return node
 
 
-class _PutInValues(_WithoutHooks):
+class PutIn(_WithoutHooks):
     """Puts known values in the place of their names, and works out what is made of nothing else."""
 
     def __init__(self, known: Mapping[str, object]) -> None:
@@ -148,10 +148,8 @@ class _PutInValues(_WithoutHooks):
         return super().visit_Call(node)
 
     def visit_JoinedStr(self, node: ast.JoinedStr) -> ast.AST:
-        self.generic_visit(node)
-        plain = ast.unparse(node)
-        with contextlib.suppress(NameError):  # it names something that is not known yet
-            return _literal(eval(plain, {}))  # noqa: S307 - the adapter's own text
+        with contextlib.suppress(NameError):  # it names something that is not known yet, which may be called ``id``
+            return _literal(eval(ast.unparse(self.generic_visit(node)), {"__builtins__": {}}))  # noqa: S307 - its own
         return node
 
 
