@@ -1,4 +1,1 @@
-"""What needs real processes that die, stall and race: each technique is one file, and knows no system by name.
-
-Begin with ``kill``.
-"""
+"""Techniques that need real processes, which die, stall and race. Begin with ``kill``."""

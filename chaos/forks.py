@@ -83,9 +83,7 @@ def _uses(instance: Instance, scene: Scene, number: int) -> None:
 
 
 def _both_call(instance: Instance, scene: Scene, moment: Moment | None, rival: Call) -> None:
-    """At this moment of the call, another thread copies the process, and the copy makes the call ``rival``; or both are
-    made at the same time.
-    """
+    """A copy of the process makes the call ``rival``: at this moment of the call, or else at the same time."""
     trial, processes, done = Trial(instance, scene), list[Process](), list[Done]()
     instance.handle()
     let_threads_share()

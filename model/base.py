@@ -239,10 +239,7 @@ def one_by_one(calls: Iterable[Done]) -> list[Round]:
 
 
 def follow(model: Model, rounds: Iterable[Round], states: Iterable[Any] | None = None) -> set[Any]:
-    """All states that are possible after these rounds, from one of ``states`` on, or from a new storage.
-
-    There is none if the replies cannot be explained.
-    """
+    """The possible states after these rounds, from ``states`` or a new storage on; empty if a reply is wrong."""
     states = {model.empty} if states is None else set(states)
     for made, concurrent in rounds:
         if ANYTHING in states:
@@ -252,9 +249,7 @@ def follow(model: Model, rounds: Iterable[Round], states: Iterable[Any] | None =
 
 
 class _Begun(NamedTuple):
-    """A call that has committed a part of its change, and left the state ``at``. Undisturbed, it goes on to each of
-    ``stops``, and then to one of ``ends``.
-    """
+    """A call that has committed a part, up to ``at``. Alone, it would pass all ``stops`` to one of ``ends``."""
 
     at: Any
     stops: Sequence[Any]

@@ -88,9 +88,7 @@ class StateSpace:
         return scenes_from(self.model, *self.states[number])
 
     def scenes_again(self, number: int) -> Iterator[Scene]:
-        """The same after another program: another shortest one, if there is one, and then all calls that change
-        nothing, as a real system may remember them.
-        """
+        """The same after another way there, and all calls that change nothing: a system may remember these."""
         (state, program), other = self.states[number], self.others[number]
         if way(self.model, self.model.empty, other, state) is None:
             other = program

@@ -48,9 +48,7 @@ def threads(work: Work) -> None:
 def _met(
     instance: Instance, scene: Scene, moment: Moment | None, stop: Moment | None, rivals: list[Call]
 ) -> Sequence[Done]:
-    """The calls that the second thread could make at this moment; or at the same time, if there is none. It stands
-    still at its moment ``stop``.
-    """
+    """The calls of the second thread, made at this moment or else at full speed. It stands still at ``stop``."""
     trial, made, done = Trial(instance, scene), list[Done](), list[Done]()
 
     def other() -> None:

@@ -99,9 +99,7 @@ def hang_up(line: socket.socket) -> None:
 
 
 async def cancelled_unanswered(call: Task, *moments: int, **options: Any) -> int:
-    """As ``cancelled``; but the answer for which the task waits comes late: a second after the end of the call, if that
-    does not wait for it.
-    """
+    """As ``cancelled``, but the answer for which the task waits comes late."""
     import asyncio  # noqa: PLC0415 - it takes long, and few need it
 
     loop: Any = asyncio.get_running_loop()

@@ -304,9 +304,7 @@ def stepwise(call: Coroutine[Any, Any, Any], look: Callable[[], Awaitable[object
 
 
 def until_quiet() -> Iterator[None]:
-    """Goes on until three looks in a row find no other thread of this process at work, and no copy of it. Only Linux
-    tells.
-    """
+    """Goes on until all other threads and copies of this process sleep, three times in a row. Linux only."""
     quiet, own = 0, f"/{threading.get_native_id()}"
     while quiet < 3:
         yield
@@ -391,7 +389,5 @@ async def meanwhile(
 
 
 async def cancelled(call: Task, *moments: int, **options: Any) -> int:
-    """The same; then, and at each other of these moments, the task of the call is cancelled; or its scope,
-    if there is a ``scope``, as ``anyio.CancelScope`` is.
-    """
+    """The same, and the task is cancelled at each moment; or its ``scope``, such as ``anyio.CancelScope``."""
     return await meanwhile(call, *moments, cancels=True, **options)

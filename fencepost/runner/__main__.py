@@ -1,7 +1,4 @@
-"""The process that ``Runner`` starts: it loads the system, explores its model once, and forks for each check.
-
-It has no thread and no open database.
-"""
+"""Loads the system, explores its model once, and forks for each check. So it has no thread and no open database."""
 
 import contextlib
 import ctypes

@@ -21,9 +21,7 @@ LATELY_NS = 3600 * 10**9  # no check takes so long: a real time that is younger 
 
 
 class Times:
-    """``folder``: whose files get their times. ``changed``: whether Python has changed any; SQLite's need none.
-    ``looks``: whether we are just looking for them.
-    """
+    """The files in ``folder`` get their times. ``changed``: Python has changed one. ``looks``: ``keep`` runs."""
 
     folder, looks = "", False
     changed = mmap.mmap(-1, 1)

@@ -141,9 +141,7 @@ class ServerClock:
 
     @contextlib.contextmanager
     def asked(self, line: Any, backend: int) -> Iterator[Callable[[], None]]:
-        """While this process of the server answers on this line, both clocks go on as they should. Call what it yields
-        each time that nothing has come yet.
-        """
+        """Keeps both clocks together during a statement. Call what it yields while there is no answer."""
         if not (self.file and Leading.clock):  # if Python's time goes on as ever, the server's does, too
             yield lambda: None
             return
@@ -177,9 +175,7 @@ def _now_ns() -> int:
 
 
 def _waits(line: Any, process: int) -> bool:
-    """Whether it waits for somebody, or for some time. A server that is slow does not; nor one that has answered, which
-    sleeps until it is asked again.
-    """
+    """Whether the server waits for a lock or a timer: it sleeps, and has not answered yet."""
     try:
         sleeps = psutil.Process(process).status() == psutil.STATUS_SLEEPING
         return sleeps and not select.select([line], [], [], 0)[0]

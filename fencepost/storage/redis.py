@@ -37,9 +37,7 @@ Image = Mapping[int, Sequence[Sequence[Any]]]
 
 
 def _hurried(data: bytes) -> bytes:
-    """The same command, which waits for a moment only: where one process plays two, nobody comes meanwhile. To wait for
-    ever is what a time-out of 0 asks for.
-    """
+    """The same command with a short time-out, as nobody else can act meanwhile. A time-out of 0, for ever, stays."""
     words = data.split(b"\r\n")
     name, upper = words[2].upper(), [word.upper() for word in words]
     moment: float = BLOCKS_MS

@@ -28,9 +28,7 @@ _set_patience = getattr(_library, "sqlite3_busy_timeout", lambda *_: None)  # so
 
 
 class Watch:
-    """``patience_ms``: how long a connection waits for a lock; None as long as nothing is watched. ``sets_time``:
-    whether the time of day is not the real one.
-    """
+    """``patience_ms``: the wait for a lock; None if nothing is watched. ``sets_time``: the clock is ours."""
 
     patience_ms: int | None = None
     sets_time = False

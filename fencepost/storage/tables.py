@@ -57,9 +57,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
             os.close(self.file)
 
     def _version(self) -> Any:
-        """Another one after each commit of somebody else. To ask SQLite takes longer than to look at the counter in the
-        file; but a WAL does not change that.
-        """
+        """Changes when somebody else commits. The counter in the file is quicker to read, but a WAL has none."""
         head = os.pread(self.file, 10, 18) if self.file >= 0 else WAL
         return self.con.execute("PRAGMA data_version").fetchone() if head[:1] == WAL else head
 

@@ -33,9 +33,7 @@ from fencepost.system.undisturbed.examples import Example
 from fencepost.system.undisturbed.plain import plain
 
 BUSY = re.compile(r"is locked|lock timeout|used memory > 'maxmemory'")
-"""How SQLite, PostgreSQL and Redis say that somebody else is at work, or that the memory is full, whatever a library
-makes of that.
-"""
+"""How SQLite, PostgreSQL and Redis say "not now", whatever error a library makes of it."""
 REUSED = "on the handle of an earlier trial, "
 LOOP = "different (event )?loop|event loop is closed|no running event loop|from async context|got bad yield"
 """How Python says that something of one event loop is used elsewhere, and how Trio says that this is not its own."""

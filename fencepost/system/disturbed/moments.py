@@ -16,9 +16,7 @@ WATCHING = {"fencepost", "time_machine"}
 
 
 class Moment(NamedTuple):
-    """A function in C has returned for the time of this number. ``place``: who has called it, unless it is an answer of
-    the database.
-    """
+    """A function in C returns for the time of this number. ``place``: its caller; None for the database."""
 
     function: str
     number: int

@@ -19,9 +19,7 @@ def rivals_of(work: Work, model: Model, scene: Scene) -> list[Call]:
 
 
 def _drawn(work: Work, model: Model, scene: Scene) -> list[Call]:
-    """Up to three calls, one after another; all but the last one change something. So a row may look as it did before
-    the first one, and yet be another.
-    """
+    """Up to three calls; all but the last change something. So a row may change, and look as before again."""
     calls: list[Call] = []
     state, most = work.chance.choice([scene.before, scene.after]), work.chance.randint(1, CALLS)
     usual = sorted(allowed(model, state).keys() - {"wait"})  # the large world has whole sessions, too
@@ -43,9 +41,7 @@ def _drawn(work: Work, model: Model, scene: Scene) -> list[Call]:
 
 
 def met(meet: Callable[[Any, list[Call]], Sequence[Done]], stop: Any, rivals: list[Call]) -> Sequence[Done]:
-    """What ``meet(stop, rivals)`` returns. If that goes wrong: with as few of these rivals as can be, and none that
-    stands still if it also goes wrong then.
-    """
+    """``meet(stop, rivals)``. If that is Wrong, the error has as few rivals as can be, and no needless stop."""
     try:
         return meet(stop, rivals)
     except Wrong as wrong:
