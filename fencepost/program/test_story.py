@@ -86,6 +86,12 @@ def test_a_setting_of_the_file_and_a_call_without_the_handle_are_not_left_out(tm
     assert ("open.note = 1" in lines, lines[-1]) == (True, "os.listdir()  # []")
 
 
+def test_a_local_name_in_a_text_is_not_that_of_python(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(SUBJECT + "def add(q, job):\n    id = len(q)\n    q[f'job {id}'] = f'{job}!'\n")
+    lines = program(module_at(tmp_path / "mine.py", "mine as a system"), [Done(Call("add", ("a",)), None), "and then"])
+    assert lines[-2] == "q[f'job {id}'] = 'a!'"
+
+
 def test_what_cannot_be_put_in_comes_along_with_what_it_needs(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(SUBJECT)
     subject = module_at(tmp_path / "mine.py", "mine as a system")
