@@ -9,16 +9,16 @@ import os
 import re
 import signal
 import textwrap
-import time
 from collections.abc import Sequence
 from typing import cast
 
 import psutil
 
+from fencepost.chaos.idle import Waits
 from fencepost.errors import Clause, NoSystem, NotHere, Wrong
 from fencepost.program.deployment import EVENTS, GRACE_S, Deployment, killed, send
 from fencepost.program.inside import JOBS
-from fencepost.storage.files import Files
+from fencepost.storage.files import Files, ours
 from fencepost.system.instance import BUSY
 from fencepost.system.jobs import PROMISES, Jobs
 from fencepost.system.stopwatch import Stopwatch
@@ -45,7 +45,7 @@ class Run(Deployment):
         self.jobs, self.names = cast(Jobs, work.explored.system.model), names
         super().__init__(work.folder, *self.jobs.settings)
         self.least, self.most = PROMISES[self.jobs.promises.get(technique, "exactly once")]
-        self.now, self.storage = Stopwatch(os.getpid()).look, self.jobs.storage
+        self.watch, self.waits, self.storage = Stopwatch(os.getpid()), Waits(str(work.folder)), self.jobs.storage
         self.has_clock, self.ready = self.storage.shift(0), list[psutil.Popen]()
         for _ in range((WORKERS + 1) * self.jobs.sets_up):  # each imports the file on a new storage, and waits
             self._begin(f"os.kill(os.getpid(), signal.SIGSTOP); os.chdir({str(self.jobs.home)!r})")
@@ -55,6 +55,14 @@ class Run(Deployment):
         if not self.put(names):
             does = f"raises {self.said(self.processes[-1])}" if self.processes[-1].poll() else "does not return"
             raise NoSystem(f"{self.name}: put(job) or make() {does}")
+
+    def now(self) -> float:
+        """The seconds that the workers have had. If they only wait, and the server too, all clocks jump first."""
+        workers = [each.pid for each in self.processes if each.poll() is None and each.status() != "stopped"]
+        if self.has_clock and (ahead := self.waits.jump(workers, ours)):
+            self.board[0] += ahead
+            self.storage.shift(self.board[0] / 1e9)
+        return self.watch.look() + self.waits.ends[0] / 1e9
 
     def _begin(self, after_import: str = "") -> None:
         for storage in (Files(), self.storage):
@@ -131,7 +139,7 @@ class Walk(Run):
         number, of_job = int(place.rpartition("#")[2]), place.startswith(OF_JOBS)
         if self.seen and number <= OFTEN * (3 if self.missing() else 1):
             if (rows := self.storage.rows(self.jobs.home)) != self.seen[-1][1]:
-                self.seen = [*self.seen, (time.monotonic(), rows)]
+                self.seen = [*self.seen, (self.waits.now_ns() / 1e9, rows)]
             self.before_jobs += (place,) if self.seen[0][1] <= rows else ()  # no row of ``put`` has changed yet
             written = self.seen[-1][0] > asked or of_job  # another thread may have come to its place first
             # A killed worker leaves only what it has written; one that goes on may act on what it has read.

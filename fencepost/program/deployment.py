@@ -69,11 +69,12 @@ class Deployment(contextlib.ExitStack):
         end = self.now() + seconds
         while not (over := until()) and self.now() < end:
             look = time.monotonic() + 0.05
-            while (left := look - time.monotonic()) > 0 and select.select([self.line], [], [], left)[0]:
-                told, address = self.line.recvfrom(9999)
-                name, *more = json.loads(told)
-                self.count[name] += 1
-                self.came(f"{name} #{self.count[name]}", address, *more)
+            while time.monotonic() < look and self.now() < end:
+                if select.select([self.line], [], [], 0.005)[0]:
+                    told, address = self.line.recvfrom(9999)
+                    name, *more = json.loads(told)
+                    self.count[name] += 1
+                    self.came(f"{name} #{self.count[name]}", address, *more)
         return bool(over)
 
     def came(self, place: str, address: bytes, _asked: float, process: int, thread: int, limit: int) -> None:
@@ -104,7 +105,7 @@ class Deployment(contextlib.ExitStack):
         self.wait(6)
 
 
-def send(number: int, process: psutil.Popen, children: Sequence[psutil.Process] = ()) -> list[psutil.Process]:
+def send(number: int, process: psutil.Process, children: Sequence[psutil.Process] = ()) -> list[psutil.Process]:
     """Send a signal to all processes of a worker, also to those with a group of their own; these are returned."""
     with contextlib.suppress(psutil.NoSuchProcess):
         children = [*children, *process.children(recursive=True)]

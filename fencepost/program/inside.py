@@ -36,9 +36,9 @@ limits: set[int] = set()
 
 
 @functools.cache
-def board(folder: str) -> memoryview:
+def board(folder: str, name: str = "board") -> memoryview:
     """Shared by all processes. [0]: how many nanoseconds their clock is ahead. [1]: whether they report statements."""
-    with open(f"{folder}/board", "r+b") as file:
+    with open(f"{folder}/{name}", "r+b") as file:
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
 

@@ -20,7 +20,9 @@ PROMISES = {"at least once": (1, math.inf), "at most once": (0, 1), "exactly onc
 SITE = """from fencepost.program.inside import *
 from fencepost.storage.sqlite import watch_connections
 from fencepost.system import clock  # it imports time_machine quickly
+from fencepost.chaos.idle import Waits, follow
 watch_connections(None, sets_time=True)
+follow(Waits(os.path.dirname(__file__)))
 """
 SCRIPT = """if __name__ == 'sitecustomize':  # as each process of the worker starts
     begin(str(Path(__file__).with_name('{0}.py')), [], {drivers})

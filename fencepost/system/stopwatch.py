@@ -3,10 +3,9 @@
 import contextlib
 import mmap
 import time
+from collections.abc import Iterator
 from pathlib import Path
 from struct import Struct
-
-import psutil
 
 MOST = 0.9  # at most this share of the time counts as waiting: so a call that hangs is told on any machine
 _FORM = Struct("d256p")
@@ -50,12 +49,18 @@ class Stopwatch:
         """The seconds until now, or a tenth of one ago: to look takes time."""
         if (passed := time.monotonic() - self.looked) > 0.1:
             before, self.looked = self.waited, self.looked + passed
-            with contextlib.suppress(psutil.Error):
-                process = psutil.Process(self.process)
-                self.waited = {each.pid: waited_s(each.pid) for each in (process, *process.children(recursive=True))}
+            self.waited = {each: waited_s(each) for each in family(self.process)}
             waited = sum(max(0, seconds - before.get(each, 0)) for each, seconds in self.waited.items())
             self.seconds += passed - min(waited, MOST * passed)
         return self.seconds
+
+
+def family(process: int) -> Iterator[int]:
+    """It, and all that it has started. psutil would read all processes of the machine."""
+    yield process
+    with contextlib.suppress(OSError):  # it has just ended
+        for thread in Path(f"/proc/{process}/task").iterdir():
+            yield from (each for child in (thread / "children").read_text().split() for each in family(int(child)))
 
 
 def waited_s(process: int) -> float:
