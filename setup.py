@@ -17,8 +17,7 @@ class WithoutTests(build_py):
 
     def find_package_modules(self, package: str, package_dir: str) -> list[tuple[str, str, str]]:
         """Each module as its package, its name and its file."""
-        modules = super().find_package_modules(package, package_dir)
-        return [module for module in modules if not module[1].startswith("test_")]
+        return [each for each in super().find_package_modules(package, package_dir) if not each[1].startswith("test_")]
 
 
 setup(cmdclass={"build_py": WithoutTests})

@@ -9,7 +9,7 @@ from fencepost.model.explore import Scene
 from fencepost.program.story import Cut
 from fencepost.storage.files import fault
 from fencepost.storage.sqlite import connect_unwatched
-from fencepost.system.instance import Moment
+from fencepost.system.instance import Snapshot
 from fencepost.system.trial import Trial
 from fencepost.system.work import Explored, Work, by_operation
 
@@ -33,7 +33,7 @@ def begin(work: Work, scene: Scene) -> Trial:
     """Put the storage into the state where the scene begins; that of a new file is none at all."""
     trial = Trial(work.instance, scene)
     if work.part == NEW_FILE:
-        work.instance.load(Moment())
+        work.instance.load(Snapshot())
     return trial
 
 

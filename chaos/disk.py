@@ -96,8 +96,6 @@ class Disk:
         """It was changed now, or is said to have been changed then."""
         self.changed[file] = self.began_ns + self.time * TICK_NS if changed_ns is None else changed_ns
 
-    # --- what is safe -------------------------------------------------------------------------------------------------
-
     def sync(self, file: int) -> None:
         """What is in the file is safe, or the changes of names in the folder."""
         self.safe[file] = self.seen[file]
@@ -125,8 +123,6 @@ class Disk:
                 found.append(change)
                 concerned |= change.value.keys()
         return found[::-1]
-
-    # --- what may be there after a cut --------------------------------------------------------------------------------
 
     def files(self, reached: Reached) -> Image:
         """What is in the folder, if of each unit all changes up to this time are on the disk."""

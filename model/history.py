@@ -69,10 +69,7 @@ def parts(model: Model, history: Sequence[Made]) -> dict[Any, list[Made]]:
 
 
 def shortest(model: Model, history: Sequence[Made]) -> list[Made] | None:
-    """The calls up to the first answer that no order explains; None if there is one for all of them.
-
-    What had not ended by then had no answer yet.
-    """
+    """The calls up to the first answer that no order explains, without later answers; None if all is right."""
     ends = sorted(made.ended for made in history if made.reply != NO_REPLY)
 
     def until(end: float) -> list[Made]:

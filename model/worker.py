@@ -265,9 +265,6 @@ def retry_delay(attempt: int, base_ms: int, cap_ms: int, jitter: float) -> int:
     return floor(min(cap_ms, doubled) * jitter)
 
 
-# --- rows -------------------------------------------------------------------------------------------------------------
-
-
 def _put(state: State, new: Job) -> State:
     return State(tuple([new if job.seq == new.seq else job for job in state.jobs]), state.redrives)
 
@@ -316,9 +313,6 @@ def _settled(job: Job, outcome: str, now_ms: int, delay_ms: int) -> Job:
 def _moved(job: Job, by: int, owner: str | None) -> Job:
     until = job.lease_until and job.lease_until + by
     return job._replace(available_at=job.available_at + by, deadline=job.deadline + by, owner=owner, lease_until=until)
-
-
-# --- invariants -------------------------------------------------------------------------------------------------------
 
 
 def _issued_once(before: State, _call: Call, after: State, reply: object) -> bool:

@@ -87,10 +87,7 @@ def definition(function: Any) -> Any:
 
 
 def _can_be_inlined(function: ast.FunctionDef | ast.AsyncFunctionDef, ticket: Ticket | None) -> bool:
-    """Whether it is a thin layer over the library: it returns at its end only, and decides nothing by itself there.
-
-    If there is a ticket, the expression that makes it must be known.
-    """
+    """Whether it has no branches, returns only at its end, and shows the pair with the ticket, if there is one."""
     returns = [node for node in ast.walk(function) if isinstance(node, ast.Return)]
     if any(isinstance(each.value, ast.Constant) and each.value.value is not None for each in returns):
         return False  # the last line would seem to return what the function returns

@@ -28,10 +28,7 @@ Variants = tuple[str, ...]
 
 @dataclass(frozen=True)
 class Check:
-    """A part of a technique, on the file that the runner was started with, or on ``solution`` in its place.
-
-    ``variants``: names that lead from the system's model to the variant by which it is judged.
-    """
+    """A part of a technique, on the runner's file or on ``solution``, judged by these ``variants`` of its model."""
 
     technique: str
     part: str

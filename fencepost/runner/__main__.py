@@ -26,7 +26,7 @@ import psutil
 from fencepost.chaos.workers import walk
 from fencepost.errors import NoSystem, NotHere, TimeUp, Wrong
 from fencepost.model.explore import SCENES
-from fencepost.program.deployment import EVENTS
+from fencepost.program.deployment import EVENTS, send
 from fencepost.runner import WHOLE, Check, Result, Variants, did_something, fit
 from fencepost.runner.simpler import undisturbed, without_luck
 from fencepost.runner.techniques import TECHNIQUES, Technique, in_turn
@@ -244,15 +244,11 @@ def _told(error: Exception) -> str:
 
 
 def _hear(process: Process, orders: FileIO, time_s: float, limit_s: float, patience_s: float) -> dict[str, Any]:
-    """What the check sends, if that comes in time. ``orders`` can be read once nobody waits any
-    more. After ``time_s``, the check is told to end.
-
-    Wrong if nothing comes as the process has ended, or a call does not return.
-    """
+    """What the check sends; Wrong if its process ends, or a call hangs. After ``time_s``, it is told to end."""
     hangs, watch, latest, since, now = "", Stopwatch(process.pid), (0.0, ""), 0.0, 0.0
     while now < limit_s:
         ready = wait([process.pipe, orders.fileno()], 0.5)
-        if orders.fileno() in ready:
+        if orders.fileno() in ready:  # nobody waits any more
             break
         if ready:
             if (said := process.hear()) is None:
@@ -279,9 +275,7 @@ def _end(process: Process) -> None:
     with contextlib.suppress(ChildProcessError):  # there is none any more
         os.waitpid(-1, os.WNOHANG)
         while left := [child for child in psutil.Process().children() if child.pid not in ours]:
-            for each in [*left, *left[0].children(recursive=True)]:
-                with contextlib.suppress(psutil.NoSuchProcess):
-                    each.kill()
+            send(signal.SIGKILL, left[0], left)
             os.waitpid(left[0].pid, 0)
 
 

@@ -6,7 +6,7 @@ from importlib import import_module
 from operator import itemgetter
 from typing import NamedTuple
 
-from fencepost.chaos import crowd, forks, kill, power_cut, server, syscalls, workers
+from fencepost.chaos import atomicity, crowd, forks, kill, power_cut, server, syscalls, workers
 from fencepost.model.explore import Scene
 from fencepost.program.deployment import EVENTS
 from fencepost.stateful_tests import answers, blocked, clauses, interleave, interrupt, programs, replay, threads, tidy
@@ -55,10 +55,10 @@ TECHNIQUES: Mapping[str, Technique] = {
     "versions": _drawn(programs.versions, programs.pairs),
     "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True, in_scene=crowd.in_scene),
     "forks": Technique(forks.forks, forks.parts),
-    "kill": Technique(kill.kill, kill.parts, in_scene=kill.in_scene),
+    "kill": Technique(kill.kill, atomicity.parts, in_scene=kill.in_scene),
     "power_cut": Technique(power_cut.power_cut, lambda _: ["1"], in_scene=power_cut.in_scene),
     "server": Technique(server.server, server.parts, in_scene=server.in_scene, adds_waits=True),
-    "syscalls": Technique(syscalls.syscalls, syscalls.parts, in_scene=syscalls.in_scenes),
+    "syscalls": Technique(syscalls.syscalls, atomicity.parts, in_scene=syscalls.in_scenes),
     **{it: _whole(partial(workers.disturb, it), partial(workers.parts, it), first=it == "stopped") for it in EVENTS},
     "together": _whole(workers.together, lambda _: ["1"]),
 }

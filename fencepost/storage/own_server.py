@@ -58,9 +58,7 @@ class Asked(str):
 
 
 class ServerClock:
-    """``file`` says what time it is; without one, the server has a clock of its own. ``owner``: the process that runs
-    the check; those that it starts are copies of it.
-    """
+    """``file`` has the server's time, if we can set it. ``owner`` runs the check; other processes are its copies."""
 
     file: Path | None = None
     owner = 0

@@ -82,10 +82,7 @@ _used = [GIVEN]
 
 
 def server(*, with_clock: bool = False) -> str:
-    """The URL of the server that is used now: a database's name can be put behind it.
-
-    ``with_clock``: if it is started now, its time goes with Python's, where that is possible.
-    """
+    """The URL of the server in use, without a database. ``with_clock``: a new one follows our time, if it can."""
     if not _used[-1]:
         if with_clock:
             clock.begin(until_the_end.enter_context(own_folder()))

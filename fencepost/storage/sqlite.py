@@ -67,10 +67,7 @@ def overwrite(file: int, content: bytes) -> None:
 
 
 def pin(pragmas: Mapping[str, str]) -> Mapping[str, str]:
-    """From now on, each new connection has these settings. Returned is what the library sets itself, as it does so.
-
-    Without a value, a setting is left to the library.
-    """
+    """New connections get these settings; an empty one stays the library's. Returns what the library will set."""
     Watch.pinned, Watch.own = pragmas, {}
     return Watch.own
 

@@ -75,10 +75,7 @@ class Clock:
         self._travel.stop()
 
     def hurrying(self, longest_s: float) -> contextlib.AbstractContextManager[None]:
-        """Within the context, whoever sleeps finds that the time has gone by, after at most so many seconds.
-
-        Where one process plays two, the other one can do nothing meanwhile.
-        """
+        """Within the context, a sleep moves the clock, and really takes at most so many seconds."""
 
         def sleep(seconds: float) -> None:
             before = self.now()

@@ -41,7 +41,7 @@ _text = cache(str)
 
 
 @dataclass(frozen=True)
-class Moment:
+class Snapshot:
     """Everything that a call can see: the storage, the time, and what earlier calls handed out; and those calls."""
 
     image: Any = field(default_factory=dict)
@@ -70,7 +70,7 @@ class Instance:
         self.observes = hasattr(system.subject, "observe")  # if not, it is asked the probes of its model
         self.process = 0  # that which uses the handles: a copy of it calls ``forked`` first
         self.tickets: dict[Ticket, object] = {}
-        self.moments, self.states = dict[tuple[Call, ...], Moment](), dict[tuple[Call, ...], set[Any]]()  # by program
+        self.snapshots, self.states = dict[tuple[Call, ...], Snapshot](), dict[tuple[Call, ...], set[Any]]()
         self.seen, self.reached, self.tried = dict[object, Any](), dict[object, bool](), Counter[object]()
         self.longest_sleep_s = 0.0
         self.tells: Callable[..., list[str]] = story.program  # makes a program of what was done
@@ -81,9 +81,9 @@ class Instance:
         self.system.begin()
         watch_connections(patience_ms=0, sets_time=hasattr(self.system.model, "wait"))
         self.clock = Clock()
-        self.load(Moment())
+        self.load(Snapshot())
         self.handle()
-        self.moments[()] = self.save()
+        self.snapshots[()] = self.save()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -96,27 +96,25 @@ class Instance:
         """What the system opens."""
         return str(self.system.storage.path(self.folder))
 
-    # --- moments ------------------------------------------------------------------------------------------------------
-
-    def load(self, moment: Moment) -> None:
-        """Put everything back to this moment."""
+    def load(self, snapshot: Snapshot) -> None:
+        """Put everything back to this snapshot."""
         if not self.keeps:
             self.close()
         self.reused = bool(self.handles)
-        self.clock.move_to(moment.time)  # first, as a server forgets what has ended by its clock
-        waited = (step.call.arguments[0] for step in moment.made if step.call.function == "wait")
+        self.clock.move_to(snapshot.time)  # first, as a server forgets what has ended by its clock
+        waited = (step.call.arguments[0] for step in snapshot.made if step.call.function == "wait")
         Leading.behind_s = sum(waited) if hasattr(self.system.subject, "wait") else 0
-        self.system.storage.load(self.folder, moment.image, in_use=self.reused)
-        self.clock.move_to(moment.time)  # a server whose clock was still running has taken ours along
+        self.system.storage.load(self.folder, snapshot.image, in_use=self.reused)
+        self.clock.move_to(snapshot.time)  # a server whose clock was still running has taken ours along
         for file in filter(os.path.isfile, self._temporary() - self.temporary):
             os.unlink(file)  # an earlier trial has left it
-        self.tickets = dict(moment.tickets)
+        self.tickets = dict(snapshot.tickets)
 
-    def save(self) -> Moment:
-        """This moment. The handles are closed, so that no change is on its way."""
+    def save(self) -> Snapshot:
+        """The handles are closed, so that no change is on its way."""
         self.close()
         self.temporary = self._temporary()
-        return Moment(self.system.storage.save(self.folder), self.clock.now(), dict(self.tickets))
+        return Snapshot(self.system.storage.save(self.folder), self.clock.now(), dict(self.tickets))
 
     def _temporary(self) -> set[str]:
         folder = os.path.join(os.path.dirname(self.folder), "tmp")
@@ -150,14 +148,14 @@ class Instance:
 
     def go(self, scene: Scene | None) -> Sequence[Done]:
         """Go to where the scene begins, or to an empty storage. Returns the calls that lead there."""
-        if scene and self.system.tables and scene.program not in self.moments:
-            self.load(self.moments[()])
+        if scene and self.system.tables and scene.program not in self.snapshots:
+            self.load(self.snapshots[()])
             with suppress(sqlite3.DatabaseError), self.system.tables.at(self.path) as rows:
                 rows.write(scene.before)  # if its tables do not take that, the system must get there by itself
                 way_there = way(self.system.model, self.system.model.empty, scene.program, scene.before)
-                self.moments[scene.program] = replace(self.save(), made=tuple(way_there or ()))
-        self.load(moment := self.after(scene.program if scene else ()))
-        return moment.made
+                self.snapshots[scene.program] = replace(self.save(), made=tuple(way_there or ()))
+        self.load(snapshot := self.after(scene.program if scene else ()))
+        return snapshot.made
 
     def reaches(self, scene: Scene) -> bool:
         """Whether the system comes to where the scene begins. If not, ``replay`` says so; nothing else begins there."""
@@ -166,19 +164,17 @@ class Instance:
             self.reached[start] = scene.before in may_be_in and self.observe() in self.views(scene.before)
         return self.reached.get(start, True)
 
-    def after(self, program: tuple[Call, ...]) -> Moment:
-        """The moment after this program. It is kept, and the next one goes on from there."""
-        if program not in self.moments:
-            known = next(count for count in range(len(program), -1, -1) if program[:count] in self.moments)
-            self.load(before := self.moments[program[:known]])
+    def after(self, program: tuple[Call, ...]) -> Snapshot:
+        """The snapshot after this program. It is kept, and the next one goes on from there."""
+        if program not in self.snapshots:
+            known = next(count for count in range(len(program), -1, -1) if program[:count] in self.snapshots)
+            self.load(before := self.snapshots[program[:known]])
             self.way = [*before.made]
             for call in program[known:]:
                 if self.can(call):  # an earlier one may have failed, and left no ticket: then the scene is not reached
                     self.way.append(Done(call, self.call(call)))
-            self.moments[program] = replace(self.save(), made=tuple(self.way))
-        return self.moments[program]
-
-    # --- calls --------------------------------------------------------------------------------------------------------
+            self.snapshots[program] = replace(self.save(), made=tuple(self.way))
+        return self.snapshots[program]
 
     def handle(self, number: int = 0) -> Any:
         """The handle of this number; Wrong if the system cannot open it, as nobody is at work."""
@@ -219,7 +215,7 @@ class Instance:
                 handle, waits = (function := self.system.subject.open)(self.path), self.system.waits("open")
                 handle = self.handles[number] = self.loops.awaited(handle) if waits else handle
             must = inspect.isawaitable(handle) and not type(handle).__module__.startswith("redis.")  # those need not
-            if waits and must and not self.moments and "await" not in inspect.getsource(function):
+            if waits and must and not self.snapshots and "await" not in inspect.getsource(function):
                 raise NoSystem(f"{story.line_of(function)}: open returns something that must be awaited there")
             self.process = os.getpid()
         elif self.system.forks and self.process != os.getpid() and hasattr(self.system.subject, "forked"):
@@ -360,8 +356,6 @@ class Instance:
                 raise NoSystem(f"{line}: {call.function} must return None or (reply, ticket); it returns {reply!r}")
             reply, self.tickets[call.ticket] = reply
         return reply
-
-    # --- what is there ------------------------------------------------------------------------------------------------
 
     def observe(self) -> Any:
         """What is there now, for a handle that has had no part in it; the storage is of no use afterwards."""

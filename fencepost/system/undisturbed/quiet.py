@@ -19,7 +19,7 @@ from fencepost.places import when_waiting
 from fencepost.program.story import line_of
 from fencepost.storage.files import Files, ours, own_folder
 from fencepost.system.clock import START
-from fencepost.system.instance import Instance, Moment
+from fencepost.system.instance import Instance, Snapshot
 from fencepost.system.load import System
 from fencepost.system.process import Process, move_into
 from fencepost.system.undisturbed.plain import plain, shared
@@ -90,14 +90,14 @@ def _serve(system: System, later_s: float, pipe: Connection) -> None:
     with own_folder() as folder:
         move_into(folder)
         with Instance(system, folder) as instance:
-            instance.load(Moment(time=START + later_s))
+            instance.load(Snapshot(time=START + later_s))
             for _ in range(2):  # some write their settings in another way when they find a file
                 instance.handle()
                 instance.close()
-            instance.moments[()] = begin = instance.save()
+            instance.snapshots[()] = begin = instance.save()
             if later_s and (sequences := getattr(begin.image, "sequences", ())):  # a server may leave out numbers
                 image = begin.image._replace(sequences=dict.fromkeys(sequences, (1000, True)))
-                instance.moments[()] = replace(begin, image=image)
+                instance.snapshots[()] = replace(begin, image=image)
             answered = cache(partial(_answer, instance))
             with contextlib.suppress(EOFError):  # nobody will ask any more
                 while question := pipe.recv():
@@ -120,12 +120,12 @@ def _wait(pipe: Connection, times: Iterator[int]) -> None:
 
 def _answer(instance: Instance, program: Program, probes: Sequence[Call] | None) -> Any:
     """What ``make`` asks; with ``probes``, what ``look`` asks."""
-    known, moment = program in instance.moments, instance.after(program)
+    known, snapshot = program in instance.snapshots, instance.after(program)
     if probes is None:
-        since = round(moment.time - instance.moments[()].time) if hasattr(instance.system.subject, "WAIT") else 0
-        tickets = {ticket: plain(given) for ticket, given in moment.tickets.items()}
-        leaves = hash(repr((instance.system.storage.content(moment.image), since, tickets)))
-        return moment.made[-1].reply if program else None, {*moment.tickets}, leaves
+        since = round(snapshot.time - instance.snapshots[()].time) if hasattr(instance.system.subject, "WAIT") else 0
+        tickets = {ticket: plain(given) for ticket, given in snapshot.tickets.items()}
+        leaves = hash(repr((instance.system.storage.content(snapshot.image), since, tickets)))
+        return snapshot.made[-1].reply if program else None, {*snapshot.tickets}, leaves
     if known:
-        instance.load(moment)
+        instance.load(snapshot)
     return plain(instance.observe()) if instance.observes else tuple(map(instance.call, probes))
