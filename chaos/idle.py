@@ -21,12 +21,15 @@ from typing import Any
 from fencepost.program.inside import board
 from fencepost.system.stopwatch import family
 
-LOOK_S, JUMP_NS = 0.005, 10**8  # so often a thread that waits looks at the clock; so far the clock jumps at once
+LOOK_S, JUMP_NS = 0.005, 10**8  # a wait counts after so long; so far the clock jumps at once
 FOR_EVER_S, THREADS = 1e9, 2**22  # Linux has no more threads
 
 
 class Waits:
-    """Shared by all processes of a deployment. ``ends``: by the number of a thread, until when it waits."""
+    """Shared by all processes of a deployment. ``ends``: by the number of a thread, until when it waits.
+
+    No thread of a worker has the number 0 or 1: ``ends[0]`` is all the skipped time, ``ends[1]`` when it last jumped.
+    """
 
     def __init__(self, folder: str) -> None:
         with open(f"{folder}/waits", "ab") as file:
@@ -34,8 +37,11 @@ class Waits:
         self.ends, self.really_ns = board(folder, "waits"), time.monotonic_ns
 
     def now_ns(self) -> int:
-        """What the timers go by. No thread has the number 0: there stands how much was skipped."""
         return self.really_ns() + self.ends[0]
+
+    def look_s(self) -> float:
+        """How soon everybody looks again: that costs time, and only helps while the clock jumps."""
+        return LOOK_S if self.really_ns() - self.ends[1] < JUMP_NS else 10 * LOOK_S
 
     def jump(self, workers: Iterable[int], servers: Iterable[int]) -> int:
         """If all threads of the workers wait, and the servers sleep, the timers jump. By how many nanoseconds."""
@@ -46,14 +52,15 @@ class Waits:
             if ahead > 0 and all(") S " in Path(f"/proc/{each}/stat").read_text() for each in servers):
                 for each in threads:  # it has to say it again: it may have woken up
                     self.ends[each] = 0
-                self.ends[0] += ahead
+                self.ends[0], self.ends[1] = self.ends[0] + ahead, self.really_ns()
                 return ahead
         return 0
 
     def until(self, look: Callable[[float], Any], seconds: float | None) -> Any:
         """As ``look(seconds)``, which waits for something. But it follows the jumps, and says until when it waits."""
-        end = time.monotonic() + (left := FOR_EVER_S if seconds is None else min(seconds, FOR_EVER_S))
-        while not (found := look(min(LOOK_S, left))) and (left := end - time.monotonic()) > 0:
+        seconds = FOR_EVER_S if seconds is None else min(seconds, FOR_EVER_S)
+        end, step = time.monotonic() + seconds, min(LOOK_S, seconds)
+        while not (found := look(step)) and (step := min(self.look_s(), end - time.monotonic())) > 0:
             other_timers = signal.getitimer(signal.ITIMER_REAL)[0] or sys.modules.keys() & {"gevent", "eventlet"}
             self.ends[threading.get_native_id()] = 0 if other_timers else round(end * 1e9)
         return found

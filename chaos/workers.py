@@ -62,6 +62,7 @@ class Run(Deployment):
         if self.has_clock and (ahead := self.waits.jump(workers, ours)):
             self.board[0] += ahead
             self.storage.shift(self.board[0] / 1e9)
+        self.look_s = self.waits.look_s()
         return self.watch.look() + self.waits.ends[0] / 1e9
 
     def _begin(self, after_import: str = "") -> None:

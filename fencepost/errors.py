@@ -48,11 +48,9 @@ class Wrong(Exception):
         super().__init__(headline, program)
         self.headline, self.program, self.is_late = headline, program, TimeUp.was_raised
         self.operation, self.must, self.harm, self.script = "", False, 0, list[str]()
-        self.clauses: Sequence[Clause] = ()
-        self.variants: Sequence[str] = ()
+        self.clauses, self.variants, self.calls = list[Clause](), list[str](), list[Done]()
         self.lanes, self.rows = list[tuple[int, str]](), list[tuple[str, str]]()
         self.files: Mapping[str, bytes] = {}
-        self.calls: Sequence[Done] = ()
 
     def having(self, **known: Any) -> Self:
         vars(self).update(known)

@@ -25,6 +25,7 @@ class Deployment(contextlib.ExitStack):
     """Workers of the module ``name``, in this folder. ``count``: how often they came to each place, as to "did a"."""
 
     now: Callable[[], float] = staticmethod(time.monotonic)
+    look_s = 0.05
 
     def __init__(self, folder: Path, name: str, command: Sequence[str], lease_s: float, stop: int) -> None:
         super().__init__()
@@ -68,13 +69,12 @@ class Deployment(contextlib.ExitStack):
         """Let the workers run until the condition is true. False if the seconds are over first."""
         end = self.now() + seconds
         while not (over := until()) and self.now() < end:
-            look = time.monotonic() + 0.05
-            while time.monotonic() < look and self.now() < end:
-                if select.select([self.line], [], [], 0.005)[0]:
-                    told, address = self.line.recvfrom(9999)
-                    name, *more = json.loads(told)
-                    self.count[name] += 1
-                    self.came(f"{name} #{self.count[name]}", address, *more)
+            look = time.monotonic() + self.look_s
+            while (left := look - time.monotonic()) > 0 and select.select([self.line], [], [], left)[0]:
+                told, address = self.line.recvfrom(9999)
+                name, *more = json.loads(told)
+                self.count[name] += 1
+                self.came(f"{name} #{self.count[name]}", address, *more)
         return bool(over)
 
     def came(self, place: str, address: bytes, _asked: float, process: int, thread: int, limit: int) -> None:
