@@ -49,7 +49,8 @@ class Waits:
             os.stat("/proc/thread-self/children")  # or this Linux does not tell of children
             threads = [int(it) for one in workers for each in family(one) for it in os.listdir(f"/proc/{each}/task")]
             ahead = min(JUMP_NS, min((self.ends[each] for each in threads), default=0) - self.now_ns())
-            if ahead > 0 and all(") S " in Path(f"/proc/{each}/stat").read_text() for each in servers):
+            knows = self.really_ns() - self.ends[1] > 15 * 10**6  # of the last jump: Redis looks every 10 ms
+            if ahead > 0 and all(knows and ") S " in Path(f"/proc/{each}/stat").read_text() for each in servers):
                 for each in threads:  # it has to say it again: it may have woken up
                     self.ends[each] = 0
                 self.ends[0], self.ends[1] = self.ends[0] + ahead, self.really_ns()
@@ -62,7 +63,7 @@ class Waits:
         end, step = time.monotonic() + seconds, min(LOOK_S, seconds)
         while not (found := look(step)) and (step := min(self.look_s(), end - time.monotonic())) > 0:
             other_timers = signal.getitimer(signal.ITIMER_REAL)[0] or sys.modules.keys() & {"gevent", "eventlet"}
-            self.ends[threading.get_native_id()] = 0 if other_timers else round(end * 1e9)
+            self.ends[threading.get_native_id()] = 0 if other_timers else round((end - LOOK_S) * 1e9)  # or it is late
         return found
 
 

@@ -131,14 +131,15 @@ def worker():
 @pytest.mark.parametrize(
     ("pause", "verdict"),
     [
-        ("for _ in range(200): time.sleep(0.03)", "right"),
+        ("for _ in range(600): time.sleep(0.01)", "right"),
         ("until = time.time() + 6\n        while time.time() < until: time.sleep(0.05)", "right"),
         ("for _ in range(2): q.blpop('nothing', timeout=3)", "right"),
+        ("for _ in range(55): q.blpop('nothing', timeout=0.1)", "right"),
         ("select.select([], [], [], 6)", "right"),
         ("while time.monotonic() < time.clock_gettime(time.CLOCK_MONOTONIC) + 1: time.sleep(0.1)", "right"),
         ("time.sleep(600)", "wrong"),
     ],
-    ids=["counts", "time of day", "the server's timer", "not known", "after a jump", "too late"],
+    ids=["counts", "time of day", "the server's timer", "many of these", "not known", "after a jump", "too late"],
 )
 def test_a_worker_may_look_for_lost_jobs_every_few_seconds(pause: str, verdict: str, tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(RESCUER.format(pause=pause))
