@@ -21,15 +21,14 @@ from typing import Any
 from fencepost.program.inside import board
 from fencepost.system.stopwatch import family
 
-LOOK_S, JUMP_NS = 0.005, 10**8  # a wait counts after so long; so far the clock jumps at once
-FOR_EVER_S, THREADS = 1e9, 2**22  # Linux has no more threads
+LOOK_S = 0.005  # a thread counts as idle after it has waited this long
+JUMP_NS, SERVER_NS = 10**8, 15 * 10**6  # the longest jump; the time that a server needs to notice one
+FOR_EVER_S, THREADS = 1e9, 2**22  # Linux gives no thread a higher number
+SKIPPED, LAST_JUMP = 0, 1  # no worker has these thread numbers, so ``ends`` keeps these two times there
 
 
 class Waits:
-    """Shared by all processes of a deployment. ``ends``: by the number of a thread, until when it waits.
-
-    No thread of a worker has the number 0 or 1: ``ends[0]`` is all the skipped time, ``ends[1]`` when it last jumped.
-    """
+    """Memory that all processes of a deployment share. ``ends[thread]`` is the time until which that thread waits."""
 
     def __init__(self, folder: str) -> None:
         with open(f"{folder}/waits", "ab") as file:
@@ -37,33 +36,34 @@ class Waits:
         self.ends, self.really_ns = board(folder, "waits"), time.monotonic_ns
 
     def now_ns(self) -> int:
-        return self.really_ns() + self.ends[0]
+        return self.really_ns() + self.ends[SKIPPED]
 
     def look_s(self) -> float:
-        """How soon everybody looks again: that costs time, and only helps while the clock jumps."""
-        return LOOK_S if self.really_ns() - self.ends[1] < JUMP_NS else 10 * LOOK_S
+        """The pause between two looks at the clock: short while it jumps, else long, to save CPU time."""
+        return LOOK_S if self.really_ns() - self.ends[LAST_JUMP] < JUMP_NS else 10 * LOOK_S
 
     def jump(self, workers: Iterable[int], servers: Iterable[int]) -> int:
-        """If all threads of the workers wait, and the servers sleep, the timers jump. By how many nanoseconds."""
+        """Move the clock ahead if all workers and servers are idle. Returns the nanoseconds that were skipped."""
         with contextlib.suppress(OSError):  # one of them has just ended
-            os.stat("/proc/thread-self/children")  # or this Linux does not tell of children
+            os.stat("/proc/thread-self/children")  # it is missing if this Linux does not list child processes
             threads = [int(it) for one in workers for each in family(one) for it in os.listdir(f"/proc/{each}/task")]
             ahead = min(JUMP_NS, min((self.ends[each] for each in threads), default=0) - self.now_ns())
-            knows = self.really_ns() - self.ends[1] > 15 * 10**6  # of the last jump: Redis looks every 10 ms
-            if ahead > 0 and all(knows and ") S " in Path(f"/proc/{each}/stat").read_text() for each in servers):
-                for each in threads:  # it has to say it again: it may have woken up
+            noticed = self.really_ns() - self.ends[LAST_JUMP] > SERVER_NS
+            if ahead > 0 and all(noticed and ") S " in Path(f"/proc/{each}/stat").read_text() for each in servers):
+                for each in threads:  # it may have woken up, so it must report its wait again
                     self.ends[each] = 0
-                self.ends[0], self.ends[1] = self.ends[0] + ahead, self.really_ns()
+                self.ends[SKIPPED], self.ends[LAST_JUMP] = self.ends[SKIPPED] + ahead, self.really_ns()
                 return ahead
         return 0
 
     def until(self, look: Callable[[float], Any], seconds: float | None) -> Any:
-        """As ``look(seconds)``, which waits for something. But it follows the jumps, and says until when it waits."""
+        """Do what ``look(seconds)`` does, in short steps: so the wait can end early when the clock has jumped."""
         seconds = FOR_EVER_S if seconds is None else min(seconds, FOR_EVER_S)
         end, step = time.monotonic() + seconds, min(LOOK_S, seconds)
         while not (found := look(step)) and (step := min(self.look_s(), end - time.monotonic())) > 0:
+            # The clock stops one step before the end, so that the thread does not wake up too late.
             other_timers = signal.getitimer(signal.ITIMER_REAL)[0] or sys.modules.keys() & {"gevent", "eventlet"}
-            self.ends[threading.get_native_id()] = 0 if other_timers else round((end - LOOK_S) * 1e9)  # or it is late
+            self.ends[threading.get_native_id()] = 0 if other_timers else round((end - LOOK_S) * 1e9)
         return found
 
 
@@ -94,16 +94,16 @@ def follow(waits: Waits) -> None:
     for kind, name, instead in [*methods, (socket.socket, "recv", receive), (socket.socket, "recv_into", receive)]:
         setattr(kind, name, partialmethod(instead, getattr(kind, name)))
     vars(threading).update(_allocate_lock=waiter)
-    time.sleep = lambda *given, really=time.sleep: waits.until(really, given[-1])  # a class may hold it, as the clocks
+    time.sleep = lambda *given, really=time.sleep: waits.until(really, given[-1])  # in a class, it also gets self
     new: Any = {id(it): wraps(it)(lambda *_: waits.now_ns() / 1e9) for it in (time.monotonic, time.perf_counter)}
     new |= {id(it): wraps(it)(lambda *_: waits.now_ns()) for it in (time.monotonic_ns, time.perf_counter_ns)}
-    for names in [getattr(module, "__dict__", {}) for module in sys.modules.values()]:  # from time import monotonic
+    for names in [getattr(module, "__dict__", {}) for module in sys.modules.values()]:  # some have imported a clock
         for name in [name for name, value in names.items() if id(value) in new]:
             names[name] = new[id(names[name])]
 
 
 def _is_known(line: Any) -> bool:
-    """Whether only a worker or our Redis can answer on this socket: the clocks of others do not jump."""
+    """Whether this socket leads to a worker or to our Redis. The clock of any other server does not jump."""
     with contextlib.suppress(OSError), contextlib.ExitStack() as end:  # it is no socket, or not connected
         if isinstance(line, int):
             end.callback((line := socket.socket(fileno=line)).detach)

@@ -37,7 +37,7 @@ limits: set[int] = set()
 
 @functools.cache
 def board(folder: str, name: str = "board") -> memoryview:
-    """Shared by all processes. [0]: how many nanoseconds their clock is ahead. [1]: whether they report statements."""
+    """Shared numbers. In "board", [0] is how far the clock is ahead in ns, [1] whether statements are reported."""
     with open(f"{folder}/{name}", "r+b") as file:
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 

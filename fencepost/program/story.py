@@ -278,7 +278,7 @@ def told(subject: Any, step: Step) -> str:
 
 
 def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
-    """``shows``: the reply matters. If it is None, the function is not inlined: its last line may have a value."""
+    """With ``shows``, a function that returns None is called, not inlined: its last line could show a value."""
     call, reply = done.call, done.reply
     if isinstance(call, Cancelled) and reply == NO_REPLY:
         task = _function("task", _suppressed(_call(subject, done._replace(call=Call(*call)))))

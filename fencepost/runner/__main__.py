@@ -1,4 +1,4 @@
-"""Loads the system, explores its model once, and forks for each check. So it has no thread and no open database."""
+"""Loads the system, explores its model, and forks for each check. It must have no thread and no open database."""
 
 import contextlib
 import ctypes

@@ -21,7 +21,7 @@ LATELY_NS = 3600 * 10**9  # no check takes so long: a real time that is younger 
 
 
 class Times:
-    """The files in ``folder`` get their times. ``changed``: Python has changed one. ``looks``: ``keep`` runs."""
+    """``folder``: the watched one. ``changed``: Python has changed a file there. ``looks``: ``keep`` is running."""
 
     folder, looks = "", False
     changed = mmap.mmap(-1, 1)

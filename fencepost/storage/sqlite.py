@@ -67,7 +67,7 @@ def overwrite(file: int, content: bytes) -> None:
 
 
 def pin(pragmas: Mapping[str, str]) -> Mapping[str, str]:
-    """New connections get these settings; an empty one stays the library's. Returns what the library will set."""
+    """Force these settings on new connections, unless the value is empty. Returns what the library asks for."""
     Watch.pinned, Watch.own = pragmas, {}
     return Watch.own
 

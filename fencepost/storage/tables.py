@@ -57,7 +57,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
             os.close(self.file)
 
     def _version(self) -> Any:
-        """Changes when somebody else commits. The counter in the file is quicker to read, but a WAL has none."""
+        """Changes when somebody else commits. Without a WAL, the counter in the file tells that more quickly."""
         head = os.pread(self.file, 10, 18) if self.file >= 0 else WAL
         return self.con.execute("PRAGMA data_version").fetchone() if head[:1] == WAL else head
 
