@@ -95,8 +95,9 @@ VALUES (%(id)s, %(qty)s, 'pending', 0, %(max_attempts)s, 0, %(now_ms)s, %(now_ms
 ON CONFLICT (id) DO NOTHING RETURNING true"""
 
 # Perhaps this same call put the job in, and lost its connection while it waited for the standby. So it waits again, as
-# whoever writes does. What it writes is a message that nobody reads.
-_KNOWN: Final = "SELECT qty FROM jobs, pg_logical_emit_message(true, 'enqueue', '') WHERE id = %(id)s"
+# whoever writes does. What it writes is an empty logical message. Consumers of logical replication that ask for
+# messages receive it, and can filter it by its prefix.
+_KNOWN: Final = "SELECT qty FROM jobs, pg_logical_emit_message(true, 'lease_queue.enqueue', '') WHERE id = %(id)s"
 
 # `seq = (SELECT ...)` looks once. `seq IN (SELECT ...)` may look, and so lease, again and again.
 _LEASE: Final = f"""

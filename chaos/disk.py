@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from fencepost.storage.files import Image, Kept
 
 SECTOR = 512
+PAGE = 4096  # Linux writes back whole pages; where they are larger, more is synced than this assumes
 SIZE, MODE = -1, -2  # they take the place of a sector's offset in the units of a file's size and of its permissions
 NAMES = 0  # takes the place of a file's number in the units of names
 STORAGE = 1  # the number of the folder that a power cut is about
@@ -32,11 +33,15 @@ Name = tuple[int, str]
 
 
 class Pending(NamedTuple):
-    """What a unit has been since this time: a number, the bytes of a sector, or for what some names stand."""
+    """What a unit has been since this time: a number, the bytes of a sector, or for what some names stand.
+
+    A change that is ``synced`` is on every disk. It stays in the list because its order among the others matters.
+    """
 
     time: int
     unit: Unit
     value: Any
+    synced: bool = False
 
 
 class Disk:
@@ -102,6 +107,17 @@ class Disk:
         self.pending = [change for change in self.pending if change.unit[0] != file]
         self._settle(lambda names: any(folder == file for folder, _ in names))
 
+    def sync_range(self, file: int, begin: int, end: int) -> None:
+        """The pages that hold these bytes are safe, and so is the metadata that is needed to read them."""
+        first_page = begin - begin % PAGE
+        after_last_page = math.ceil(end / PAGE) * PAGE
+        for index, change in enumerate(self.pending):
+            changed_file, offset = change.unit
+            if changed_file == file and (offset in (SIZE, MODE) or first_page <= offset < after_last_page):
+                self.pending[index] = change._replace(synced=True)
+        if all(change.synced for change in self.pending if change.unit[0] == file):
+            self.sync(file)
+
     def sync_all(self) -> None:
         for file in self.seen:
             self.sync(file)
@@ -140,8 +156,8 @@ class Disk:
     def _kept(self, file: int, reached: Reached) -> Kept:
         mode, content, *_ = self.safe[file]
         size, data = len(content), bytearray(content)
-        for time, unit, value in self.pending:
-            if unit[0] != file or time > reached.get(unit, math.inf):
+        for time, unit, value, synced in self.pending:
+            if unit[0] != file or (time > reached.get(unit, math.inf) and not synced):
                 continue
             if unit[1] == MODE:
                 mode = value
@@ -169,8 +185,9 @@ class Disk:
         """
         times, labels = defaultdict[Unit, list[int]](list), dict[Unit, str]()
         for change in self.pending:
-            times[change.unit].append(change.time)
-            labels[change.unit] = self._label(change)
+            if not change.synced:
+                times[change.unit].append(change.time)
+                labels[change.unit] = self._label(change)
         small = {unit for unit in times if unit[0] == NAMES or unit[1] in (SIZE, MODE)}  # without them, a write is lost
         yield "nothing", {}
         for one in sorted(small if few else times, key=lambda unit: unit not in small):

@@ -58,3 +58,14 @@ def test_a_new_file_is_made_as_the_old_ones_were(
 
 def test_new_tables_in_a_database_are_made_as_the_old_ones_were() -> None:
     assert worker_postgres._SCHEMA.split() == DATABASE.split()
+
+
+def test_a_queue_with_small_pages_still_opens(tmp_path):
+    """Release 0.5.0 made its files with pages of 1 KiB."""
+    with contextlib.closing(sqlite3.connect(tmp_path / "old.db")) as old:
+        old.executescript(f"PRAGMA page_size = 1024; {QUEUE}")
+        old.execute("INSERT INTO jobs VALUES (1, 'a', 5, 'pending', 0, 3, 0, 0, 9000, NULL, NULL, NULL)")
+        old.commit()
+    with contextlib.closing(worker.open_queue(tmp_path / "old.db")) as con:
+        assert worker.claim(con, "w", 0)["qty"] == 5
+        assert con.execute("PRAGMA page_size").fetchone() == (1024,)
