@@ -6,12 +6,13 @@ called linearizable; the search is that of Wing and Gong, as Gavin Lowe improved
 At the end: models of what such histories are mostly about, a register, and a store of keys and values.
 """
 
-from bisect import bisect_left
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from math import inf
 from typing import Any, NamedTuple
 
-from fencepost.model.base import NO_REPLY, Call, Done, Model, Raised, Step, ends
+from fencepost.model.base import NO_REPLY, Call, Done, Model, Raised, Step, ends, same
+
+BUDGET_EVERY = 1000
 
 
 class Made(NamedTuple):
@@ -23,62 +24,111 @@ class Made(NamedTuple):
     ended: float = inf
 
 
-def explained(model: Model, history: Sequence[Made]) -> bool:
-    """Whether there is such an order. It keeps what has been tried: a set of calls and the state that they lead to."""
+class Undecided(Exception):
+    """The search was ended before it had an answer."""
+
+
+Budget = Callable[[int], None]
+"""Called now and then with the number of configurations found so far. It raises ``Undecided`` to end the search."""
+
+
+class _Configuration(NamedTuple):
+    """A point in the search: which calls have taken effect, and the state that they lead to."""
+
+    first: int  # all completed calls before this one have taken effect
+    since: int  # and those whose bit, counted from ``first``, is set here
+    state: Any
+    lost: int  # a bit for each call without a reply that has taken effect
+
+
+def explained(model: Model, history: Sequence[Made], budget: Budget | None = None) -> bool:
+    """Whether there is such an order."""
     calls = sorted(history, key=lambda made: made.began)
-    answered = sum(made.reply != NO_REPLY for made in calls)
-    start = (0, 0, model.empty)
-    tried, left = {start}, [(*start, answered)]
-    while left:
-        first, made_since, state, rest = left.pop()
-        if not rest:
-            return True
-        for number in _next(calls, first, made_since):
-            call, reply, *_ = calls[number]
-            at, since = first, made_since | 1 << (number - first)
-            while since & 1:  # the same calls and this one, in the same form
-                at, since = at + 1, since >> 1
-            for after in ends(model, state, Done(call, reply), concurrent=True):
-                if (there := (at, since, after)) not in tried:
-                    tried.add(there)
-                    left.append((*there, rest - (reply != NO_REPLY)))
+    completed = [made for made in calls if made.reply != NO_REPLY]
+    lost = [made for made in calls if made.reply == NO_REPLY]
+    # A lost call never has to take effect. So if two configurations differ only in the lost calls they have used, and
+    # one has used a subset of the other's, the other is redundant. Taking those with the fewest first finds the subset.
+    by_lost_calls: list[list[_Configuration]] = [[] for _ in range(len(lost) + 1)]
+    by_lost_calls[0].append(_Configuration(first=0, since=0, state=model.empty, lost=0))
+    seen: dict[tuple[int, int, Any], list[int]] = {}
+    count = 0
+    for stack in by_lost_calls:
+        while stack:
+            here = stack.pop()
+            if here.first == len(completed):
+                return True
+            used_before = seen.setdefault((here.first, here.since, here.state), [])
+            if any(used & here.lost == used for used in used_before):
+                continue
+            used_before.append(here.lost)
+            if budget and count % BUDGET_EVERY == 0:
+                budget(count)
+            count += 1
+            for there in _successors(model, completed, lost, here):
+                by_lost_calls[there.lost.bit_count()].append(there)
     return False
 
 
-def _next(calls: Sequence[Made], first: int, made: int) -> Iterator[int]:
-    """The calls that may come next: none of the others that are left had ended before they began.
-
-    All before ``first`` are made, and those whose bit, counted from there, is set in ``made``.
-    """
-    end, possible = inf, []
-    for number in range(first, len(calls)):
-        if calls[number].began > end:
+def _successors(
+    model: Model, completed: Sequence[Made], lost: Sequence[Made], here: _Configuration
+) -> Iterator[_Configuration]:
+    """Let one more call take effect. It may be any call that began before the first of the remaining calls ended."""
+    horizon = inf
+    candidates = []
+    for index in range(here.first, len(completed)):
+        if completed[index].began > horizon:
             break
-        if not made >> (number - first) & 1:
-            possible.append(number)
-            end = min(end, calls[number].ended)
-    return (number for number in reversed(possible) if calls[number].began <= end)
+        if not here.since >> (index - here.first) & 1:
+            candidates.append(index)
+            horizon = min(horizon, completed[index].ended)
+
+    for index in reversed(candidates):  # the stack then has the earliest on top
+        call, reply, began, _ = completed[index]
+        if began <= horizon:
+            first = here.first
+            since = here.since | 1 << (index - first)
+            while since & 1:
+                first += 1
+                since >>= 1
+            for state in ends(model, here.state, Done(call, reply), concurrent=True):
+                yield _Configuration(first, since, state, here.lost)
+
+    tried: list[Call] = []  # equal calls that have begun are interchangeable
+    for index, (call, reply, began, _) in enumerate(lost):
+        if began > horizon:
+            break
+        if not here.lost >> index & 1 and not any(same(call, other) for other in tried):
+            tried.append(call)
+            for state in ends(model, here.state, Done(call, reply), concurrent=True) - {here.state}:
+                yield here._replace(state=state, lost=here.lost | 1 << index)
 
 
-def parts(model: Model, history: Sequence[Made]) -> dict[Any, list[Made]]:
-    """The calls that have nothing to do with each other, as the model says; an order of each is enough."""
-    found: dict[Any, list[Made]] = {}
-    for made in history:
-        found.setdefault(model.part(made.call), []).append(made)
-    return found
+def shortest(model: Model, history: Sequence[Made], budget: Budget | None = None) -> list[Made] | None:
+    """The calls up to the first answer that no order explains, without later answers; None if all is right.
 
-
-def shortest(model: Model, history: Sequence[Made]) -> list[Made] | None:
-    """The calls up to the first answer that no order explains, without later answers; None if all is right."""
-    ends = sorted(made.ended for made in history if made.reply != NO_REPLY)
-
-    def until(end: float) -> list[Made]:
-        known = (made for made in history if made.began <= end)
-        return [made if made.ended <= end else Made(made.call, NO_REPLY, made.began) for made in known]
-
-    if explained(model, history):
+    If the budget ends after the history was found to be wrong, the result is the shortest prefix known to be wrong.
+    """
+    if explained(model, history, budget):
         return None
-    return until(ends[bisect_left(ends, x=True, hi=len(ends) - 1, key=lambda end: not explained(model, until(end)))])
+    times = sorted(made.ended for made in history if made.reply != NO_REPLY)
+    low = 0
+    high = len(times) - 1  # the history is wrong up to this time
+    try:
+        while low < high:
+            middle = (low + high) // 2
+            if explained(model, _until(history, times[middle]), budget):
+                low = middle + 1
+            else:
+                high = middle
+    except Undecided:
+        pass
+    return _until(history, times[high])
+
+
+def _until(history: Sequence[Made], time: float) -> list[Made]:
+    """The history as it was known at this time."""
+    begun = (made for made in history if made.began <= time)
+    return [made if made.ended <= time else Made(made.call, NO_REPLY, made.began) for made in begun]
 
 
 FAILED = Raised("failed")

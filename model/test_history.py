@@ -7,13 +7,11 @@ from collections.abc import Sequence
 from math import inf
 from typing import Any
 
-import pytest
-
 from fencepost.model.base import NO_REPLY, Call, Model, same, steps
-from fencepost.model.history import FAILED, REGISTERS, Made, explained, parts, shortest
+from fencepost.model.history import FAILED, REGISTERS, Made, Undecided, explained, shortest
 
 FEW = 20
-REGISTER, STORE = REGISTERS["register"], REGISTERS["store"]
+REGISTER = REGISTERS["register"]
 
 
 def plain(model: Model, calls: Sequence[Made], state: Any) -> bool:
@@ -78,13 +76,25 @@ def test_the_shortest_beginning_ends_with_the_first_answer_that_is_wrong() -> No
     ]
 
 
-@pytest.mark.parametrize(("read", "right"), [("xy", True), ("yx", False)])
-def test_each_key_is_a_part_of_its_own(read: str, right: bool) -> None:  # noqa: FBT001 - a parameter
-    calls = [Call("append", (1, "x")), Call("append", (2, "z")), Call("append", (1, "y")), Call("get", (1,))]
-    replies = ["x", "z", "y", read]
-    made = [
-        Made(call, reply, number, number + 0.5) for number, (call, reply) in enumerate(zip(calls, replies, strict=True))
-    ]
-    found = parts(STORE, made)
-    assert [len(each) for each in found.values()] == [3, 1]
-    assert all(explained(STORE, each) for each in found.values()) == right
+def test_a_plain_search_says_the_same_with_many_lost_replies():
+    said = []
+    for seed in range(400):
+        chance = random.Random(seed)
+        made = [
+            Made(each.call, NO_REPLY, each.began) if chance.random() < 0.3 else each for each in history(chance, 10)
+        ]
+        said.append(explained(REGISTER, made))
+        assert said[-1] == plain(REGISTER, made, REGISTER.empty), seed
+    assert 20 < sum(said) < 380
+
+
+def test_a_wrong_history_stays_wrong_if_the_budget_ends_while_it_is_shortened():
+    made = [Made(Call("read"), 3, 0, 1), Made(Call("read"), None, 2, 3)]
+    searches = iter(["the first"])
+
+    def budget(_configurations):
+        if not next(searches, None):
+            raise Undecided
+
+    assert shortest(REGISTER, made, budget) == made
+    assert shortest(REGISTER, made) == made[:1]

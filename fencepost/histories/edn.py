@@ -1,0 +1,136 @@
+"""A reader for EDN, and for the extra syntax that Clojure's printer leaves in a Jepsen history.
+
+Keywords and symbols become strings, lists and vectors become lists, and a tagged element becomes its value.
+"""
+
+import json
+import re
+from collections.abc import Hashable
+from dataclasses import dataclass
+from fractions import Fraction
+from typing import Any
+
+MAX_DEPTH = 100
+
+_TOKEN = re.compile(
+    r"""(?:[\s,]|;[^\n]*)*+
+    (?: \#?(?P<string>"(?:[^"\\]|\\.)*+")
+      | (?P<open>[(\[{]|\#\{)
+      | (?P<close>[)\]}])
+      | (?P<discard>\#_)
+      | (?P<tag>\#[A-Za-z:][^\s,;"(){}\[\]]*)
+      | \\(?P<character>.\w*)
+      | (?P<atom>[^\s,;"(){}\[\]]+)
+    )""",
+    re.VERBOSE | re.DOTALL,
+)
+_CLOSING = {"(": ")", "[": "]", "{": "}", "#{": "}"}
+_CONSTANTS = {"nil": None, "true": True, "false": False}
+
+
+class TooDeep(ValueError):
+    """A value is nested more than ``MAX_DEPTH`` levels deep."""
+
+    def __init__(self) -> None:
+        super().__init__(f"a value is nested more than {MAX_DEPTH} levels deep")
+
+
+@dataclass(frozen=True)
+class _Close:
+    """A closing bracket, where a value could have been."""
+
+    bracket: str
+
+
+class FrozenMap(frozenset[tuple[Hashable, Hashable]]):
+    """The items of a map, in a form that can be hashed."""
+
+    def __repr__(self) -> str:
+        return repr(dict(sorted(self, key=repr)))
+
+
+def read(text: str, position: int = 0) -> tuple[Any, int]:
+    """Return the value that begins at ``position``, and the position after it. Raises ``ValueError``."""
+    reader = _Reader(text, position)
+    return reader.value(depth=0), reader.position
+
+
+def frozen(value: Any, depth: int = 0) -> Hashable:
+    """Return a hashable equivalent of a value read from EDN or JSON."""
+    if depth > MAX_DEPTH:
+        raise TooDeep
+    if isinstance(value, list):
+        return tuple(frozen(item, depth + 1) for item in value)
+    if isinstance(value, dict):
+        return FrozenMap((key, frozen(item, depth + 1)) for key, item in value.items())
+    scalar: Hashable = value
+    return scalar
+
+
+class _Reader:
+    def __init__(self, text: str, position: int) -> None:
+        self.text = text
+        self.position = position
+
+    def value(self, depth: int) -> Any:
+        found = self._value_or_close(depth)
+        if isinstance(found, _Close):
+            raise ValueError(f"unexpected {found.bracket}")  # noqa: TRY004 - the text is wrong, not a type
+        return found
+
+    def _value_or_close(self, depth: int) -> Any:
+        if depth > MAX_DEPTH:
+            raise TooDeep
+        token = self._next_token()
+        while token["discard"]:
+            self.value(depth + 1)
+            token = self._next_token()
+        if token["string"]:
+            return _string(token["string"])
+        if token["open"]:
+            return self._collection(token["open"], depth + 1)
+        if token["close"]:
+            return _Close(token["close"])
+        if token["tag"]:
+            return self.value(depth + 1)
+        return token["character"] or _atom(token["atom"])
+
+    def _next_token(self) -> re.Match[str]:
+        token = _TOKEN.match(self.text, self.position)
+        if not token:
+            raise ValueError("the text ends inside a value")
+        self.position = token.end()
+        return token
+
+    def _collection(self, opening: str, depth: int) -> Any:
+        items = []
+        while not isinstance(item := self._value_or_close(depth), _Close):
+            items.append(item)
+        if item.bracket != _CLOSING[opening]:
+            raise ValueError(f"{opening} is closed by {item.bracket}")
+        if opening == "#{":
+            return frozenset(map(frozen, items))
+        if opening == "{":
+            if len(items) % 2:
+                raise ValueError("a map has a key without a value")
+            return dict(zip(map(frozen, items[::2]), items[1::2], strict=True))
+        return items
+
+
+def _string(quoted: str) -> str:
+    try:
+        return str(json.loads(quoted, strict=False))
+    except ValueError:  # a regular expression, whose escapes are its own
+        return quoted[1:-1]
+
+
+def _atom(word: str) -> Any:
+    if word in _CONSTANTS:
+        return _CONSTANTS[word]
+    if re.fullmatch(r"[+-]?\d+N?", word):
+        return int(word.removesuffix("N"))
+    if re.fullmatch(r"[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?", word):
+        return float(word.removesuffix("M"))
+    if re.fullmatch(r"[+-]?\d+/[1-9]\d*", word):
+        return Fraction(word)
+    return word.removeprefix(":")
