@@ -18,7 +18,7 @@ inputs:
     description: the Python that runs them, 3.11 or newer; that of your own steps stays as it is
     default: "3.13"
   artifact:
-    description: the name of the artifact with the report; two uses in one workflow need two names
+    description: the name of the artifact with the report; a matrix adds the job's index, other repeated uses need their own
     default: fencepost
 
 outputs:
@@ -37,6 +37,14 @@ runs:
         python-version: ${{ inputs.python-version }}
         update-environment: false
 
+    - shell: bash
+      run: |
+        command -v strace > /dev/null && exit 0
+        as_root=()
+        [[ $(id -u) == 0 ]] || as_root=(sudo --non-interactive)
+        "${as_root[@]}" sh -c 'apt-get update -q && apt-get install -qy --no-install-recommends strace' ||
+          echo "::warning::strace could not be installed: power_cut and syscalls will not be tried"
+
     - id: gate
       shell: bash
       env:
@@ -51,6 +59,9 @@ runs:
         read -r -d '' -a arguments <<< "$ARGUMENTS" || true
         results=$(mktemp -d "$RUNNER_TEMP/fencepost-XXXXXX")
         echo "results=$results" >> "$GITHUB_OUTPUT"
+        # setup-python sets this only together with PATH, and its Python cannot find libpython elsewhere without it.
+        LD_LIBRARY_PATH=$(dirname "$PYTHON")/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
+        export LD_LIBRARY_PATH
         "$PYTHON" -m venv "$results/venv"
         "$results/venv/bin/pip" install --quiet "$FENCEPOST" "${requirements[@]}"
         status=0
@@ -65,6 +76,6 @@ runs:
     - if: always() && steps.gate.outputs.results != ''
       uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
       with:
-        name: ${{ inputs.artifact }}
+        name: ${{ inputs.artifact }}${{ strategy.job-total > 1 && format('-{0}', strategy.job-index) || '' }}
         path: ${{ steps.gate.outputs.results }}/report
         if-no-files-found: ignore

@@ -2,6 +2,8 @@
 
 import os
 import signal
+from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 from hypothesis.internal.conjecture import providers
@@ -16,3 +18,10 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as a shell does for wha
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:  # noqa: ARG001 - pytest passes it by name
     """Two more than there are processors: many tests wait for a server, or for a lock."""
     return (os.cpu_count() or 1) + 2
+
+
+@pytest.fixture(autouse=True)
+def _restore_environment() -> Iterator[None]:
+    """Loading a check file points ``DATABASE_URL`` and the like at its storage. The next test must not inherit that."""
+    with mock.patch.dict(os.environ):
+        yield

@@ -45,13 +45,13 @@ def forks(work: Work) -> None:
                 for moment in [None] * TIMES if part == AT_ONCE else moments_of(instance, scene):
                     for rival in rivals_of(work, instance.system.model, scene)[:1]:
                         _both_call(instance, scene, moment, rival)
-                        work.did["copies of the process"] += 1
+                        work.count(scene.call, "copies of the process")
             else:
                 _closes(instance, scene, instance.close)
                 _closes(instance, scene, instance.handles.clear)  # as its end does
                 _uses(instance, scene, -1)
                 _uses(instance, scene, work.chance.randrange(KILL_PLACES))
-                work.did["copies of the process"] += 4
+                work.count(scene.call, "copies of the process", 4)
 
 
 def _closes(instance: Instance, scene: Scene, close: Callable[[], object]) -> None:

@@ -222,6 +222,20 @@ def test_what_is_left_of_done_jobs_is_advice_and_told_once(tmp_path: Path) -> No
     assert (status, said.count("something is left: taken in jobs")) == (0, 1), said
 
 
+def test_what_comes_and_goes_as_a_worker_starts_is_no_leftover_of_a_job(tmp_path):
+    greets = """
+_work = worker
+def worker():
+    con = opened()
+    con.execute("CREATE TABLE IF NOT EXISTS greetings (word)")
+    con.execute("INSERT INTO greetings VALUES ('hello')")
+    con.execute("DELETE FROM greetings WHERE rowid = last_insert_rowid()")
+    _work()
+"""
+    status, said = fencepost(tmp_path, BEGIN + MARKED + greets, "gate", "mine.py", "-k", "killed and INSERT")
+    assert (status, "1 worker disturbed" in said, "is left" in said) == (0, True, False), said
+
+
 @pytest.mark.parametrize(
     ("check", "status", "told"),
     [
@@ -247,7 +261,7 @@ def test_a_worker_never_gets_to_another_redis(tmp_path: Path) -> None:
     text = TAKEN.replace("q = opened()", f"q = redis.Redis('127.0.0.1', {other.port})")
     said, left = fencepost(tmp_path, text, "gate", "mine.py")[1], other.con.ask(["LLEN", "jobs"])
     other.die()
-    assert ("and not to that of REDIS_URL" in said, left) == (True, [1])
+    assert ("refused a connection to Redis" in said, left) == (True, [1])
 
 
 def test_a_worker_leaves_the_redis_of_others_empty(tmp_path: Path) -> None:
@@ -293,9 +307,9 @@ def test_the_loop_that_ships_is_right() -> None:
         (BEGIN + MARKED + "def put(job): 1 / 0\n", "put(job) or make() raises ZeroDivisionError"),
         (BEGIN + MARKED + "PROMISE = 'once'\n", "PROMISE is one of 'at least once'"),
         (BEGIN + MARKED + "PROMISE = {'togeter': 'exactly once'}\n", "there is no technique togeter"),
-        (BEGIN + MARKED + "EFFECTS = [print]\n", "EFFECTS is a list of plain functions"),
+        (BEGIN + MARKED + "EFFECTS = [print]\n", "EFFECTS must be a list of functions"),
         (BEGIN + MARKED + "STOP = 'TERM'\n", "STOP is a signal"),
-        (BEGIN + MARKED + "LEASE_S = '60'\n", "LEASE_S is a number"),
+        (BEGIN + MARKED + "LEASE_S = '60'\n", "LEASE_S must be a number"),
         (BEGIN + "WORKER = ['rq', 'worker']\n", "WORKER is a command"),
         (BEGIN + "WORKER, EFFECTS = 'sh -c true', [done]\n", "the EFFECTS would be real"),
         (BEGIN + "def worker(): input()\n", "it ends with status 1 (it has said: EOFError"),

@@ -135,6 +135,7 @@ class Walk(Run):
 
     seen: Sequence[tuple[float, set[tuple[str, str]]]] = ()
     before_jobs: tuple[str, ...] = ()  # the places before the worker takes its first job
+    first_with_a_job = 0  # the index in ``seen`` from which on a job is being worked on
 
     def came(self, place: str, address: bytes, asked: float, _process: int, _thread: int, limit: int) -> None:
         number, of_job = int(place.rpartition("#")[2]), place.startswith(OF_JOBS)
@@ -142,6 +143,8 @@ class Walk(Run):
             if (rows := self.storage.rows(self.jobs.home)) != self.seen[-1][1]:
                 self.seen = [*self.seen, (self.waits.now_ns() / 1e9, rows)]
             self.before_jobs += (place,) if self.seen[0][1] <= rows else ()  # no row of ``put`` has changed yet
+            if not self.first_with_a_job and (of_job or not self.seen[0][1] <= rows):
+                self.first_with_a_job = len(self.seen) - 1
             written = self.seen[-1][0] > asked or of_job  # another thread may have come to its place first
             # A killed worker leaves only what it has written; one that goes on may act on what it has read.
             goes_on = ["stopped", "limited", *["held_up"] * (self.jobs.promises["held_up"] != "at least once")]
@@ -162,7 +165,8 @@ def walk(work: Work) -> None:
             ends = "does the job call did(job)?" if worker.poll() is None else f"it ends with status {worker.poll()}"
             said = run.said(worker) and f" (it has said: {run.said(worker)})"
             raise NoSystem(f"although nobody disturbs the worker, {wrong}; {ends}{said}")
-        words = _words(set().union(*(rows for _, rows in run.seen))) - _words(run.storage.rows(run.jobs.home))
+        of_jobs = [run.seen[0], *run.seen[run.first_with_a_job :]]  # what comes and goes as the worker starts is no job
+        words = _words(set().union(*(rows for _, rows in of_jobs))) - _words(run.storage.rows(run.jobs.home))
     places = dict(sorted(places.items(), key=lambda each: each[0] in run.before_jobs))  # these are tried last
     if all(place.startswith(OF_JOBS) for place in places):
         places[UNSEEN] = ["killed", "stopped"]

@@ -53,6 +53,8 @@ class Wrong(Exception):
         self.files: Mapping[str, bytes] = {}
 
     def having(self, **known: Any) -> Self:
+        if unknown := known.keys() - vars(self).keys():
+            raise TypeError(f"Wrong has no attribute {', '.join(sorted(unknown))}")
         vars(self).update(known)
         return self
 

@@ -70,6 +70,11 @@ class replaced:  # noqa: N801 - it is used as a function
         setattr(self.holder, self.name, self.before)
 
 
+def like_builtin(replacement: Callable[..., Any]) -> Any:
+    """Prepare a function to replace a builtin: as an attribute of a class, it must not receive ``self``."""
+    return staticmethod(replacement)
+
+
 def when_waiting(action: Callable[[], object]) -> replaced:
     """``action`` is called within the context each time that this thread waits for others."""
     return replaced(here(), "waits", action)

@@ -23,11 +23,9 @@ def add_secret(password: str) -> None:
     """Make ``redact`` hide this password outside of URLs as well."""
     if not password:
         return
-    if re.fullmatch(r"[a-z]+|\w{1,3}", password):
-        # Hiding every "postgres" or "test" would garble the report, and so reveal the password.
-        before = r"""(?i:password|auth)\W{1,6}"""
-    else:
-        before = r"(?<![A-Za-z0-9])"
+    # Hiding every "postgres" or "test" would garble the report, and so reveal the password.
+    is_ordinary_word = re.fullmatch(r"[a-z]+|\w{1,3}", password)
+    before = r"(?i:password|auth)\W{1,6}" if is_ordinary_word else r"(?<![A-Za-z0-9])"
     _secrets[password] = re.compile(rf"(?P<before>{before}){re.escape(password)}(?![A-Za-z0-9])")
 
 

@@ -172,9 +172,12 @@ class Model:
     def excused(self, _call: Call, reply: object) -> bool:
         """Whether this reply may also mean that nothing was done, because somebody else was at work.
 
-        Every error that says "database is locked", or came of one that does, is the reply ``LOCKED``.
+        Every error that says "database is locked", or came of one that does, is the reply ``LOCKED``. A library may
+        have locks of its own, and errors for them. Without others at work, those are replies like any other.
         """
-        return reply == LOCKED
+        if not isinstance(reply, Raised):
+            return False
+        return reply == LOCKED or "is locked" in reply.message or "lock timeout" in reply.message
 
 
 class Done(NamedTuple):

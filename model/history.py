@@ -93,6 +93,12 @@ def _successors(
             for state in ends(model, here.state, Done(call, reply), concurrent=True):
                 yield _Configuration(first, since, state, here.lost)
 
+    yield from _after_a_lost_call(model, lost, here, horizon)
+
+
+def _after_a_lost_call(
+    model: Model, lost: Sequence[Made], here: _Configuration, horizon: float
+) -> Iterator[_Configuration]:
     tried: list[Call] = []  # equal calls that have begun are interchangeable
     for index, (call, reply, began, _) in enumerate(lost):
         if began > horizon:

@@ -40,7 +40,7 @@ def cancel(work: Work) -> None:
                 instance.loops.usual |= instance.loops.left or set()
                 step = 2 if scene.sort in known else 1  # the beginning and the end of a wait mostly agree
                 for moment in range(step, moments + 1, step):
-                    work.did[CANCELLED] += 1
+                    work.count(scene.call, CANCELLED)
                     count = _cancelled(work, scene, [moment])
                     every += [(scene, moment, count)] if step == 1 else []
                 known.add(scene.sort)
@@ -72,7 +72,7 @@ def within(disturb: Callable[[Work, Scene], object], work: Work, *, adds_waits: 
         Cancelled.moments, Cancelled.came = moments, RawValue("i")
         if (always := count >= moments[-1]) or adds_waits:
             _patiently(partial(attempt, scene._replace(call=Cancelled(*scene.call)), work.chance.getstate()))
-        work.did[CANCELLED] += Cancelled.came.value
+        work.count(scene.call, CANCELLED, Cancelled.came.value)
         cleans_up.extend([(scene, *moments)] * (count > moments[-1]))
         return always or Cancelled.came.value > 0
 

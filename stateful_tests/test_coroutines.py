@@ -265,7 +265,7 @@ def test_a_mistake_is_told_in_a_line(old: str, new: str, told: str, tmp_path: Pa
 def test_an_open_that_raises_is_told(tmp_path: Path) -> None:
     result = judged(tmp_path, TRANSFER.replace(" IF NOT EXISTS", "") + MOVE.format(**RIGHT), "cancel")
     assert result.verdict == "wrong"
-    assert result.headline.endswith("raises OperationalError(table a already exists), must not")
+    assert result.headline.startswith("open('queue.db') raises OperationalError: table a already exists (")
 
 
 def test_system_calls_of_two_threads_may_be_those_of_one_next_time() -> None:

@@ -8,7 +8,7 @@ from hypothesis import given, seed
 from hypothesis import strategies as st
 
 from fencepost.runner import Check, Result, Runner
-from fencepost.system.load import module_at
+from fencepost.system.source import module_at
 
 ECHO = """
 import os, signal

@@ -42,7 +42,7 @@ def threads(work: Work) -> None:
                 rivals = rivals_of(work, instance.system.model, scene)
                 for moment in moments:
                     made = met(partial(_met, instance, scene, moment), stop, rivals)
-                    work.did["calls in another thread"] += len(made)
+                    work.count(scene.call, "calls in another thread", len(made))
 
 
 def _met(

@@ -12,6 +12,7 @@ import logging
 import time
 from collections.abc import Callable, Generator
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import replace
 from multiprocessing import get_context
 from statistics import median
 from threading import Barrier
@@ -117,9 +118,10 @@ def main() -> None:
 def prepare(name: str, done: int) -> str:
     """The URL of a new database, with jobs that are done and others that are ready."""
     database = f"fencepost_bench_{name}"  # the server may be somebody's own, with databases of the shorter names
-    postgres_server.manage(f"DROP DATABASE IF EXISTS {database} WITH (FORCE)")
-    postgres_server.manage(f"CREATE DATABASE {database}")
-    url = f"{postgres_server.server()}/{database}"
+    with postgres_server.connected() as con:
+        con.execute(f"DROP DATABASE IF EXISTS {database} WITH (FORCE)")
+        con.execute(f"CREATE DATABASE {database}")
+    url = replace(postgres_server.address(), database=database).text
     make, fill, _ = SYSTEMS[name]
     make(url)
     with psycopg.connect(url, autocommit=True) as con:

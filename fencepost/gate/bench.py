@@ -18,11 +18,15 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
+from fencepost import guard
 from fencepost.errors import NoSystem
+from fencepost.gate.in_process import guarded
 from fencepost.model.base import Done, Raised, Ticket, follow, one_by_one
 from fencepost.model.explore import changing
 from fencepost.model.lease_queue import LeaseQueue
+from fencepost.program.functions import function_of
 from fencepost.storage.sqlite import pin
+from fencepost.system.instance import arguments_of, without_ticket
 from fencepost.system.load import System, load_calls
 
 TURN_S = 0.5
@@ -35,6 +39,11 @@ load_once = cache(load_calls)
 
 
 def run(options: argparse.Namespace, _more: list[str]) -> int:
+    with guarded(options.policy):
+        return _compare(options)
+
+
+def _compare(options: argparse.Namespace) -> int:
     context, no_interrupt = get_context("spawn"), (signal.SIGINT, signal.SIG_IGN)
     pools = [ProcessPoolExecutor(1, context, signal.signal, no_interrupt) for _ in options.files]
     pinned = DURABLE if options.durable else {}
@@ -75,12 +84,13 @@ def measure(file: Path, folder: str, seed: int, pinned: Mapping[str, str]) -> tu
     """Random programs, each on a new storage, for ``TURN_S``; and what the library itself sets of ``pinned``."""
     chance, taken, until = random.Random(seed), defaultdict[str, list[float]](list), time.monotonic() + TURN_S
     try:
+        guard.install()
         system = load_once(file)
         system.begin()
         own = pin(dict.fromkeys(pinned, "") if system.power_cut == "durable" else pinned)
         while time.monotonic() < until:
             with tempfile.TemporaryDirectory(prefix="fencepost-", dir=folder) as place:
-                handle = system.subject.open(os.path.join(place, "queue.db"))
+                handle = function_of(system.subject, "open")(os.path.join(place, "queue.db"))
                 _program(system, handle, chance, taken)
                 system.subject.close(handle)
     except NoSystem:
@@ -97,14 +107,15 @@ def _program(system: System, handle: Any, chance: random.Random, taken: Taken) -
         model = replace(model, jobs=8, claims=CALLS)
     states, tickets = {model.empty}, dict[Ticket, object]()
     for call in takewhile(lambda call: call.function != "wait", islice(changing(model, chance.choice), CALLS)):
-        arguments = [tickets[each] if isinstance(each, Ticket) else each for each in call.arguments]
+        arguments = arguments_of(call, tickets)
+        function = function_of(system.subject, call.function)
         started = time.perf_counter()
         try:
-            reply = getattr(system.subject, call.function)(handle, *arguments)
+            reply = function(handle, *arguments)
         except Exception as error:  # noqa: BLE001 - whatever it is, it is a reply
             reply = Raised(type(error).__name__)
         taken[call.function].append((time.perf_counter() - started) * 1e6)
-        if call.ticket is not None and isinstance(reply, tuple):
-            reply, tickets[call.ticket] = reply
+        if not isinstance(reply, Raised):
+            reply = without_ticket(system, call, reply, tickets)
         if not (states := follow(model, one_by_one([Done(call, reply)]), states)):
             raise NoSystem(f"{system.name}: {call} returns {reply!r}; `fencepost gate` says more about that")

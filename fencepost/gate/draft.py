@@ -7,15 +7,19 @@ import pkgutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, ForwardRef, cast
 
 from fencepost.errors import NoSystem, Wrong
+from fencepost.gate.in_process import guarded
+from fencepost.program.functions import signature_of
 from fencepost.program.inline import can_be_written
 from fencepost.system.load import load
 from fencepost.system.undisturbed.answers import table
-from fencepost.system.undisturbed.examples import BY_TYPE, NOT_CALLED, of_type
+from fencepost.system.undisturbed.examples import BY_TYPE, of_type
 from fencepost.system.undisturbed.model import Undisturbed
+from fencepost.system.undisturbed.operations import NOT_CALLED
 from fencepost.system.work import Explored
+from fencepost.text import one_line, printable_lines
 
 PLACES = ("path", "file", "dir", "folder", "db", "location", "url")
 """How the parameter is named that says where the data is kept: one of these is in it."""
@@ -32,6 +36,11 @@ ITEMS = {
 
 
 def run(options: argparse.Namespace, _more: list[str]) -> int:
+    with guarded(options.policy):
+        return _draft(options)
+
+
+def _draft(options: argparse.Namespace) -> int:
     kind, left_out, answers = _found(options.name), dict[str, str](), list[str]()
     path = Path(f"check_{kind.__name__.lower()}.py")
     if path.exists():
@@ -53,10 +62,10 @@ def run(options: argparse.Namespace, _more: list[str]) -> int:
             del functions[useless]
     else:
         raise NoSystem(f"{options.name}: nothing is left: {'; '.join(map(': '.join, left_out.items()))}")
-    print(f"{path}:", "", path.read_text(), sep="\n")
+    print(f"{path}:", "", path.read_text(encoding="utf-8"), sep="\n")
     if left_out:
-        print("left out:", *(f"  {name}: {why}" for name, why in left_out.items()), "", sep="\n")
-    print("while nobody disturbs it, it answers:", *answers, "", sep="\n")
+        print("left out:", *(one_line(f"  {name}: {why}") for name, why in left_out.items()), "", sep="\n")
+    print("while nobody disturbs it, it answers:", *printable_lines(answers), "", sep="\n")
     print(f"Take out what nobody uses, correct the examples, and run: fencepost gate {path}")
     return 0
 
@@ -74,11 +83,11 @@ def _found(name: str) -> type:
 
 def _open(kind: type) -> str:
     """The line that makes an object of the class."""
-    parameters = [each for each in inspect.signature(kind).parameters.values() if each.kind <= each.KEYWORD_ONLY]
+    parameters = [each for each in signature_of(kind).parameters.values() if each.kind <= each.KEYWORD_ONLY]
     needed = [each for each in parameters if each.default is each.empty and each.kind != each.VAR_POSITIONAL]
     named = [each for place in PLACES for each in parameters if place in each.name.lower()]
     if not (where := [*named, *needed, *(each for each in parameters if each.kind == each.VAR_POSITIONAL)][:1]):
-        raise NoSystem(f"{kind.__name__}{inspect.signature(kind)} has no parameter for a path")
+        raise NoSystem(f"{kind.__name__}{signature_of(kind)} has no parameter for a path")
     given = [f"{each.name}={_example(each)[0]!r}" for each in needed if each not in where]
     place = "path" if where == parameters[:1] else f"{where[0].name}=path"
     return f"def open(path): return {kind.__name__}({', '.join([place, *given])})"
@@ -94,7 +103,7 @@ def _functions(kind: type, left_out: dict[str, str]) -> Iterator[tuple[str, str]
         if inspect.iscoroutinefunction(method):
             left_out[name] = "a coroutine"
             continue
-        _, *parameters = inspect.signature(method).parameters.values()
+        _, *parameters = signature_of(method).parameters.values()
         needed = [each for each in parameters if each.default is each.empty and each.kind in CAN_BE_NAMED]
         examples = {each.name: _example(each) for each in needed}
         if lacking := [each for each, several in examples.items() if not several]:
@@ -110,7 +119,7 @@ def _example(parameter: inspect.Parameter) -> tuple[Any, ...]:
     """Examples that can be written down; none if the type says too little."""
     known = {each.__name__: each for each in BY_TYPE}
     kind = known.get(str(parameter.annotation), parameter.annotation)
-    found = BY_TYPE[str] if kind is parameter.empty or isinstance(kind, str) else of_type(kind)
+    found = BY_TYPE[str] if kind is parameter.empty or isinstance(kind, str | ForwardRef) else of_type(kind)
     return tuple(filter(can_be_written, found))
 
 

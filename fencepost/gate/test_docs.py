@@ -47,7 +47,7 @@ def printed(command: str, folder: Path) -> str:
     environment |= {"PATH": path, "COLUMNS": "80"}
     shell = ["bash", "-c", command]
     done = subprocess.run(shell, cwd=folder, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - our own pages
-    output = re.sub(r"^\d+ of \d+ checks, about .*\n", "", done.stdout + done.stderr, flags=re.MULTILINE)
+    output = re.sub(r"^(\d+ of \d+ checks, |importing, ).*\n", "", done.stdout + done.stderr, flags=re.MULTILINE)
     return f"$ {command}\n{output.strip()}\n".replace(str(folder), HOME)
 
 

@@ -2,13 +2,12 @@
 
 import ast
 import contextlib
-import inspect
-import sys
-import textwrap
-from collections.abc import Hashable, Mapping
+import copy
+from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
 from fencepost.model.base import Ticket
+from fencepost.program.functions import CheckFunction, Definition
 
 
 class Name(str):
@@ -18,43 +17,43 @@ class Name(str):
     __repr__ = str.__str__
 
 
-def parameters(function: Any) -> list[str]:
-    """Their names. From Python 3.14 on, their types may be of modules that only a type checker imports."""
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format  # noqa: PLC0415 - older versions have none
-
-        return list(inspect.signature(function, annotation_format=Format.FORWARDREF).parameters)
-    return list(inspect.signature(function).parameters)
-
-
-def called(function: Any, values: Mapping[str, object]) -> str:
+def called(function: CheckFunction, values: Sequence[object]) -> str:
     """The call as it is."""
-    awaited = "await " * inspect.iscoroutinefunction(function)
-    return f"{awaited}{function.__name__}({', '.join(map(repr, values.values()))})"
+    arguments, options = function.bind(values)
+    words = [*map(repr, arguments), *(f"{name}={value!r}" for name, value in options.items())]
+    awaited = "await " if function.is_coroutine else ""
+    return f"{awaited}{function.name}({', '.join(words)})"
 
 
-def returns_nothing(function: Any) -> bool:
-    """Whether it has no ``return`` with a value."""
-    nodes = ast.walk(definition(function))
+def returns_nothing(function: CheckFunction) -> bool:
+    """Whether it is known to have no ``return`` with a value."""
+    if not function.definition:
+        return False
+    nodes = ast.walk(function.definition)
     return not any(isinstance(node, ast.Lambda) or (isinstance(node, ast.Return) and node.value) for node in nodes)
 
 
-def inlined(function: Any, values: Mapping[str, object], result: str = "", ticket: Ticket | None = None) -> list[str]:
+def inlined(
+    function: CheckFunction, given: Sequence[object], result: str = "", ticket: Ticket | None = None
+) -> list[str]:
     """The lines of the function's body. What it returns gets the name ``result``; the object in it, that of the ticket.
 
     If neither is wanted, the last expression is left out if it only makes a reply of what the line before got.
     """
-    defined = definition(function)
+    defined = copy.deepcopy(function.definition)
     name = f"t{ticket.number}" if ticket else result
-    if not _can_be_inlined(defined, ticket):
-        call = called(function, values)
+    has_all_values = len(given) == len(function.parameters)
+    if not (defined and function.is_plain and has_all_values and _can_be_inlined(defined, ticket)):
+        call = called(function, given)
         return [f"_, {name} = {call}" if ticket else f"{name} = {call}" if name else call]
-    body = defined.body[ast.get_docstring(defined) is not None :]
+    values = {parameter.name: value for parameter, value in zip(function.parameters, given, strict=True)}
+    local_names = _bound_in(defined.body)
+    body: list[Any] = defined.body[ast.get_docstring(defined) is not None :]
     known = dict(values)
     if isinstance(body[-1], ast.Return) and (value := body.pop().value) is not None:
         if ticket:
             value = _SecondOfPair().visit(value)
-        reads = names_in(value) & {*function.__code__.co_varnames} - {*values}
+        reads = names_in(value) & local_names
         if name and isinstance(value, ast.Name) and value.id not in values:
             known[value.id] = Name(name)
         elif name and not isinstance(value, ast.Constant):
@@ -62,9 +61,10 @@ def inlined(function: Any, values: Mapping[str, object], result: str = "", ticke
         elif not body or next(iter(values)) in names_in(value) or (isinstance(value, ast.Call) and not reads):
             body.append(ast.Expr(value))
         elif reads and not any(names_in(target) & reads for target in getattr(body[-1], "targets", ())):
-            return [called(function, values)]  # no line would show its reply
-    used = {name for node in body for name in names_in(node)}
-    stay = {name: value for name, value in function.__globals__.items() if name in used and isinstance(value, Hashable)}
+            return [called(function, given)]  # no line would show its reply
+    used = {name for node in body for name in names_in(node)} - local_names
+    module = function.function.__globals__
+    stay = {name: value for name, value in module.items() if name in used and isinstance(value, Hashable)}
     put_in = PutIn({name: value for name, value in stay.items() if can_be_written(value)} | known)
     return "\n".join(ast.unparse(put_in.visit(node)) for node in body).split("\n")
 
@@ -82,12 +82,18 @@ class _SecondOfPair(ast.NodeTransformer):
         return found if isinstance(ticket, ast.Constant) or ast.unparse(found) == ast.unparse(ticket) else node
 
 
-def definition(function: Any) -> Any:
-    return ast.parse(textwrap.dedent(inspect.getsource(function))).body[0]
+def _bound_in(body: Sequence[ast.stmt]) -> set[str]:
+    """The names that these statements assign or delete, or that an inner function has as parameters."""
+    nodes = [node for statement in body for node in ast.walk(statement)]
+    names = {node.id for node in nodes if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load)}
+    return names | {node.arg for node in nodes if isinstance(node, ast.arg)}
 
 
-def _can_be_inlined(function: ast.FunctionDef | ast.AsyncFunctionDef, ticket: Ticket | None) -> bool:
+def _can_be_inlined(function: Definition, ticket: Ticket | None) -> bool:
     """Whether it has no branches, returns only at its end, and shows the pair with the ticket, if there is one."""
+    parameters = {node.arg for node in ast.walk(function.args) if isinstance(node, ast.arg)}
+    if parameters & _bound_in(function.body) or any(isinstance(node, ast.Global) for node in ast.walk(function)):
+        return False  # a value cannot take the place of a name that is assigned
     returns = [node for node in ast.walk(function) if isinstance(node, ast.Return)]
     if any(isinstance(each.value, ast.Constant) and each.value.value is not None for each in returns):
         return False  # the last line would seem to return what the function returns
@@ -99,7 +105,7 @@ def _can_be_inlined(function: ast.FunctionDef | ast.AsyncFunctionDef, ticket: Ti
 def can_be_written(value: object) -> bool:
     try:
         return bool(ast.literal_eval(repr(value)) == value)
-    except (ValueError, SyntaxError):
+    except (ValueError, SyntaxError, TypeError):
         return False
 
 

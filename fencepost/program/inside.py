@@ -4,6 +4,7 @@ Python imports a module ``sitecustomize`` as it starts, and that calls ``begin``
 """
 
 import contextlib
+import dataclasses
 import functools
 import importlib.util
 import inspect
@@ -22,7 +23,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.program.network import command, hang_up
+from fencepost.program.effects import stub_effects
+from fencepost.program.network import hang_up, sending
+from fencepost.program.resp import commands
 
 # ruff: noqa: PLC0415 - a worker pays only for the imports that it needs
 
@@ -31,6 +34,8 @@ JOBS = "abcdefghijklmnopqrst"
 """The names of the jobs that a worker gets, mostly the first two."""
 commits: dict[int, str] = {}
 """By connection, the name of its next COMMIT."""
+patches = contextlib.ExitStack()
+"""Never closed: they last as long as the process."""
 limits: set[int] = set()
 """SIGUSR1 is a time limit, as celery has it, only in a process that does jobs; SIGALRM only while its timer runs."""
 
@@ -42,7 +47,7 @@ def board(folder: str, name: str = "board") -> memoryview:
         return memoryview(mmap.mmap(file.fileno(), 0)).cast("q")
 
 
-def begin(file: str, folders: list[str], *drivers: Callable[[], None]) -> None:
+def begin(file: str, folders: list[str], *drivers: Callable[[], None], package: str = "") -> None:
     """Take the clock of the deployment, watch these drivers, and import this file."""
     import time_machine
 
@@ -55,9 +60,10 @@ def begin(file: str, folders: list[str], *drivers: Callable[[], None]) -> None:
                 driver()
             spec: Any = importlib.util.spec_from_file_location(os.path.basename(file)[:-3], file)
             module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
+            if package:  # for relative imports; its own name must stay the one that jobs are found by
+                module.__package__, module.__spec__ = package, None
             spec.loader.exec_module(module)
-            for function in getattr(module, "EFFECTS", ()):
-                count_calls(function)
+            stub_effects(getattr(module, "EFFECTS", ()), did)
         except Exception as error:  # noqa: BLE001 - Python would go on, and the effects would be real
             end(f"{type(error).__name__}: {error}")
         os.environ[FOLDER] = folder
@@ -68,13 +74,6 @@ def end(reason: str) -> None:
     os._exit(1)
 
 
-def count_calls(function: Any) -> None:
-    """From now on it only calls ``did``, wherever it was imported."""
-    text, made = "def counted(*given, **named): __import__('sitecustomize').did(given, named)", dict[str, Any]()
-    exec("async " * inspect.iscoroutinefunction(function) + text, made)  # noqa: S102 - the text above
-    function.__code__, function.__defaults__ = made["counted"].__code__, None
-
-
 def call(module: str, name: str, *arguments: str) -> None:
     """Call this function or coroutine, if the module has it."""
     if inspect.iscoroutine(made := getattr(sys.modules[module], name, lambda: None)(*arguments)):
@@ -83,10 +82,25 @@ def call(module: str, name: str, *arguments: str) -> None:
 
 def did(*given: object) -> None:
     """To be called by the job that stands in ``given``: it has done what cannot be taken back, as to send a letter."""
-    for job in filter(lambda job: repr(job) in repr(given), JOBS):
+    for job in jobs_in(given):
         limits.add(signal.SIGUSR1)
         come(f"the start of job {job}")
         come(f"did {job}")
+
+
+def jobs_in(value: object) -> list[str]:
+    """The jobs that a value names. A collection may name several; of the fields of a record, only one is the job."""
+    if isinstance(value, list | tuple | set | frozenset):
+        return sorted({job for item in value for job in jobs_in(item)})
+    if dataclasses.is_dataclass(value):
+        value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if not isinstance(value, dict):
+        return [job for job in JOBS if repr(job) in repr(value)]
+    by_field = {str(name): jobs for name, item in value.items() if (jobs := jobs_in(item))}
+    candidates = [jobs for name, jobs in by_field.items() if "job" in name.lower()] or list(by_field.values())
+    if any(jobs != candidates[0] for jobs in candidates):
+        end(f"cannot tell which job {value!r} names: call did(job) with the job alone")
+    return candidates[0] if candidates else [job for job in JOBS if job in value]
 
 
 def come(place: str, asked: float = 0) -> bool:
@@ -184,16 +198,10 @@ def in_asyncpg() -> None:
 
 
 def in_redis() -> None:
-    def statement(line: socket.socket, data: Any) -> str:
-        if not command(packet := bytes(data)):
-            return ""
-        with contextlib.suppress(OSError):  # it is closed
-            if f":{(address := line.getpeername())[1]}/" not in os.environ["REDIS_URL"] + "/":
-                end(f"it talks to the Redis server at {address}, and not to that of REDIS_URL")
-        several = re.findall(rb"\*\d+\r\n\$\d+\r\n(\w+)", packet)
-        return named(b" ".join(dict.fromkeys(several) if several[1:] else packet.split(b"\r\n")[2::2]).decode("latin1"))
+    def statement(_line: socket.socket, data: Any) -> str:
+        found = commands(bytes(data))
+        words = dict.fromkeys(words[0] for words in found) if found[1:] else [word for words in found for word in words]
+        return named(b" ".join(words).decode("latin1"))
 
-    kind: Any = socket.socket
-    watch(kind, "send sendall", statement, hang_up)
-    really = kind.sendmsg  # asyncio takes this one, from Python 3.12 on
-    kind.sendmsg = lambda line, parts, *more: really(line, parts, *more) if more else line.send(b"".join(parts))
+    watch(socket.socket, "send", statement, hang_up)
+    patches.enter_context(sending(lambda _line, _packet: False))  # it passes whole commands on to ``send``

@@ -1,11 +1,15 @@
 """What the lines of a program need of the file that they come from: its functions, classes, constants and imports."""
 
 import ast
+import copy
 import inspect
 from collections.abc import Iterable, Iterator, Sequence
+from importlib.util import resolve_name
 from types import ModuleType
 
+from fencepost.program.functions import syntax_tree
 from fencepost.program.inline import Untyped, names_in
+from fencepost.program.values import imports_for_values
 
 ALWAYS = {"anyio", "asyncio", "contextlib", "psycopg", "signal", "threading", "time"}
 """Modules that a program may name although the subject does not."""
@@ -43,9 +47,14 @@ def _defines(node: ast.AST) -> Iterator[str]:
 def of_subject(subject: ModuleType, lines: Iterable[str]) -> list[str]:
     """The same of the user's file. A module that it has without an import is the solution of an exercise."""
     modules = {name for name, value in vars(subject).items() if isinstance(value, ModuleType)}
-    own = [each for each in _body(subject) if not (isinstance(each, ast.AnnAssign) and {*_defines(each)} & modules)]
+    tree = copy.deepcopy(syntax_tree(subject))
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.level:  # a program is in no package
+            node.module = resolve_name("." * node.level + (node.module or ""), subject.__package__)
+            node.level = 0
+    own = [each for each in tree.body if not (isinstance(each, ast.AnnAssign) and {*_defines(each)} & modules)]
     more = sorted((modules | ALWAYS) - {name for node in own for name in _defines(node)})
-    return needed([*(ast.Import([ast.alias(name)]) for name in more), *own], lines)
+    return needed([*(ast.Import([ast.alias(name)]) for name in more), *own, *imports_for_values(subject)], lines)
 
 
 def brought(modules: Iterable[ModuleType], lines: Iterable[str]) -> list[str]:

@@ -6,34 +6,39 @@ once it is sent, the kernel delivers all of it.
 
 import contextlib
 import itertools
-import re
 import select
 import socket
+import weakref
 from collections.abc import Callable, Iterator
 from functools import partialmethod
 from typing import Any
 
 from fencepost.program import tools
+from fencepost.program.resp import commands, split
 from fencepost.program.tools import Task, cancelled
-
-GREETINGS = (b"AUTH", b"CLIENT", b"COMMAND", b"HELLO", b"INFO", b"PING", b"SELECT")
-"""What a client says by itself: nobody can tell whether it was said."""
-
-
-def command(packet: bytes) -> bytes:
-    """The name of the command with which this packet begins; nothing if it is a greeting, or the rest of a long one."""
-    found = re.match(rb"\*\d+\r\n\$\d+\r\n(\w+)\r\n", packet)
-    return found[1].upper() if found and found[1].upper() not in GREETINGS else b""
 
 
 @contextlib.contextmanager
 def sending(instead: Callable[[socket.socket, bytes], object]) -> Iterator[None]:
-    """Within the context, ``instead(line, packet)`` is asked before each packet: whether it has sent it itself."""
+    """Within the context, ``instead(line, packet)`` is asked before each packet: whether it has sent it itself.
+
+    A client sends a large value in several pieces. They are held back until the packet ends with a whole command.
+    """
     kind: Any = socket.socket
     originals = send, sendall, sendmsg = kind.send, kind.sendall, kind.sendmsg
+    unfinished = weakref.WeakKeyDictionary[socket.socket, bytes]()
 
     def sends(line: socket.socket, really: Callable[..., Any], data: Any, *flags: int) -> Any:
-        return len(packet) if instead(line, packet := bytes(data)) else really(line, data, *flags)
+        piece = bytes(data)
+        packet = unfinished.pop(line, b"") + piece
+        found, is_unfinished = split(packet)
+        if is_unfinished:
+            unfinished[line] = packet
+        elif not instead(line, packet):
+            if packet == piece and not found:  # not for Redis
+                return really(line, data, *flags)
+            send_all(line, packet, send)  # a partial send would leave a rest that begins inside a command
+        return len(piece)
 
     kind.send, kind.sendall = partialmethod(sends, send), partialmethod(sends, sendall)
     kind.sendmsg = lambda line, parts, *more: sendmsg(line, parts, *more) if more else line.send(b"".join(parts))
@@ -43,10 +48,19 @@ def sending(instead: Callable[[socket.socket, bytes], object]) -> Iterator[None]
         kind.send, kind.sendall, kind.sendmsg = originals
 
 
+def send_all(line: socket.socket, data: bytes, send: Callable[[socket.socket, bytes], int]) -> None:
+    """Send all of it, also on a socket that does not block."""
+    while data:
+        try:
+            data = data[send(line, data) :]
+        except BlockingIOError:
+            select.select([], [line], [])
+
+
 def at_command(call: Callable[[], object], number: int, instead: Callable[[socket.socket, bytes], object]) -> None:
     """Make the call; ``instead`` is asked before its command of this number to Redis."""
     numbers = itertools.count(1)
-    with sending(lambda line, packet: command(packet) and next(numbers) == number and instead(line, packet)):
+    with sending(lambda line, packet: commands(packet) and next(numbers) == number and instead(line, packet)):
         call()
 
 

@@ -1,11 +1,13 @@
 """What happens to a call on PostgreSQL, with psycopg or asyncpg. A program that shows it brings this along."""
 
 import contextlib
+import ctypes
 import functools
 import gc
 import itertools
 import os
 import socket
+import struct
 import sys
 import time
 from collections.abc import Callable
@@ -16,6 +18,8 @@ import psycopg
 from fencepost.program import tools
 
 URL = "postgresql:///queue"
+SO_ATTACH_FILTER = 26  # see socket(7)
+BPF_RETURN = 6  # the instruction that says how many bytes of a packet to keep
 ASYNCPG = "prepare", "query", "bind", "bind_execute", "bind_execute_many", "execute"
 """The methods by which it sends a statement."""
 
@@ -54,17 +58,26 @@ killed, both_halfway = tools.using(before_statement)
 
 def disconnected(call: Callable[[], object], number: int) -> None:
     """Make the call; before its statement of this number, the connection breaks."""
-    at_statement(call, number, lambda con: shut(con, socket.SHUT_RDWR))
+    at_statement(call, number, shut)
 
 
 def unanswered(call: Callable[[], object], number: int) -> None:
     """Make the call; the server gets its statement of this number, but the connection breaks before the answer."""
-    at_statement(call, number, lambda con: shut(con, socket.SHUT_RD))
+    at_statement(call, number, deafen)
 
 
-def shut(con: Any, what: int) -> None:
+def shut(con: Any) -> None:
     with socket.socket(fileno=os.dup(socket_of(con).fileno())) as line:
-        line.shutdown(what)
+        line.shutdown(socket.SHUT_RDWR)
+
+
+def deafen(con: Any) -> None:
+    """The connection can still send, but receives nothing more."""
+    with socket.socket(fileno=os.dup(socket_of(con).fileno())) as line:
+        if line.family != socket.AF_UNIX:  # TCP still delivers what arrives after the shutdown, so a filter drops it
+            drop_all = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
+            line.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(drop_all)))
+        line.shutdown(socket.SHUT_RD)
 
 
 def socket_of(con: Any) -> Any:

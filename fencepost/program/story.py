@@ -16,9 +16,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, Ticket
-from fencepost.program import network, tools
-from fencepost.program.inline import Name, called, inlined, names_in, parameters, returns_nothing
+from fencepost.notices import post_internal_error
+from fencepost.program import effects, network, resp, tools
+from fencepost.program.functions import bindings, function_of
+from fencepost.program.inline import Name, called, can_be_written, inlined, names_in, returns_nothing
 from fencepost.program.needs import brought, of_subject
+from fencepost.program.values import source_of
+from fencepost.text import shorten
 
 FILE = "queue.db"
 OURS = re.compile(rf"from fencepost(\.program\.\w+)? import ((?(1)\w+|(?:{'|'.join(tools.__all__)})))")
@@ -66,6 +70,25 @@ Step = Done | Cut | str
 """A call that was made; one that something happened to; or a remark."""
 
 
+class _Setting(NamedTuple):
+    """What a program must know of its check file. It is kept here: any name in the file may be the user's own."""
+
+    storage: Any = None
+    plain: bool = False
+
+
+_settings: dict[object, _Setting] = {}
+
+
+def introduce(subject: Any, storage: Any, *, plain: bool) -> None:
+    """Say where this check file keeps its state, and whether it does without a model."""
+    _settings[subject] = _Setting(storage, plain)
+
+
+def _setting(subject: Any) -> _Setting:
+    return _settings.get(subject, _Setting())
+
+
 def program(
     subject: Any, story: Iterable[Step], handles: int = 1, last: Sequence[str] = (), *, prints: bool = False
 ) -> list[str]:
@@ -75,10 +98,21 @@ def program(
     returns.
     """
     steps = list(story)
+    try:
+        return _program(subject, steps, handles, last, prints=prints)
+    except Exception as error:  # noqa: BLE001 - a finding must not get lost because it cannot be printed
+        post_internal_error(error, "while writing a reproducer")
+        return [
+            "# Fencepost could not write a reproducer. The steps were:",
+            *(f"# {it}" for _, it in lanes(subject, steps)),
+        ]
+
+
+def _program(subject: Any, steps: list[Step], handles: int, last: Sequence[str], *, prints: bool) -> list[str]:
     opened = range(max([handles, *(handle + 1 for handle, _ in lanes(subject, steps))]))
     lines = [line for handle in opened for line in opening(subject, handle)]
     begins, again, cuts = len(lines), _again(subject), [step for step in steps if isinstance(step, Cut)]
-    lines += getattr(getattr(subject, "STORAGE", None), "prepared", ())
+    lines += getattr(_setting(subject).storage, "prepared", ())
     shown = {each for step in steps if isinstance(step, Done) for each in step.call.arguments if type(each) is Ticket}
     for number, step in enumerate(steps, 1):
         made = _step(subject, step, shows=number == len(steps) and not last)
@@ -107,8 +141,10 @@ def opened_at_once(subject: Any, one: Done, other: Done) -> list[str]:
 
 
 def _with_imports(subject: Any, lines: list[str], *more: Any) -> list[str]:
+    if getattr(subject, "EFFECTS", None):
+        lines = ["stub_effects(EFFECTS)", *lines]
     names = names_in(ast.parse("\n".join(lines)))
-    used: Any = filter(None, [*more, tools.in_own_loop, tools.awaited, tools.cancelled])
+    used: Any = filter(None, [*more, effects.stub_effects, tools.in_own_loop, tools.awaited, tools.cancelled])
     there = {tool.__name__: tool.__module__.removesuffix(".program.tools") for tool in used}
     imported = [f"from {module} import {name}" for name, module in there.items() if name in names]
     return [*imported, *of_subject(subject, lines), *lines]
@@ -125,7 +161,9 @@ def with_versions(
         made.append((step.handle, printing(_step(subject, step._replace(handle=0), shows=shows))))
     for handle in sorted({step.handle for step in steps}):
         lines = [*opening(subject, 0), *(line for each, lines in made if each == handle for line in lines)]
-        begin = [*of_subject(subject, lines), *opening(subject, 0)]
+        stubs = ["import fencepost.program.effects", "fencepost.program.effects.stub_effects(EFFECTS)"]
+        stubs = stubs if getattr(subject, "EFFECTS", None) else []
+        begin = [*of_subject(subject, [*stubs, *lines]), *stubs, *opening(subject, 0)]
         begins += [f"{names[handle]} = python({versions[handle]!r})", *_there(names[handle], begin)]
     calls = [line for handle, lines in made for line in _there(names[handle], lines)]
     last = printing([*last]) if prints else last
@@ -152,7 +190,7 @@ def printing(program: list[str]) -> list[str]:
 def alone(program: Sequence[str]) -> list[str]:
     """The program for somebody who has no Fencepost: it brings along the tools that it would import."""
     ours = {line: found for line in program if (found := OURS.fullmatch(line))}
-    modules = [tools, *{import_module(f"fencepost{found[1]}") for found in ours.values() if found[1]}]
+    modules = [tools, resp, *{import_module(f"fencepost{found[1]}") for found in ours.values() if found[1]}]
     lines = brought(modules, [found[2] for found in ours.values()])
     own = [line for line in program if line not in ours]
     imports = [*takewhile(lambda line: line.startswith(("import ", "from ")), own)]
@@ -162,7 +200,7 @@ def alone(program: Sequence[str]) -> list[str]:
 def _step(subject: Any, step: Step, *, shows: bool = False) -> list[str]:
     """``shows``: what it does is what the program shows, an error too. After any other error, the program goes on."""
     if isinstance(step, str):
-        return [f"# {' '.join(step.split())[:100]}"]
+        return [f"# {shorten(step, 100)}"]
     if isinstance(step, Cut):
         return _cut(subject, step, shows=shows)
     lines = _call(subject, step, shows=shows)
@@ -213,7 +251,7 @@ def _printed(subject: Any, done: Done) -> list[str]:
 
 def _tool(subject: Any, cut: Cut) -> Callable[..., object] | None:
     """What does it on the storage of this subject; None if nothing happens there."""
-    return cut.tool if where(subject) == FILE else getattr(subject.STORAGE.tools, cut.tool.__name__, cut.tool)
+    return cut.tool if where(subject) == FILE else getattr(_setting(subject).storage.tools, cut.tool.__name__, cut.tool)
 
 
 def _again(subject: Any) -> list[str]:
@@ -223,13 +261,12 @@ def _again(subject: Any) -> list[str]:
 
 def opening(subject: Any, handle: int) -> list[str]:
     """The lines that open the handle of this number."""
-    path, *_ = parameters(subject.open)
-    return inlined(subject.open, {path: where(subject)}, result=_name(handle))
+    return inlined(function_of(subject, "open"), [where(subject)], result=_name(handle))
 
 
 def where(subject: Any) -> str:
     """What the system opens."""
-    return str(getattr(getattr(subject, "STORAGE", None), "name", FILE))
+    return str(getattr(_setting(subject).storage, "name", FILE))
 
 
 def _function(name: str, body: list[str]) -> list[str]:
@@ -260,8 +297,8 @@ def _awaits(lines: Iterable[str]) -> bool:
 
 
 def _closed(subject: Any, handle: int = 0) -> list[str]:
-    if inspect.isfunction(subject.close) and subject.close.__name__ == "close":
-        return inlined(subject.close, dict.fromkeys(parameters(subject.close), Name(_name(handle))))
+    if "close" in bindings(subject):
+        return inlined(function_of(subject, "close"), [Name(_name(handle))])
     return [line.format(_name(handle)) for line in [getattr(subject.close, "program", "{}.close()")] if line]
 
 
@@ -274,7 +311,12 @@ def lanes(subject: Any, story: Iterable[Step]) -> Iterator[tuple[int, str]]:
 
 def told(subject: Any, step: Step) -> str:
     """The step in one line, a call with its reply: the last that the library is asked."""
-    return _step(subject, step, shows=True)[-1].strip()
+    try:
+        return _step(subject, step, shows=True)[-1].strip()
+    except Exception as error:  # noqa: BLE001 - as in ``program``
+        post_internal_error(error, "while writing a call")
+        done = step.done if isinstance(step, Cut) else step
+        return done if isinstance(done, str) else f"{done.call}  # {replied(done.reply)}"
 
 
 def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
@@ -288,27 +330,28 @@ def _call(subject: Any, done: Done, *, shows: bool = False) -> list[str]:
         return _closed(subject)
     if call.function == "wait":
         return [f"time.sleep({call.arguments[0]})"]
-    function = getattr(subject, call.function)
-    arguments = [Name(each) if isinstance(each, Ticket) else each for each in call.arguments]
-    values = dict(zip(parameters(function), (Name(_name(done.handle)), *arguments), strict=False))
+    function = function_of(subject, call.function)
+    values = [Name(_name(done.handle)), *(_argument(subject, each) for each in call.arguments)]
     if reply is None and returns_nothing(function):
         return [f"{called(function, values)}  # None"] if shows else inlined(function, values)
     ticket = None if reply is None else call.ticket
-    whole = ticket and getattr(subject, "PLAIN", False)  # without a model, all that it returns is the ticket
+    whole = ticket and _setting(subject).plain  # without a model, all that it returns is the ticket
     lines = inlined(function, values, result=repr(ticket)) if whole else inlined(function, values, ticket=ticket)
-    busy = getattr(getattr(subject, "STORAGE", None), "busy", LOCKED.error)
+    busy = getattr(_setting(subject).storage, "busy", LOCKED.error)
     lines[-1] += f"  # {'got ' if call.ticket else ''}{f'raises {busy}' if reply == LOCKED else replied(reply)}"
     return lines
+
+
+def _argument(subject: Any, value: object) -> object:
+    """The value itself if its ``repr`` is a literal; otherwise an expression for it."""
+    if isinstance(value, Ticket):
+        return Name(value)
+    return value if can_be_written(value) else Name(source_of(subject, value))
 
 
 def replied(reply: object) -> str:
     """The reply, as the comment behind a call says it."""
     return f"raises {reply.error}{reply.message and f': {reply.message}'}" if isinstance(reply, Raised) else repr(reply)
-
-
-def line_of(function: Any) -> str:
-    """Where it is defined."""
-    return f"{Path(function.__code__.co_filename).name}:{function.__code__.co_firstlineno}"
 
 
 def mistake(subject: Any, error: BaseException) -> str:

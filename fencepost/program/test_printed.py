@@ -11,6 +11,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from fencepost.guard.environment import variables_for
 from fencepost.program.story import alone
 from fencepost.runner import Check, Result, Runner
 from fencepost.storage import postgres_server, redis_server
@@ -140,7 +141,7 @@ def shows(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shows]:
         text = "\n".join(alone(result.program)).replace("6379", str(redis.port))
         assert "fencepost" not in text
         command, folder = [sys.executable, "-I", "-c", text], tmp_path_factory.mktemp("program")
-        there = os.environ | {"PGHOST": str(postgres.folder), "PGUSER": "postgres"}
+        there = os.environ | variables_for(postgres.address)
         ran = subprocess.run(command, cwd=folder, env=there, capture_output=True, text=True, timeout=60, check=False)  # noqa: S603
         (seen,) = re.findall(r"there is (\d+), must be", result.headline)
         assert (ran.stdout.split()[-1:], ran.returncode) == ([seen], 0), "\n".join([*result.program, ran.stderr])

@@ -14,7 +14,7 @@ from fencepost.model.base import Call, Done, Raised, Ticket
 from fencepost.program.needs import needed
 from fencepost.program.story import Cut, alone, opened_at_once, program, told
 from fencepost.program.tools import while_written
-from fencepost.system.load import module_at
+from fencepost.system.source import module_at
 
 SUBJECT = '''
 import asyncio

@@ -36,22 +36,23 @@ class Technique(NamedTuple):
     whole: bool = False
     by_luck: bool = False
     in_scene: Callable[[Work, Scene], object] | None = None
+    injects: bool = True  # whether its calls get a fault or a rival
     adds_waits: bool = False  # a call that it disturbs may wait more often, as when it tries again
 
 
-_drawn = partial(Technique, prepare=lambda _: import_module("hypothesis"))
+_drawn = partial(Technique, injects=False, prepare=lambda _: import_module("hypothesis"))
 _whole = partial(Technique, explores=False, whole=True)
 TECHNIQUES: Mapping[str, Technique] = {
-    "answers": Technique(answers.answers, answers.parts),
+    "answers": Technique(answers.answers, answers.parts, injects=False),
     "blocked": Technique(blocked.blocked, in_scene=blocked.in_scene, adds_waits=True),
     "cancel": Technique(cancel, coroutines),
-    "clauses": Technique(clauses.clauses, clauses.parts, explores=False, first=True),
+    "clauses": Technique(clauses.clauses, clauses.parts, explores=False, first=True, injects=False),
     "interleave": Technique(interleave.interleave, races=True, in_scene=interleave.in_scene, adds_waits=True),
     "interrupt": Technique(interrupt.interrupt, interrupt.parts),
     "programs": _drawn(programs.programs, lambda _: [*"1234"], sequential=True),
-    "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True),
+    "replay": Technique(replay.replay, lambda _: replay.PARTS, sequential=True, first=True, injects=False),
     "threads": Technique(threads.threads, threads.parts),
-    "tidy": Technique(tidy.tidy, tidy.parts),
+    "tidy": Technique(tidy.tidy, tidy.parts, injects=False),
     "versions": _drawn(programs.versions, programs.pairs),
     "crowd": Technique(crowd.crowd, lambda _: [*"1234"], races=True, by_luck=True, in_scene=crowd.in_scene),
     "forks": Technique(forks.forks, forks.parts),

@@ -11,8 +11,9 @@ import os
 import sys
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 
+from fencepost.places import like_builtin
 from fencepost.storage.sql_time import Leading
 
 EVENTS = ("open", "os.mkdir", "os.rename", "os.scandir", "os.utime")
@@ -54,6 +55,7 @@ def _is_real(time_ns: int) -> bool:
 def _told(look: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
     """Takes the place of ``os.stat`` and the like."""
 
+    @like_builtin
     @functools.wraps(look)
     def stat(*arguments: Any, **options: Any) -> os.stat_result:
         found = look(*arguments, **options)
@@ -69,7 +71,7 @@ def _told(look: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
     for able in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
         if look in able:
             able.add(stat)
-    return stat
+    return cast("Callable[..., os.stat_result]", stat)
 
 
 def _notice(event: str, arguments: tuple[Any, ...]) -> None:

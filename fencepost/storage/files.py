@@ -19,12 +19,15 @@ from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
+from fencepost.errors import NoSystem
+from fencepost.guard.addresses import SCRATCH_PREFIX
+from fencepost.places import like_builtin
 from fencepost.storage import file_times
 from fencepost.storage.sqlite import connect_unwatched, overwrite
 
 ROOM = 512 * 2**20
-FOLDERS = "fencepost-check-"
-"""How the names of our own folders begin. Nobody else may use it: a folder that is not locked is deleted."""
+MEMORY = Path("/dev/shm")  # noqa: S108 - mkdtemp makes a folder of its own there
+MAX_STORAGE_BYTES = 32 * 2**20  # hundreds of snapshots are kept in memory, and one is restored for each trial
 ours: set[int] = set()
 """Processes that serve every check, and do not end with one."""
 until_the_end = contextlib.ExitStack()
@@ -71,13 +74,15 @@ def _hurried(lock: Callable[..., Any]) -> Callable[..., Any]:
     return locked
 
 
-fcntl.flock, fcntl.lockf = _hurried(fcntl.flock), _hurried(fcntl.lockf)
+fcntl.flock = like_builtin(_hurried(fcntl.flock))
+fcntl.lockf = like_builtin(_hurried(fcntl.lockf))
 
 
 class Files:
     """The files in a folder, whatever they are. SQLite's are whole once the last connection is closed or dead."""
 
     drivers = ("sqlite",)
+    kind = None  # of its server
 
     def path(self, folder: Path) -> str:
         """Where the system keeps its file, or its first one."""
@@ -92,6 +97,12 @@ class Files:
 
     def remove(self, folder: Path) -> None:
         """Leave nothing that is not in the folder."""
+
+    def keep_imported(self, folder: Path) -> None:
+        """Let every trial begin with what the import of the file has stored here: it does not know of these files."""
+
+    def wait_for_locks(self, folder: Path, timeout_ms: int) -> None:
+        """Until the next ``load``, new connections wait so long for a lock. For SQLite, see ``watch_connections``."""
 
     def recover(self) -> None:
         """Wait until it is there again, as after the death of a server: files are always there."""
@@ -122,19 +133,18 @@ class Files:
         """
         image: dict[str, Kept] = {}
         folders = [""]
+        size = 0
         for inside in folders:  # the list grows meanwhile
             with os.scandir(folder / inside) as entries:
                 for entry in entries:
                     name, state = inside + entry.name, entry.stat(follow_symlinks=False)
                     if stat.S_IFMT(state.st_mode) in KEPT_TYPES and not name.endswith(SHARED_MEMORY):
+                        size += state.st_size
+                        require_small(size)
                         content = _content(entry.path, state.st_mode)
                         image[name] = Kept(state.st_mode, content, state.st_mtime_ns, state.st_ino)
                         folders += [f"{name}/"] if stat.S_ISDIR(state.st_mode) else []
         return image
-
-    def environment(self, _folder: Path) -> Mapping[str, str]:
-        """How a worker finds the storage: a file is in its current folder."""
-        return {}
 
     def shift(self, _seconds: float) -> bool:
         """From now on, its clock is so much ahead, and goes on. Whether that is possible: SQLite's is Python's."""
@@ -183,6 +193,15 @@ class Files:
                 os.chmod(path, stat.S_IMODE(kept.mode))
             os.utime(path, ns=(kept.changed_ns, kept.changed_ns), follow_symlinks=False)
         file_times.begin(str(folder))
+
+
+def require_small(size: int) -> None:
+    """NoSystem if a storage of so many bytes is past the limit."""
+    if size > MAX_STORAGE_BYTES:
+        raise NoSystem(
+            f"the storage holds more than the limit of {MAX_STORAGE_BYTES // 2**20} MiB. Fencepost restores it for"
+            " each of thousands of trials: seed only the few rows that the operations need"
+        )
 
 
 @contextlib.contextmanager
@@ -264,20 +283,34 @@ def fault(file: str) -> str:
 
 
 @contextlib.contextmanager
-def own_folder() -> Iterator[Path]:
-    """A folder that nobody else uses: in memory if there is room. What a killed runner has left there goes."""
-    memory = Path("/dev/shm")  # noqa: S108 - mkdtemp makes a folder of its own there
-    parent = memory if memory.is_dir() and shutil.disk_usage(memory).free > ROOM else Path(tempfile.gettempdir())
-    for left in parent.glob(f"{FOLDERS}*"):
-        with contextlib.suppress(OSError), _locked(left):  # somebody uses it, or it is gone
-            _remove(left)
-    made = Path(tempfile.mkdtemp(prefix=f"new-{FOLDERS}", dir=parent))
+def own_folder(*, executable: bool = False) -> Iterator[Path]:
+    """A folder that nobody else uses: in memory if there is room. ``executable``: programs must run from it."""
+    parent = _scratch_parent(executable=executable)
+    sweep(parent)
+    made = Path(tempfile.mkdtemp(prefix=f"new-{SCRATCH_PREFIX}", dir=parent))
     folder = made.with_name(made.name.removeprefix("new-"))
     try:
         with _locked(made):  # before it has a name that others look for
             yield made.rename(folder)
     finally:
         _remove(folder)
+
+
+def _scratch_parent(*, executable: bool = False) -> Path:
+    parents = [Path(tempfile.gettempdir()), Path("/var/tmp")]  # noqa: S108 - as for MEMORY
+    if os.access(MEMORY, os.W_OK) and shutil.disk_usage(MEMORY).free > ROOM:
+        parents.insert(0, MEMORY)
+    for parent in parents:  # Docker and hardened hosts mount some of these noexec
+        if os.access(parent, os.W_OK) and not (executable and os.statvfs(parent).f_flag & os.ST_NOEXEC):
+            return parent
+    return parents[0]
+
+
+def sweep(parent: Path | None = None) -> None:
+    """Delete the folders that killed processes have left."""
+    for left in (parent or _scratch_parent()).glob(f"{SCRATCH_PREFIX}*"):
+        with contextlib.suppress(OSError), _locked(left):  # somebody uses it, or it is gone
+            _remove(left)
 
 
 @contextlib.contextmanager

@@ -14,28 +14,75 @@ import os
 import select
 import shutil
 import signal
+import socket
 import subprocess
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
+from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import psutil
 
 from fencepost.errors import NoSystem
-from fencepost.storage.files import ours
+from fencepost.guard.addresses import ServerKind, ServerURL, parse_option
+from fencepost.guard.rules import guard
+from fencepost.storage.files import ours, own_folder, until_the_end
 from fencepost.storage.sql_time import Leading
 
 PR_SET_PDEATHSIG, START_S = 1, 30
+LOOPBACK = "127.0.0.1"
+PORT_ATTEMPTS = 5
+LOG_LINES = 5
+PROBE_TIME_S = 10**9  # in 2001: no real clock says so
 LIBRARY = "vendor/libfaketime/src/libfaketime.so.1"
 LINE_WIDTH = 30
 INSTANT_NS = 1000  # the time between a statement and what comes before and after it: the smallest that PostgreSQL knows
+Started = TypeVar("Started")
 
 
-def given(kind: str) -> str:
-    """The URL of a server of this kind that others have started; nothing if none is named."""
-    url = os.environ.get("FENCEPOST_DATABASE", "")
-    return url.rstrip("/") if url.startswith(kind) else ""
+def given(kind: ServerKind) -> ServerURL | None:
+    """The server that ``--database`` names, if it is of this kind. NoSystem if its URL is not valid."""
+    text = os.environ.get("FENCEPOST_DATABASE", "")
+    if not text:
+        return None
+    url = parse_option("--database", text, ServerKind.POSTGRES, ServerKind.REDIS)
+    return url if url.kind is kind else None
+
+
+def on_a_free_port(start: Callable[[int], Started]) -> Started:
+    """Call ``start(port)``. Someone else may take the port before the server does, so a failure is retried."""
+    for _ in range(PORT_ATTEMPTS - 1):
+        try:
+            return start(_free_port())
+        except NoSystem as error:
+            if "in use" not in str(error):
+                raise
+    return start(_free_port())
+
+
+def _free_port() -> int:
+    with guard.trusted(), socket.create_server((LOOPBACK, 0)) as free:
+        return int(free.getsockname()[1])
+
+
+def last_log_lines(process: subprocess.Popen[bytes], folder: Path) -> str:
+    """Why a server has ended; empty while it runs."""
+    if process.poll() is None:
+        return ""
+    lines = (folder / "log").read_text(errors="replace").splitlines()
+    return " ".join(lines[-LOG_LINES:]) or f"it has ended with status {process.returncode}"
+
+
+@cache
+def _libfaketime() -> Path | None:
+    """A copy of the library where a server can load it: the server may be another user."""
+    found = importlib.util.find_spec("libfaketime")
+    if not found or not found.origin:
+        return None
+    folder = until_the_end.enter_context(own_folder(executable=True))
+    folder.chmod(0o755)
+    return Path(shutil.copy(Path(found.origin).parent / LIBRARY, folder))
 
 
 def connect_soon(connect: Callable[[], Any], *errors: type[Exception], why: Callable[[], str] = str) -> Any:
@@ -65,29 +112,33 @@ class ServerClock:
 
     def begin(self, folder: Path) -> None:
         """Servers that are started from now on read the time in this folder, if there is a libfaketime."""
-        found = importlib.util.find_spec("libfaketime")
-        if found and found.origin:
+        if _libfaketime():
             folder.chmod(0o755)  # the server may be another user
-            shutil.copy(Path(found.origin).parent / LIBRARY, folder)
             self.file = folder / "time"
             self.file.write_text(f"{'#':{LINE_WIDTH}}\n{'+0':{LINE_WIDTH}}\n")
             with self.file.open("r+b") as file:
                 self._text = mmap.mmap(file.fileno(), 0)  # shared with every copy of this process
 
-    def check(self, con: Any) -> None:
-        """Whether the server of this connection reads the file: the library may be one for other machines."""
+    def check(self, read_time: Callable[[], float]) -> None:
+        """Find out whether the server follows the file: the loader silently ignores a library that it cannot load."""
         if self.file:
-            self._write("0.0")
-            follows = con.execute("SELECT now() < '2000-01-01'").fetchone() == (True,)
+            self._write(f"{PROBE_TIME_S}.0")
+            follows = abs(read_time() - PROBE_TIME_S) < 1
             self._write("+0")
             self.file = self.file if follows else None
+
+    def is_loaded_by(self, pid: int) -> bool:
+        """The same for a server that caches its time, and so cannot be asked."""
+        regions = psutil.Process(pid).memory_maps(grouped=False)
+        return any(region.path == str(_libfaketime()) and "x" in region.perms for region in regions)
 
     def start(self, command: Sequence[str | Path], folder: Path, by: int = signal.SIGKILL, **options: Any) -> Any:
         """Start a server whose clock this is. Ctrl-C is not for it; once this process is gone, it gets the signal."""
         options["preexec_fn"] = lambda: ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, by)
+        options["env"] = os.environ | {"LC_ALL": "C"}  # the user's locale may not be installed
         if self.file:
-            options["env"] = os.environ | {
-                "LD_PRELOAD": str(self.file.with_name(Path(LIBRARY).name)),
+            options["env"] |= {
+                "LD_PRELOAD": str(_libfaketime()),
                 "FAKETIME_TIMESTAMP_FILE": str(self.file),
                 "FAKETIME_NO_CACHE": "1",
                 "FAKETIME_DONT_FAKE_MONOTONIC": "1",

@@ -8,25 +8,29 @@ import json
 import os
 import re
 import select
-import socket
 import sqlite3
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
 
-import psutil
 import psycopg
+from psycopg import sql
 
 from fencepost.errors import NoSystem
+from fencepost.guard.addresses import SCRATCH_PREFIX, ServerKind, ServerURL
+from fencepost.guard.rules import guard
 from fencepost.places import LOOK_S, reach
 from fencepost.program import postgres
-from fencepost.program.postgres import lock, relations, shut
+from fencepost.program.postgres import deafen, lock, relations, shut
 from fencepost.program.tools import ANSWER
+from fencepost.storage import postgres_server
+from fencepost.storage.files import require_small, until_the_end
 from fencepost.storage.own_server import Asked, clock
-from fencepost.storage.postgres_server import GIVEN, Unwatched, await_server, connected, pair, server
+from fencepost.storage.postgres_server import APPLICATION_NAME, Unwatched, address, await_server, connected
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import Watch
 from fencepost.storage.tables import Tables
@@ -34,16 +38,17 @@ from fencepost.storage.tables import Tables
 # ruff: noqa: S608 - the names of tables and columns are the system's own
 
 TOGETHER_S = 0.01
+SHORTEST_LOCK_TIMEOUT_MS = 5  # to PostgreSQL, 0 means no timeout
+SESSION_END_S = 2  # a backend ends a moment after its client has closed the connection
 EXPECT_ONE = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
 """What ANALYZE does if there is one row in each table; PostgreSQL's own tables have smaller numbers."""
-FORM = Path(__file__).with_name("postgres_form.sql").read_text()
+FORM = Path(__file__).with_name("postgres_form.sql").read_text(encoding="utf-8")
 NOW = r"(\b(now|(clock|statement|transaction)_timestamp)\s*\(\s*\)|\b(current_|local)(timestamp|time|date)\b)"
 RECKONS = re.compile(rf"[-+<>]\s*=?\s*{NOW}|{NOW}\s*[-+<>]", re.IGNORECASE)
 """What a statement says that compares something with the server's time, or works out another time."""
 
-OTHERS = """FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
-    AND backend_type = 'client backend'"""
-"""The sessions of everybody but us."""
+OTHERS = "FROM pg_stat_activity WHERE datname = %s AND pid <> pg_backend_pid() AND backend_type = 'client backend'"
+"""The sessions of everybody but us in a database."""
 
 _really_wait, _really_await = psycopg.Connection.wait, psycopg.AsyncConnection.wait
 
@@ -74,8 +79,11 @@ psycopg.Connection.wait = psycopg.AsyncConnection.wait = _wait  # type: ignore[m
 
 
 def _end_session() -> None:
+    """The connection may lead to an allowed server, where the same process number means another session."""
     with connected() as con:
-        con.execute("SELECT pg_terminate_backend(%s)", [Latest.process])
+        ours = "FROM pg_stat_activity WHERE pid = %s AND starts_with(datname, %s)"
+        if not con.execute(f"SELECT pg_terminate_backend(pid) {ours}", [Latest.process, APPLICATION_NAME]).fetchone():
+            raise ConnectionError("the session has ended already")
     select.select([Latest.con], [], [])  # until the client knows
 
 
@@ -109,6 +117,7 @@ class Rows(AbstractContextManager["Rows"]):
 
     def write(self, state: Any) -> None:
         """Put the database into this state, in one message."""
+        _require_ours(self.con, self.con.info.dbname)
         commands, values = ["BEGIN"], list[object]()
         for (table, form), rows in zip(self.tables.forms.items(), state, strict=True):
             names, key = ", ".join(form._fields), form._fields[0]
@@ -131,18 +140,23 @@ class Postgres:
 
     name, tools = postgres.URL, postgres
     """The address in the programs that are printed, and where they find their tools."""
-    is_ours = not GIVEN  # whether the server may be killed
-    Rows, pair, shift, drivers = Rows, staticmethod(pair), clock.shift, ("psycopg", "asyncpg")
+    kind = ServerKind.POSTGRES
+    Rows, shift, drivers = Rows, clock.shift, ("psycopg", "asyncpg")
     closed_errors = (Exception,)  # each driver has its own
     faults: Mapping[str, Callable[[], None]] = {
-        "the statement is lost": lambda: shut(Latest.con, socket.SHUT_RDWR),
-        "the answer is lost": lambda: shut(Latest.con, socket.SHUT_RD),
+        "the statement is lost": lambda: shut(Latest.con),
+        "the answer is lost": lambda: deafen(Latest.con),
         "the server ends the session": _end_session,
     }
     """What can happen to the connection that was used last."""
 
     def __init__(self) -> None:
-        server(with_clock=True)  # one for all processes that are copied from this one
+        address(with_clock=True)  # one for all processes that are copied from this one
+        self.is_ours = postgres_server.is_ours()  # whether the server may be killed
+        if not self.is_ours:
+            until_the_end.callback(_remove_all)
+        self.imported = Image()  # what the import of the file has stored
+        self.lock_timeout_ms = 0  # the setting of the database of ``con``
         self.con: psycopg.Connection[Any] | None = None
         os.register_at_fork(after_in_child=lambda: setattr(self, "con", None))  # two cannot use the same one
         self.made: dict[Sequence[str], str] = {}  # by its form: a database that can be copied
@@ -160,19 +174,40 @@ class Postgres:
         """The lines that a printed program needs behind its CREATE TABLE, so that its server expects the same."""
         return [f"psycopg.connect({self.name!r}, autocommit=True).execute({EXPECT_ONE!r})"] if self.expects_one else []
 
-    def path(self, folder: Path) -> str:
-        """The URL that the system opens. While a call is watched, to wait for a lock ends in an error."""
-        waits = "" if Watch.patience_ms is None else f"?options=-clock_timeout%3D{max(Watch.patience_ms, 5)}"
-        return f"{server()}/{self._name(folder)}{waits}"
+    @property
+    def pair(self) -> Callable[[], AbstractContextManager[Callable[[], None]]] | None:
+        """Starts a server with a standby. None if that server would lack what the import of the file has stored."""
+        return None if self.imported.form else postgres_server.pair
 
-    def environment(self, folder: Path) -> Mapping[str, str]:
-        url = self.path(folder)
-        parts = psycopg.conninfo.conninfo_to_dict(url)
-        parts["database"] = parts.pop("dbname")
-        return {"DATABASE_URL": url} | {f"PG{name.upper()}": str(part) for name, part in parts.items()}
+    def path(self, folder: Path) -> str:
+        """The URL that the system opens."""
+        return self._url(folder).text
+
+    def _url(self, folder: Path) -> ServerURL:
+        return replace(address(), database=self._name(folder))
 
     def _name(self, folder: Path) -> str:
-        return folder.parent.name.replace("-", "_")
+        return f"{APPLICATION_NAME}_{folder.parent.name.removeprefix(SCRATCH_PREFIX)}"
+
+    def keep_imported(self, folder: Path) -> None:
+        deadline = time.monotonic() + SESSION_END_S
+        while self.is_used(folder):
+            if time.monotonic() > deadline:
+                raise NoSystem(
+                    "its import leaves a connection to PostgreSQL open, which the forks of Fencepost cannot share:"
+                    " close it at the end of the file, as with engine.dispose() or connection.close()"
+                )
+            time.sleep(0.01)
+        if _form(self._connected(folder)):
+            self.imported = self.save(folder)
+        self.disconnect()
+
+    def wait_for_locks(self, folder: Path, timeout_ms: int) -> None:
+        """A setting of the database reaches every driver, and keeps the URL plain."""
+        if timeout_ms != self.lock_timeout_ms:
+            alter = sql.SQL("ALTER DATABASE {} SET lock_timeout = {}")
+            self._connected(folder).execute(alter.format(sql.Identifier(self._name(folder)), timeout_ms))
+            self.lock_timeout_ms = timeout_ms
 
     def save(self, folder: Path) -> Image:
         self.settle(folder)
@@ -185,6 +220,7 @@ class Postgres:
         for table in relations(con, "r"):
             with con.cursor().copy(f"COPY {table} TO STDOUT") as copy:
                 rows[table] = b"".join(map(bytes, copy))
+        require_small(sum(map(len, rows.values())))
         stands = "SELECT last_value, is_called FROM "
         return Image(form, rows, {name: con.execute(stands + name).fetchall()[0] for name in relations(con, "S")})
 
@@ -198,14 +234,21 @@ class Postgres:
         return image
 
     def load(self, folder: Path, image: Image | None, *, in_use: bool = False) -> None:
-        form, tables, sequences = image or Image()
-        if not self.con or _form(self.con) != form:
+        form, tables, sequences = image or self.imported
+        name = self._name(folder)
+        if not self.con or self.con.info.dbname != name or _form(self.con) != form:
             self.disconnect()
-            _copy(self.made.get(form, "template0"), self._name(folder))
-        lost = OTHERS + " AND state <> 'idle'" * in_use  # as by a cancelled task
-        self._connected(folder).execute(f"SELECT pg_terminate_backend(pid) {lost}")
+            _copy(self.made.get(form, "template0"), name)
+            self.lock_timeout_ms = 0
+        con = self._connected(folder)
+        _require_ours(con, name)
+        # While a call is watched, to wait for a lock ends in an error.
+        watched = Watch.patience_ms is not None
+        self.wait_for_locks(folder, max(Watch.patience_ms or 0, SHORTEST_LOCK_TIMEOUT_MS) if watched else 0)
+        lost = f"{OTHERS} AND state <> 'idle'" if in_use else OTHERS  # as by a cancelled task
+        con.execute(f"SELECT pg_terminate_backend(pid) {lost}", [name])
         self.settle(folder)
-        with (con := self._connected(folder)).transaction():
+        with con.transaction():
             con.execute("SET LOCAL session_replication_role = replica")  # no trigger is called, and no key looked up
             for table, rows in tables.items():
                 con.execute(f"DELETE FROM ONLY {table}")
@@ -214,12 +257,13 @@ class Postgres:
                         copy.write(rows)
             if self.expects_one:
                 con.execute(EXPECT_ONE)
-            for name, stands in sequences.items():
-                con.execute("SELECT setval(%s::regclass, %s, %s)", (name, *stands))
+            for sequence, stands in sequences.items():
+                con.execute("SELECT setval(%s::regclass, %s, %s)", (sequence, *stands))
 
     @contextlib.contextmanager
     def locked(self, folder: Path, *, writes: bool) -> Iterator[None]:
-        with Unwatched.connect(f"{server()}/{self._name(folder)}") as con:
+        with connected(self._name(folder)) as con, con.transaction():
+            _require_ours(con, self._name(folder))
             try:
                 lock(con, "EXCLUSIVE MODE NOWAIT" if writes else "ACCESS SHARE MODE NOWAIT")
             except psycopg.Error as error:
@@ -243,24 +287,26 @@ class Postgres:
     def remove(self, folder: Path) -> None:
         """Leave none of the databases that a check has made."""
         await_server()  # the check may have ended while it was recovering
-        with connected() as con:
-            mine = "SELECT datname FROM pg_database WHERE starts_with(datname, %s)"
-            for (name,) in con.execute(mine, [self._name(folder)]).fetchall():
-                con.execute(f'DROP DATABASE IF EXISTS "{name}" WITH (FORCE)')
+        _drop_all(self._name(folder))
 
     def settle(self, folder: Path) -> None:
         """Wait until nobody is at work: the server goes on for a moment for a process that was killed."""
-        while self._connected(folder).execute(f"SELECT 1 {OTHERS} AND state <> 'idle'").fetchone():
+        guard.use(self._url(folder), owns_server=self.is_ours)  # it is new after a load, and after a failover
+        while (
+            self._connected(folder).execute(f"SELECT 1 {OTHERS} AND state <> 'idle'", [self._name(folder)]).fetchone()
+        ):
             time.sleep(0.001)
         clock.settle()
 
     def is_used(self, folder: Path) -> bool:
         """Whether somebody else has a session."""
-        return self._connected(folder).execute(f"SELECT 1 {OTHERS}").fetchone() is not None
+        return self._connected(folder).execute(f"SELECT 1 {OTHERS}", [self._name(folder)]).fetchone() is not None
 
     def _connected(self, folder: Path) -> psycopg.Connection[Any]:
         """A connection that stays open."""
-        self.con = self.con or Unwatched.connect(f"{server()}/{self._name(folder)}", autocommit=True)
+        if not self.con:
+            self.con = connected(self._name(folder))
+            self.con.execute("SET lock_timeout = 0")  # that of the database is for the system
         return self.con
 
     def disconnect(self) -> None:
@@ -269,22 +315,52 @@ class Postgres:
             self.con = None
 
     def die(self) -> None:
-        """If one of its processes is killed, PostgreSQL ends them all, and begins anew from its log."""
-        with connected() as one, connected() as other:
-            psutil.Process(one.info.backend_pid).kill()
-            select.select([other], [], [])  # until this one is ended, too
+        postgres_server.crash()
 
     def recover(self) -> None:
         self.disconnect()
         await_server()
 
 
+def _require_ours(con: psycopg.Connection[Any], name: str) -> None:
+    """Ask the server where this connection leads before anything is destroyed there: a pooler may lead anywhere."""
+    ((actual,),) = con.execute("SELECT current_database()").fetchall()
+    if actual != name or not name.startswith(APPLICATION_NAME):
+        raise NoSystem(f"refusing to change database {actual}: Fencepost has not created it")
+
+
+def _drop(con: psycopg.Connection[Any], name: str) -> None:
+    if not name.startswith(APPLICATION_NAME):
+        raise NoSystem(f"refusing to drop database {name}: Fencepost has not created it")
+    con.execute(sql.SQL("DROP DATABASE IF EXISTS {} WITH (FORCE)").format(sql.Identifier(name)))
+
+
+def _drop_all(prefix: str) -> None:
+    with connected() as con:
+        for (name,) in con.execute(
+            "SELECT datname FROM pg_database WHERE starts_with(datname, %s)", [prefix]
+        ).fetchall():
+            _drop(con, name)
+
+
+def _remove_all() -> None:
+    """Leave nothing of this run on the user's server. A killed check may still be creating a database there."""
+    with connected() as con:
+        others = "FROM pg_stat_activity WHERE application_name = %s AND pid <> pg_backend_pid()"
+        con.execute(f"SELECT pg_terminate_backend(pid, %s) {others}", [SESSION_END_S * 1000, APPLICATION_NAME])
+    _drop_all(APPLICATION_NAME)
+
+
 def _copy(old: str, new: str) -> None:
     """Make a new database of an old one, in the place of one that has its name."""
     with connected() as con:
-        con.execute(f'DROP DATABASE IF EXISTS "{new}" WITH (FORCE)')
-        strategy = "STRATEGY FILE_COPY" if con.info.server_version >= 150_000 else ""
-        con.execute(f'CREATE DATABASE "{new}" TEMPLATE "{old}" {strategy}')
+        _drop(con, new)
+        strategy = sql.SQL("STRATEGY FILE_COPY" if con.info.server_version >= 150_000 else "")
+        create = sql.SQL("CREATE DATABASE {} TEMPLATE {} {}")
+        try:
+            con.execute(create.format(sql.Identifier(new), sql.Identifier(old), strategy))
+        except psycopg.errors.InsufficientPrivilege as error:
+            raise NoSystem(f"--database needs a superuser: {error}") from None
 
 
 def _form(con: psycopg.Connection[Any]) -> Sequence[str]:

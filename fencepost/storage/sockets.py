@@ -1,25 +1,27 @@
 """Watches what a client says to a server of our own, whatever library it is: at the sockets of Python."""
 
+import _socket
 import mmap
-import select
 import socket
 import sys
 from collections.abc import Callable
 from typing import Any
 
-from fencepost.errors import NoSystem
-from fencepost.program.network import command, hang_up, sending
+from fencepost.guard.addresses import Endpoint
+from fencepost.guard.rules import guard
+from fencepost.program.network import hang_up, send_all, sending
 
-SENDS = _send, _ = socket.socket.send, socket.socket.sendall
+SENDS = socket.socket.send, socket.socket.sendall
 
 
 class Watch:
-    """``port``: that of the server. ``seen``: whether anything was sent to it by this process or a copy. ``sending``
+    """``server``: where it listens. ``seen``: whether anything was sent to it by this process or a copy. ``sending``
     gets each packet, and says what is sent in its place. ``latest``: the line on which the system has asked last.
     ``loses``: whether the answer to that packet is not to arrive.
     """
 
-    port, seen = 0, mmap.mmap(-1, 1)
+    server: Endpoint | None = None
+    seen = mmap.mmap(-1, 1)
     sending: Callable[[bytes], bytes]
     latest: Any = None
     loses = False
@@ -33,25 +35,21 @@ def answers(function: Any) -> bool:
 
 
 def say(line: socket.socket, data: bytes) -> None:
-    """Send all of it, also on a line that does not wait."""
-    while data:
-        select.select([], [line], [])
-        data = data[_send(line, data) :]
+    """Send all of it, unseen by this module and by the guard."""
+    send_all(line, data, _socket.socket.send)
 
 
 def _is_watched(line: Any) -> bool:
     try:
-        return Watch.port > 0 and line.getpeername()[1:2] == (Watch.port,)  # some have no port
+        peer = line.getpeername()
     except (AttributeError, OSError):  # it is no socket, or not connected
         return False
+    return bool(Watch.server and isinstance(peer, tuple) and Watch.server.covers(Endpoint(*peer[:2])))
 
 
 def _instead(line: socket.socket, packet: bytes) -> bool:
-    """Whether it has sent this, or something else in its place. NoSystem if another Redis would get a command."""
+    """Whether it has sent this, or something else in its place. What goes to another server is left to the guard."""
     if not _is_watched(line):
-        if Watch.port and command(packet):
-            host, port, *_ = line.getpeername()
-            raise NoSystem(f"it talks to the Redis server at {host}:{port}, and not to the URL that open gets")
         return False
     Watch.latest, Watch.loses, Watch.seen[:1] = line, False, b"\1"
     say(line, Watch.sending(packet))
@@ -63,5 +61,16 @@ def _instead(line: socket.socket, packet: bytes) -> bool:
     return True
 
 
+def _connect(line: socket.socket, address: Any) -> None:
+    """A client that was given ``REDIS_URL`` during the import reaches the server of the current check."""
+    if guard.import_storage and isinstance(address, tuple):
+        storage = guard.redirection(Endpoint(*address[:2]), guard.import_storage.database)
+        if storage and storage.port != address[1]:
+            address = (address[0], storage.port, *address[2:])
+    _really_connect(line, address)
+
+
+_really_connect = socket.socket.connect
+socket.socket.connect = _connect  # type: ignore[method-assign, assignment]
 _always = sending(_instead)
 _always.__enter__()

@@ -17,7 +17,7 @@ from functools import lru_cache, partial
 from sqlite3 import Connection
 from typing import Any
 
-from fencepost.places import OURS, here, reach, replaced, watch_this_thread
+from fencepost.places import OURS, here, like_builtin, reach, replaced, watch_this_thread
 from fencepost.program.tools import is_data
 from fencepost.storage.sql_time import follow_python
 
@@ -161,6 +161,6 @@ def _opened(event: str, arguments: tuple[Any, ...]) -> None:
 JOURNAL = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?journal_mode\s*[=(]\s*['\"]?(\w+)", re.IGNORECASE)
 threading.Thread.start = _start  # type: ignore[assignment, method-assign]
 FACTORY_INDEX, _is_data = 5, lru_cache(is_data)
-sqlite3.connect = sqlite3.dbapi2.connect = _connect
+sqlite3.connect = sqlite3.dbapi2.connect = like_builtin(_connect)
 sqlite3.Connection = sqlite3.dbapi2.Connection = _Connection  # type: ignore[misc]  # some libraries call it themselves
 sys.addaudithook(_opened)

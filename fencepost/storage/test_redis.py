@@ -10,12 +10,14 @@ import pytest
 
 from fencepost.errors import NoSystem
 from fencepost.model.base import Call
+from fencepost.program.resp import packed
 from fencepost.program.story import alone
 from fencepost.runner import Check, Result, Runner
-from fencepost.storage import redis_server, sockets
+from fencepost.storage import redis_given, redis_server, sockets
 from fencepost.storage.own_server import ServerClock
 from fencepost.storage.redis import _hurried
-from fencepost.storage.redis_server import GivenServer, Refused, Server, packed
+from fencepost.storage.redis_given import GivenServer
+from fencepost.storage.redis_server import Refused, Server
 from fencepost.system.instance import Instance
 from fencepost.system.load import System, load
 
@@ -41,6 +43,16 @@ def put(q, job): pass
 def claim(q): pass
 def lend(q): q.set("book", "ann", ex=60)
 def lent(q): return q.exists("book")
+"""
+RETRIES = """
+import redis
+def open(url): return redis.Redis.from_url(url)
+def put(q):
+    try:
+        q.rpush("jobs", "x" * 10_000)
+    except redis.ConnectionError:
+        q.rpush("jobs", "x" * 10_000)
+def left(q): return q.llen("jobs")
 """
 FORGETFUL = """
 import asyncio
@@ -102,6 +114,7 @@ def test_a_client_that_nobody_sees_is_not_tried(tmp_path: Path) -> None:
     for result in judged(tmp_path, UNSEEN, *((name, part) for name in TECHNIQUES[1:] for part in ("add", "count"))):
         assert result.headline == "its client does not use the sockets of Python"
         assert result.did.keys() <= {"of", "situations"}
+        assert result.unseen_drivers == ["this Redis client"]
 
 
 def test_a_script_is_made_whole(tmp_path: Path) -> None:
@@ -125,6 +138,19 @@ def test_a_script_is_made_whole(tmp_path: Path) -> None:
 def test_a_command_waits_for_a_moment_only(command: list[object], hurried: list[object] | None) -> None:
     hurried = hurried or [10 if word == 5000 else word for word in command]
     assert _hurried(packed(command)) == packed(hurried)
+
+
+def test_each_command_of_a_pipeline_keeps_its_other_words():
+    before = [["BRPOP", "jobs", 1], ["SET", "limit", 500], ["SET", "a", "x\r\nBLOCK"], ["BLPOP", "b", 5]]
+    after = [["BRPOP", "jobs", 0.01], ["SET", "limit", 500], ["SET", "a", "x\r\nBLOCK"], ["BLPOP", "b", 0.01]]
+    assert _hurried(b"".join(map(packed, before))) == b"".join(map(packed, after))
+
+
+def test_a_large_value_is_sent_twice_if_its_answer_is_lost(tmp_path, server):
+    """redis-py sends a value of more than 6,000 bytes in a piece of its own."""
+    (result,) = judged(tmp_path, RETRIES, ("server", "put"), effort=0.2)
+    assert "unanswered(call, 1)" in result.program, result
+    assert shows(result, server), result.program
 
 
 def test_what_was_answered_is_there_after_the_server_has_died(server: Server) -> None:
@@ -155,7 +181,7 @@ def test_the_server_of_others_is_left_as_it_was(
 
 
 def test_a_file_that_talks_to_another_server_is_told_so(tmp_path: Path, server: Server) -> None:
-    with pytest.raises(NoSystem, match="and not to the URL that open gets"):
+    with pytest.raises(NoSystem, match=f"refused a connection to Redis at 127.0.0.1:{server.port}"):
         judged(tmp_path, WRONG.read_text().replace("from_url(url", f"from_url('redis://127.0.0.1:{server.port}'"))
     assert server.con.ask(["INFO", "keyspace"]) == [b"# Keyspace\r\n"]
 
@@ -163,22 +189,21 @@ def test_a_file_that_talks_to_another_server_is_told_so(tmp_path: Path, server: 
 def test_a_server_that_cannot_be_used_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(redis_server, "SETTINGS", ("--cluster-enabled", "yes", *redis_server.SETTINGS))
     server = Server(tmp_path)
-    monkeypatch.setenv("FENCEPOST_DATABASE", f"redis://127.0.0.1:{server.port}")
     with pytest.raises(NoSystem, match="part of a cluster"):
-        GivenServer()
-    monkeypatch.setattr(redis_server, "OLDEST", 99)
+        GivenServer(server.url)
+    monkeypatch.setattr(redis_given, "OLDEST_VERSION", 99)
     with pytest.raises(NoSystem, match="older than Redis 99"):
-        GivenServer()
+        GivenServer(server.url)
     server.con.ask(["CONFIG", "SET", "requirepass", "secret"])
     with pytest.raises(NoSystem, match="NOAUTH"):
-        GivenServer()
+        GivenServer(server.url)
     server.die()
 
 
 @pytest.fixture
 def library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[System]:
     """A system on a server that no other test uses."""
-    monkeypatch.setattr(sockets.Watch, "port", 0)
+    monkeypatch.setattr(sockets.Watch, "server", None)
     (tmp_path / "mine.py").write_text(LENT)
     yield (system := load(tmp_path / "mine.py"))
     system.storage.server.die()

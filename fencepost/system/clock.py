@@ -4,6 +4,7 @@ Only Python's clocks are set here, by ``time_machine``. Those of databases and f
 """
 
 import contextlib
+import functools
 import sys
 import threading
 import time
@@ -11,7 +12,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from fencepost.places import replaced, wait_for_others
+from fencepost.places import like_builtin, replaced, wait_for_others
 from fencepost.storage import file_times
 from fencepost.storage.sql_time import Leading
 
@@ -33,7 +34,14 @@ class _Sleep(threading.local):
 
 
 _really_sleep, _here = time.sleep, _Sleep()
-time.sleep = lambda seconds: (_here.instead or _really_sleep)(seconds)  # type: ignore[arg-type]  # noqa: PLW0108
+
+
+@functools.wraps(_really_sleep)
+def _sleep(seconds: float) -> None:
+    (_here.instead or _really_sleep)(seconds)
+
+
+time.sleep = like_builtin(_sleep)
 
 
 def hurry(loop: Any, call: Any) -> None:

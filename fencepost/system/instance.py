@@ -17,11 +17,15 @@ from pathlib import Path
 from typing import Any, Self
 
 from fencepost.errors import NoSystem, TimeUp, Wrong
+from fencepost.guard.callers import raising_line
+from fencepost.guard.rules import guard
 from fencepost.model.base import LOCKED, NO_REPLY, Call, Done, Raised, Ticket, follow, one_by_one, steps
 from fencepost.model.explore import Scene, way
 from fencepost.places import OURS, here, looking, replaced, wait_for_others, watch_this_thread, watched
 from fencepost.program import story
+from fencepost.program.functions import awaits, function_of
 from fencepost.program.tools import cancelled
+from fencepost.program.values import Example
 from fencepost.storage.files import fingerprint
 from fencepost.storage.sql_time import Leading
 from fencepost.storage.sqlite import let_threads_share, watch_connections
@@ -29,12 +33,12 @@ from fencepost.system.clock import START, Clock
 from fencepost.system.load import System
 from fencepost.system.loops import Loops
 from fencepost.system.stopwatch import under_way
-from fencepost.system.undisturbed.examples import Example
 from fencepost.system.undisturbed.plain import plain
+from fencepost.text import shorten
 
-BUSY = re.compile(r"is locked|lock timeout|used memory > 'maxmemory'")
+BUSY = re.compile(r"database (table |schema )?is locked|due to lock timeout|used memory > 'maxmemory'")
 """How SQLite, PostgreSQL and Redis say "not now", whatever error a library makes of it."""
-REUSED = "on the handle of an earlier trial, "
+MESSAGE_WIDTH = 100
 LOOP = "different (event )?loop|event loop is closed|no running event loop|from async context|got bad yield"
 """How Python says that something of one event loop is used elsewhere, and how Trio says that this is not its own."""
 _text = cache(str)
@@ -68,6 +72,7 @@ class Instance:
         """
         self.keeps = self.reused = False  # whether handles may stay open between trials, and whether they did
         self.observes = hasattr(system.subject, "observe")  # if not, it is asked the probes of its model
+        self.is_baseline = False  # whether it only finds out what the system does without faults
         self.process = 0  # that which uses the handles: a copy of it calls ``forked`` first
         self.tickets: dict[Ticket, object] = {}
         self.snapshots, self.states = dict[tuple[Call, ...], Snapshot](), dict[tuple[Call, ...], set[Any]]()
@@ -81,13 +86,22 @@ class Instance:
         self.system.begin()
         watch_connections(patience_ms=0, sets_time=hasattr(self.system.model, "wait"))
         self.clock = Clock()
-        self.load(Snapshot())
-        self.handle()
-        self.snapshots[()] = self.save()
+        try:
+            self.load(Snapshot())
+            self.handle()
+            self.snapshots[()] = self.save()
+        except BaseException:
+            self._stop_watching()
+            raise
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        try:
+            self.close()
+        finally:
+            self._stop_watching()
+
+    def _stop_watching(self) -> None:
         self.clock.go_on()
         watch_connections(None)
 
@@ -184,13 +198,19 @@ class Instance:
             raise
         except Exception as error:  # noqa: BLE001 - whatever it is, nobody has a reason for it
             self._own(error)
+            problem = f"raises {type(error).__name__}: {shorten(str(error), 3 * MESSAGE_WIDTH)} ({raising_line(error)})"
+            if self.is_baseline or not (self.snapshots or self.system.solution):
+                raise NoSystem(f"open({self.path!r}) {problem}", [self._storage_hint()]) from None
             program = story.program(self.system.subject, [], handles=number + 1)
-            opening = story.opening(self.system.subject, number)[-1]
-            headline = f"{opening} raises {type(error).__name__}({error}), must not"
+            headline = f"open({story.where(self.system.subject)!r}) {problem}"
             raise Wrong(headline, program).having(operation="open") from None
 
+    def _storage_hint(self) -> str:
+        given = f"the URL of a {self.system.storage.kind} server" if self.system.storage.kind else "the path of a file"
+        return f"# open() was given {given}. To choose, set STORAGE = 'files', 'postgresql' or 'redis'."
+
     def under_way(self, call: object) -> under_way:
-        return under_way(f"{REUSED * self.reused}{_text(call) if self.system.solution else call}")
+        return under_way(_text(call) if self.system.solution else str(call), on_reused_handle=self.reused)
 
     def open_two(self) -> int:
         """Open the first two handles; how many places the first one has come to meanwhile."""
@@ -212,11 +232,12 @@ class Instance:
         number = 0 if self.system.alone else number
         if number not in self.handles:
             with self.under_way("open('queue.db')"):
-                handle, waits = (function := self.system.subject.open)(self.path), self.system.waits("open")
-                handle = self.handles[number] = self.loops.awaited(handle) if waits else handle
+                function = function_of(self.system.subject, "open")
+                handle = function(self.path)
+                handle = self.handles[number] = self.loops.awaited(handle) if function.is_coroutine else handle
             must = inspect.isawaitable(handle) and not type(handle).__module__.startswith("redis.")  # those need not
-            if waits and must and not self.snapshots and "await" not in inspect.getsource(function):
-                raise NoSystem(f"{story.line_of(function)}: open returns something that must be awaited there")
+            if function.is_coroutine and must and not self.snapshots and not awaits(function):
+                raise NoSystem(f"{function.line}: open returns something that must be awaited there")
             self.process = os.getpid()
         elif self.system.forks and self.process != os.getpid() and hasattr(self.system.subject, "forked"):
             self.process = os.getpid()
@@ -290,7 +311,7 @@ class Instance:
             raise
         except BaseException as error:  # noqa: BLE001 - whatever it is, it is a reply
             return self._failed(error, outside)
-        return self._replied(call, reply)
+        return without_ticket(self.system, call, reply, self.tickets)
 
     def disturbed(
         self, tool: Any, moments: Sequence[int], call: Call, others: Sequence[Call], patience_s: float = 0, on: int = 0
@@ -324,13 +345,11 @@ class Instance:
             reply = await self._begun(call, opened)
         except Exception as error:  # noqa: BLE001 - as above
             return self._failed(error, None)
-        return self._replied(call, reply)
+        return without_ticket(self.system, call, reply, self.tickets)
 
     def _begun(self, call: Call, opened: Any) -> Any:
         """What its function returns at once."""
-        arguments = [self.tickets[each] if isinstance(each, Ticket) else each for each in call.arguments]
-        arguments = [copy.deepcopy(each.value) if isinstance(each, Example) else each for each in arguments]
-        return getattr(self.system.subject, call.function)(opened, *arguments)
+        return function_of(self.system.subject, call.function)(opened, *arguments_of(call, self.tickets))
 
     def _failed(self, error: BaseException, outside: BaseException | None) -> object:
         """The error as a reply. ``outside``: what we are handling is no cause of it."""
@@ -339,23 +358,7 @@ class Instance:
         told = causes(error) if not self.system.solution or isinstance(error, sqlite3.Error) else [error]
         if any(BUSY.search(str(each)) for each in takewhile(lambda each: each is not outside, told)):
             return LOCKED
-        return Raised(type(error).__name__, " ".join(str(error).split())[:100])
-
-    def _replied(self, call: Call, reply: Any) -> object:
-        """The reply without its ticket, which is kept."""
-        if any(map(inspect.isawaitable, reply if isinstance(reply, tuple) else [reply])):
-            line = story.line_of(getattr(self.system.subject, call.function))
-            raise NoSystem(f"{line}: {call.function} returns something that must be awaited: write await before it")
-        if self.system.plain:
-            if call.ticket is not None and reply:
-                self.tickets[call.ticket] = reply
-            return plain(reply)
-        if call.ticket is not None and reply is not None:
-            if not isinstance(reply, tuple) or len(reply) != 2:
-                line = story.line_of(getattr(self.system.subject, call.function))
-                raise NoSystem(f"{line}: {call.function} must return None or (reply, ticket); it returns {reply!r}")
-            reply, self.tickets[call.ticket] = reply
-        return reply
+        return Raised(type(error).__name__, shorten(str(error), MESSAGE_WIDTH))
 
     def observe(self) -> Any:
         """What is there now, for a handle that has had no part in it; the storage is of no use afterwards."""
@@ -375,7 +378,7 @@ class Instance:
             self.rows = self.rows or self.system.tables.at(self.path)
             seen = self.rows.read()
         elif self.observes:
-            with self.under_way("observe('queue.db')"):
+            with self.under_way("observe('queue.db')"), guard.setup():
                 seen = self.loops.awaited(self.system.subject.observe(self.path))
                 seen = plain(seen) if self.system.plain else seen
         else:
@@ -391,6 +394,29 @@ class Instance:
             ways = ((step, replies) for before, replies in possible for step in steps(self.system.model, before, call))
             possible = [(after, (*replies, reply)) for (after, reply), replies in ways]
         return [replies for _, replies in possible]
+
+
+def arguments_of(call: Call, tickets: Mapping[Ticket, object]) -> list[object]:
+    """The values that the real function gets after the handle."""
+    arguments = [tickets[each] if isinstance(each, Ticket) else each for each in call.arguments]
+    return [copy.deepcopy(each.value) if isinstance(each, Example) else each for each in arguments]
+
+
+def without_ticket(system: System, call: Call, reply: Any, tickets: dict[Ticket, object]) -> object:
+    """The reply as the model knows it. What the call has handed out is added to ``tickets``."""
+    if any(map(inspect.isawaitable, reply if isinstance(reply, tuple) else [reply])):
+        line = function_of(system.subject, call.function).line
+        raise NoSystem(f"{line}: {call.function} returns something that must be awaited: write await before it")
+    if system.plain:
+        if call.ticket is not None and reply:
+            tickets[call.ticket] = reply
+        return plain(reply)
+    if call.ticket is not None and reply is not None:
+        if not isinstance(reply, tuple) or len(reply) != 2:
+            line = function_of(system.subject, call.function).line
+            raise NoSystem(f"{line}: {call.function} must return None or (reply, ticket); it returns {reply!r}")
+        reply, tickets[call.ticket] = reply
+    return reply
 
 
 def causes(error: BaseException | None) -> Iterator[BaseException]:

@@ -1,29 +1,36 @@
 """A whole worker as a system: what its file says, and the program that runs it without Fencepost."""
 
-import inspect
 import math
 import os
 import shlex
 import shutil
 import signal
 import sys
+from importlib.util import decode_source
 from pathlib import Path
 from typing import Any
 
 from fencepost.errors import NoSystem
+from fencepost.guard.environment import URL_VARIABLES
+from fencepost.guard.rules import guard
 from fencepost.model.base import Model
-from fencepost.program import deployment, inside, network
+from fencepost.program import deployment, effects, inside, network, resp
 from fencepost.program.needs import brought
+from fencepost.system.options import Options
 
 PROMISES = {"at least once": (1, math.inf), "at most once": (0, 1), "exactly once": (1, 1)}
 """How often a job may be done."""
-SITE = """from fencepost.program.inside import *
+SITE = """from fencepost.guard import install_in_worker
+install_in_worker({storage!r}, owns_server={owns_server})
+from fencepost.guard.imports import when_imported
+from fencepost.program.inside import *
 from fencepost.storage.sqlite import watch_connections
 from fencepost.system import clock  # it imports time_machine quickly
 from fencepost.chaos.idle import Waits, follow
 watch_connections(None, sets_time=True)
 follow(Waits(os.path.dirname(__file__)))
-"""
+{late_drivers}
+begin({file!r}, {path}, {drivers}, package={package!r})"""
 SCRIPT = """if __name__ == 'sitecustomize':  # as each process of the worker starts
     begin(str(Path(__file__).with_name('{0}.py')), [], {drivers})
 else:
@@ -50,16 +57,16 @@ class Jobs(Model):
         techniques, promise = [*deployment.EVENTS, "together"], getattr(subject, "PROMISE", {})
         given = promise if isinstance(promise, dict) else dict.fromkeys(techniques, promise)
         self.promises = dict.fromkeys(techniques, "at least once") | given
-        lease_s, stop = getattr(subject, "LEASE_S", 3600), getattr(subject, "STOP", signal.SIGTERM)
-        effects, command = getattr(subject, "EFFECTS", ()), getattr(subject, "WORKER", "python")
-        plain = isinstance(effects, list | tuple | set) and all(map(inspect.isfunction, effects))
+        options = Options(subject)
+        options.effects()
+        lease_s, stop = options.seconds("LEASE_S", 3600) or 0, getattr(subject, "STOP", signal.SIGTERM)
+        command = getattr(subject, "WORKER", "python")
         choices = ", ".join(map(repr, PROMISES))
         for is_right, mistake in (
             (hasattr(subject, "put"), "it defines no put(job), which puts a job in"),
             *((each in techniques, f"PROMISE: there is no technique {each}") for each in given),
             *((str(each) in PROMISES, f"PROMISE is one of {choices}, not {each!r}") for each in given.values()),
-            (plain and not any(each.__closure__ for each in effects), "EFFECTS is a list of plain functions"),
-            (isinstance(lease_s, int | float) and 0 <= lease_s < 1e9, "LEASE_S is a number of seconds"),
+            (lease_s < 1e9, "LEASE_S must be a number of seconds below 1e9"),
             (stop in [*signal.Signals], "STOP is a signal, such as signal.SIGINT"),
             (isinstance(command, str) and command.strip(), "WORKER is a command, such as 'rq worker'"),
         ):
@@ -68,7 +75,16 @@ class Jobs(Model):
         self.folders = [str(path.parent), os.getcwd()]
         self.settings = path.stem, self._command(command) if hasattr(subject, "WORKER") else [], lease_s, int(stop)
         self.drivers = ", ".join(f"in_{name}" for name in storage.drivers if name != "asyncpg" or name in sys.modules)
-        self.site = f"{SITE}begin({str(path)!r}, {sys.path}, {self.drivers})"
+        imports_asyncpg_later = "asyncpg" in storage.drivers and "asyncpg" not in sys.modules
+        self.site = SITE.format(
+            storage=guard.storage.text if storage.kind and guard.storage else "",
+            owns_server=getattr(storage, "is_ours", False),
+            late_drivers="when_imported('asyncpg', lambda _: in_asyncpg())" if imports_asyncpg_later else "",
+            file=str(path),
+            path=sys.path,
+            drivers=self.drivers,
+            package=subject.__package__,
+        )
         os.environ["PYTHONPATH"] = f"{Path(__file__).parents[2]}:{os.environ.get('PYTHONPATH', '')}"
         if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):  # as in many containers: each start would take seconds
             os.environ["PYTHONPYCACHEPREFIX"] = str(home.with_name("compiled"))
@@ -92,13 +108,16 @@ class Jobs(Model):
 
     def script(self, jobs: str, *steps: str) -> list[str]:
         """A program that puts in these jobs and takes these steps; the user's file is in it."""
-        text = inspect.getsource(self.subject).replace("from fencepost import did", "from sitecustomize import did")
+        text = decode_source(Path(self.subject.__file__).read_bytes())
+        text = text.replace("from fencepost import did", "from sitecustomize import did")
         file = f"r'''{text}'''" if "'''" not in text else repr(text)
         name, command, *more = self.settings
-        words = str(command).replace(os.environ.get("REDIS_URL", "$REDIS_URL"), "$REDIS_URL")
+        words = str(command)
+        for variable in URL_VARIABLES.values():
+            words = words.replace(os.environ.get(variable) or f"${variable}", f"${variable}")
         lines = "\n        ".join(steps)
         main = SCRIPT.format(name, words, *more, drivers=self.drivers, jobs=jobs, steps=lines).splitlines()
-        server = "".join(f", and {each} of an empty database" for each in [*self.storage.environment(self.home)][:1])
+        server = f", and {URL_VARIABLES[self.storage.kind]} of an empty database" if self.storage.kind else ""
         head = [f"# Save this as a file. It needs the packages psutil and time-machine{server}.", "import tempfile"]
-        tools = brought([network, inside, deployment], [*main, "call, did"])
+        tools = brought([effects, resp, network, inside, deployment], [*main, "call, did"])
         return [*head, *tools, *f"FILE = {file}".splitlines(), *main]

@@ -7,6 +7,7 @@ import contextlib
 import os
 import pickle
 import tempfile
+import traceback
 from collections.abc import Callable, Mapping
 from multiprocessing import Pipe
 from multiprocessing.connection import Connection
@@ -29,7 +30,7 @@ class Process(contextlib.AbstractContextManager["Process"]):
                 self.pipe.close()
                 work(theirs)
             except Exception as error:  # noqa: BLE001 - whatever it is, ``hear`` raises it
-                theirs.send(error)
+                theirs.send(_sendable(error))
             finally:
                 os._exit(0)
         theirs.close()
@@ -54,6 +55,13 @@ class Process(contextlib.AbstractContextManager["Process"]):
         tickets |= new
         return reply
 
+    def is_running(self) -> bool:
+        """Only the process that has started it can ask this."""
+        try:
+            return os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
+        except ChildProcessError:
+            return False
+
     def kill(self) -> None:
         """SIGKILL, and wait until it is gone: then its locks are too."""
         with contextlib.suppress(ChildProcessError, psutil.NoSuchProcess):  # gone: another one may have its number
@@ -62,6 +70,17 @@ class Process(contextlib.AbstractContextManager["Process"]):
                 os.waitpid(self.pid, 0)
         clear()  # its call has not returned, but nobody waits for it
         self.pipe.close()
+
+
+def _sendable(error: Exception) -> Exception:
+    """The error with its traceback, which pickling drops. One that could not be sent would look like a killed call."""
+    text = "".join(traceback.format_exception(error))
+    try:
+        error = pickle.loads(pickle.dumps(error))  # noqa: S301 - our own
+    except Exception:  # noqa: BLE001 - objects may raise anything here
+        error = RuntimeError(f"{type(error).__name__}: {error}")
+    error.add_note(f"In the forked process:\n{text}")
+    return error
 
 
 def move_into(folder: os.PathLike[str]) -> None:

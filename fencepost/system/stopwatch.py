@@ -6,21 +6,35 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 from struct import Struct
+from typing import NamedTuple
 
 MOST = 0.9  # at most this share of the time counts as waiting: so a call that hangs is told on any machine
-_FORM = Struct("d256p")
+_FORM = Struct("d256p?")
 _LINE = mmap.mmap(-1, _FORM.size)
-"""When it began, and the call. Shared with every copy of this process."""
+"""The current ``Activity``, shared with every fork of this process."""
+
+
+class Activity(NamedTuple):
+    """The call in progress. ``call`` is empty if there is none."""
+
+    began: float
+    call: str
+    on_reused_handle: bool
+
+
+IDLE = Activity(0.0, "", on_reused_handle=False)
 
 
 class under_way:  # noqa: N801 - it is used as a function
     """Within the context, this call is under way; afterwards, the one that was so before, if there was one."""
 
-    def __init__(self, call: str) -> None:
+    def __init__(self, call: str, *, on_reused_handle: bool = False) -> None:
         self.call = call
+        self.on_reused_handle = on_reused_handle
 
     def __enter__(self) -> None:
-        self.before, _LINE[:] = _LINE[:], _FORM.pack(time.monotonic(), self.call.encode())
+        self.before = _LINE[:]
+        _LINE[:] = _FORM.pack(time.monotonic(), self.call.encode(errors="replace"), self.on_reused_handle)
 
     def __exit__(self, *_: object) -> None:
         _LINE[:] = self.before
@@ -31,10 +45,10 @@ def clear() -> None:
     _LINE[:] = bytes(_FORM.size)
 
 
-def current() -> tuple[float, str]:
-    """When the call began that is under way, and the call; an empty one if there is none."""
-    began, call = _FORM.unpack(_LINE[:])
-    return began, call.decode(errors="replace")
+def current() -> Activity:
+    """Return the call in progress, in this process or in one of its forks."""
+    began, call, on_reused_handle = _FORM.unpack(_LINE[:])
+    return Activity(began, call.decode(errors="replace"), on_reused_handle)
 
 
 class Stopwatch:

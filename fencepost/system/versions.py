@@ -12,9 +12,13 @@ from types import SimpleNamespace
 from typing import Any
 
 from fencepost.errors import NoSystem
+from fencepost.guard import install
+from fencepost.guard.addresses import ServerURL
+from fencepost.guard.rules import guard
 from fencepost.model.base import Call, Ticket
 from fencepost.program.story import with_versions
 from fencepost.program.tools import packages
+from fencepost.storage.own_server import given as given_server
 from fencepost.storage.sqlite import watch_connections
 from fencepost.system.clock import Clock
 from fencepost.system.instance import Instance
@@ -66,13 +70,17 @@ def _become(file: str, version: str, pipe: Connection) -> None:
 
 def _serve(pipe: Connection, file: str) -> None:
     """Do what is asked, on one handle."""
+    install()
     system, path = load(Path(file)), ""
-    system.storage = SimpleNamespace(path=lambda _folder: path)  # that of the process that asks
+    kind = system.storage.kind
+    system.storage = SimpleNamespace(path=lambda _folder: path, kind=kind)  # that of the process that asks
     instance = Instance(system, Path())
     watch_connections(patience_ms=0, sets_time=True)
     instance.clock = Clock()
     while True:
         function, arguments, given, now, path = pipe.recv()
+        if kind:
+            guard.use(ServerURL.parse(path), owns_server=not given_server(kind))
         instance.clock.move_to(now)
         for argument in arguments[0].arguments if function == "_made" else ():
             if isinstance(argument, Ticket) and argument not in instance.tickets:

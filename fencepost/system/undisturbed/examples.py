@@ -1,20 +1,21 @@
 """What the functions of a file without a model are called with: examples, by defaults or types, and earlier replies."""
 
+import ast
 import contextlib
-import inspect
 import pickle
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+import typing
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 from fencepost.errors import NoSystem
-from fencepost.program.story import line_of
+from fencepost.program.functions import CheckFunction, is_type_checking, module_level, syntax_tree
+from fencepost.program.values import Example
+from fencepost.system.undisturbed.operations import operations
 
-NOT_CALLED = {"open", "close", "observe", "wait", "forked"}
-"""Functions that have a meaning of their own."""
 NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)
 BY_TYPE: Mapping[Any, Sequence[Any]] = {
     str: ("a", "b"),
@@ -32,51 +33,31 @@ BY_TYPE: Mapping[Any, Sequence[Any]] = {
 EXAMPLES_PER_TYPE = 3
 
 
-@dataclass(frozen=True)
-class Example:
-    """A value that cannot be hashed, such as a dict, and is known by its text. Each call gets a copy."""
-
-    text: str
-    value: object = field(compare=False)
-
-    def __repr__(self) -> str:
-        return self.text
-
-
 Choices = Sequence[object] | str
 """Of a parameter: its examples, or the name of the function that returns what it needs."""
 
 
-def functions(subject: Any) -> dict[str, list[Choices]]:
-    """The public functions that the file defines, each with the choices of its parameters, but not of its first."""
-    found = {
-        name: value
-        for name, value in vars(subject).items()
-        if inspect.isfunction(value) and value.__module__ == subject.__name__
-        if not name.startswith("_") and name not in NOT_CALLED
-    }
-    if not found:
-        raise NoSystem(f"{Path(subject.__file__).name}: beside open, write a function for each thing that it can do")
-    return {name: [*_choices(value, found)] for name, value in found.items()}
+def functions(subject: ModuleType) -> dict[str, list[Choices]]:
+    """The operations of the file, each with the choices of its parameters, but not of its first."""
+    found = operations(subject)
+    names = [function.name for function in found]
+    return {function.name: list(_choices(subject, function, names)) for function in found}
 
 
-def _choices(function: Any, others: Mapping[str, object]) -> Iterator[Choices]:
-    line, name = line_of(function), function.__name__
-    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+def _choices(subject: ModuleType, function: CheckFunction, others: Collection[str]) -> Iterator[Choices]:
+    line, name = function.line, function.name
+    if function.is_generator:
         raise NoSystem(f"{line}: {name} must be a function or a coroutine, not a generator")
-    try:
-        _, *parameters = inspect.signature(function, eval_str=True).parameters.values()
-    except ValueError:
-        raise NoSystem(f"{line}: the first parameter of {name} is what open returns: it has none") from None
-    except NameError as error:
-        raise NoSystem(f"{line}: a type of {name} is not known: {error}") from None
-    for each in parameters:
-        if each.kind not in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD):
-            raise NoSystem(f"{line}: {name} may have no parameter like {each}: it is called with plain arguments")
+    if not function.parameters:
+        raise NoSystem(f"{line}: the first parameter of {name} is what open returns: it has none")
+    for each in function.parameters[1:]:
         if each.default is not each.empty:
             several = each.default if isinstance(each.default, tuple) and each.default else (each.default,)
         elif each.annotation is not each.empty:
-            several = tuple(of_type(each.annotation))
+            try:
+                several = tuple(of_type(_evaluated(subject, each.annotation)))
+            except Exception as error:  # noqa: BLE001 - an annotation may be any expression
+                raise NoSystem(f"{line}: {name}: the type of {each.name} is not known: {error}") from None
         elif each.name in others:
             yield each.name
             continue
@@ -86,6 +67,21 @@ def _choices(function: Any, others: Mapping[str, object]) -> Iterator[Choices]:
         if not several:
             raise NoSystem(f"{line}: {name}: write an example of {each.name}, as its type says too little")
         yield [value if _can_be_hashed(value) else Example(repr(value), value) for value in several]
+
+
+def _evaluated(subject: ModuleType, annotation: Any) -> Any:
+    """The type that an annotation names. Imports under ``TYPE_CHECKING`` are made only if it needs them."""
+    holder = SimpleNamespace(__annotations__={"type": annotation})
+    namespace = dict(vars(subject))
+    try:
+        return typing.get_type_hints(holder, namespace, include_extras=True)["type"]
+    except NameError:
+        for block in filter(is_type_checking, module_level(syntax_tree(subject))):
+            for statement in module_level(block):
+                if isinstance(statement, ast.Import | ast.ImportFrom):
+                    with contextlib.suppress(ImportError):  # some modules exist only for type checkers
+                        exec(ast.unparse(statement), namespace)  # noqa: S102 - an import of the user's file
+        return typing.get_type_hints(holder, namespace, include_extras=True)["type"]
 
 
 def _can_be_hashed(value: object) -> bool:

@@ -11,8 +11,9 @@ from typing import Any
 
 from fencepost.errors import NoSystem
 from fencepost.model.base import Call, Model, Raised, Step, Ticket, same
+from fencepost.program.functions import function_of
 from fencepost.program.inline import returns_nothing
-from fencepost.program.story import line_of
+from fencepost.program.story import replied
 from fencepost.system.undisturbed.examples import functions
 from fencepost.system.undisturbed.quiet import Program, Quiet
 
@@ -25,10 +26,10 @@ class Undisturbed(Model):
     empty: Program = ()
     _most: tuple[float, float] = 150, 4
 
-    def __init__(self, subject: Any) -> None:
+    def __init__(self, subject: Any, wait_s: float | None) -> None:
         self.subject, self.functions = subject, functions(subject)
         self.givers = {each for choices in self.functions.values() for each in choices if isinstance(each, str)}
-        self.seconds: int | None = getattr(subject, "WAIT", None)
+        self.seconds = wait_s
         self.quiet: Quiet  # whoever loads the file sets it: it asks the system that has this model
         self.made: dict[tuple[Program, Call], Step] = {}
         self.tickets: dict[Program, Mapping[Ticket, str]] = {(): {}}
@@ -101,20 +102,21 @@ class Undisturbed(Model):
 
     def complain(self) -> None:
         """NoSystem if its functions show nothing, as their examples are wrong."""
-        replies = defaultdict[str, set[str]](set)
+        replies = defaultdict[str, list[object]](list)
         for (_, call), (_, reply) in self.made.items():
-            replies[call.function].add(f"raises {reply.error}" if isinstance(reply, Raised) else "")
-        lines = {name: line_of(getattr(self.subject, name)) for name in self.functions}
+            replies[call.function].append(reply)
+        opener = function_of(self.subject, "open")
         for name, parameters in self.functions.items():
+            line = function_of(self.subject, name).line
             if name not in replies:
                 needed = " and ".join(each for each in parameters if isinstance(each, str))
-                raise NoSystem(f"{lines[name]}: {name} is never called: {needed} never returns anything for it")
-            if (only := "".join(replies[name])) and len(replies[name]) == 1:
-                hint = "does open return it" if returns_nothing(self.subject.open) else "are its examples right"
-                raise NoSystem(f"{lines[name]}: {name} always {only}: {hint}?")
+                raise NoSystem(f"{line}: {name} is never called: {needed} never returns anything for it")
+            first = replies[name][0]
+            if isinstance(first, Raised) and all(reply == first for reply in replies[name]):
+                hint = "does open return it" if returns_nothing(opener) else "are its examples right"
+                raise NoSystem(f"{line}: {name} always raises {first.error}: {hint}?", [f"# {replied(first)}"])
         if all(after == state for (state, _), (after, _) in self.made.items()):
-            line = line_of(self.subject.open)
-            raise NoSystem(f"{line}: no call ever changes what is stored: does open use its path?")
+            raise NoSystem(f"{opener.line}: no call ever changes what is stored: does open use its path?")
 
     def excused(self, call: Call, reply: object) -> bool:
         """Whoever changes something may find nothing to do, because somebody else is at work; who reads may not."""

@@ -15,9 +15,10 @@ from typing import Any
 
 from fencepost.errors import NoSystem
 from fencepost.model.base import Call, Ticket
+from fencepost.notices import post_internal_error
 from fencepost.places import when_waiting
-from fencepost.program.story import line_of
-from fencepost.storage.files import Files, ours, own_folder
+from fencepost.program.functions import function_of
+from fencepost.storage.files import Files, ours, own_folder, sweep
 from fencepost.system.clock import START
 from fencepost.system.instance import Instance, Snapshot
 from fencepost.system.load import System
@@ -26,6 +27,7 @@ from fencepost.system.undisturbed.plain import plain, shared
 
 SECOND_START_S = 40 * 86_400 + 1234.5
 CALL_TIMEOUT_S = 20
+FIRST_OPEN_TIMEOUT_S = 300  # it may run the migrations of a large project
 
 WAITS, MOST = (), 5000
 """The answer of a system that has waited so many times for others."""
@@ -43,6 +45,24 @@ class Quiet:
         """Nobody asks any more, or the next question needs new processes."""
         while self.processes:
             self.processes.pop().kill()
+        sweep()
+
+    def revive(self) -> None:
+        """Between checks: replace processes that have ended, or the next check would blame its first question."""
+        ended = [process for process in self.processes if not process.is_running()]
+        for process in ended:
+            try:
+                while process.hear() is not None:  # nobody has listened to its last words
+                    pass
+            except Exception as error:  # noqa: BLE001 - whatever has ended it
+                post_internal_error(error, "in a process that makes the calls without faults")
+        if ended:
+            self.end()
+            self._start()
+
+    def _start(self) -> None:
+        self.processes = [Process(partial(_serve, self.system, later_s)) for later_s in (0, SECOND_START_S)]
+        ours.update(process.pid for process in self.processes)
 
     def make(self, program: Program) -> tuple[Any, set[Ticket], Hashable]:
         """The reply of its last call, the tickets that there are then, and a hash of the state that it leaves."""
@@ -61,27 +81,37 @@ class Quiet:
         self.end()
         hangs = WAITS in answers or time.monotonic() - began > CALL_TIMEOUT_S - 1
         *before, last = program or [Call("open")]
-        told = f"{line_of(getattr(self.system.subject, last.function))}: {last.function}"
+        function = function_of(self.system.subject, "open" if last.function == "wait" else last.function)
+        told = f"{function.line}: {last.function}"
         told += " does not return" if hangs else " ends its process"
         raise NoSystem(f"{told}, although nobody disturbs it: {', '.join(map(str, [*before, last]))}")
 
     def _answers(self, *question: object) -> list[Any]:
         """What each of them says: None if it has ended."""
         if not self.processes:  # a check that starts them has them for itself
-            self.processes += [Process(partial(_serve, self.system, later_s)) for later_s in (0, SECOND_START_S)]
-            ours.update(process.pid for process in self.processes)
+            self._start()
         # A check may be told to end at any moment: but not between a question and its answer, which the next would get.
         held = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGALRM, signal.SIGUSR1})
         try:
             together = [self.processes] if isinstance(self.system.storage, Files) else zip(self.processes, strict=True)
             answers = list[Any]()
+            asker = os.getpid()
             for processes in together:  # one after the other on a server, which has one clock for all
                 for process in processes:
-                    process.pipe.send(question)
-                answers += [process.hear() for process in processes]
+                    with contextlib.suppress(ConnectionError):  # it has ended: what it has sent says why
+                        process.pipe.send((asker, question))
+                answers += [_hear(process, asker) for process in processes]
             return answers
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, held)
+
+
+def _hear(process: Process, asker: int) -> Any:
+    """The answer for this process. A check that was killed between question and answer has left its own in the pipe."""
+    while (message := process.hear()) is not None:
+        if message[0] == asker:
+            return message[1]
+    return None
 
 
 def _serve(system: System, later_s: float, pipe: Connection) -> None:
@@ -89,7 +119,10 @@ def _serve(system: System, later_s: float, pipe: Connection) -> None:
     signal.signal(signal.SIGALRM, signal.SIG_DFL)  # which ends this process
     with own_folder() as folder:
         move_into(folder)
-        with Instance(system, folder) as instance:
+        signal.alarm(FIRST_OPEN_TIMEOUT_S)
+        instance = Instance(system, folder)
+        instance.is_baseline = True
+        with instance:
             instance.load(Snapshot(time=START + later_s))
             for _ in range(2):  # some write their settings in another way when they find a file
                 instance.handle()
@@ -100,21 +133,22 @@ def _serve(system: System, later_s: float, pipe: Connection) -> None:
                 instance.snapshots[()] = replace(begin, image=image)
             answered = cache(partial(_answer, instance))
             with contextlib.suppress(EOFError):  # nobody will ask any more
-                while question := pipe.recv():
+                while True:
+                    signal.alarm(0)
+                    asker, question = pipe.recv()
                     signal.alarm(CALL_TIMEOUT_S)
-                    with when_waiting(partial(_wait, pipe, itertools.count())):
+                    with when_waiting(partial(_wait, pipe, asker, itertools.count())):
                         try:
                             answered(*question)
                         except Exception:  # noqa: BLE001 - a check may have killed the server of both: once more
                             system.storage.recover()
-                        pipe.send((answered(*question),))
-                    signal.alarm(0)
+                        pipe.send((asker, (answered(*question),)))
 
 
-def _wait(pipe: Connection, times: Iterator[int]) -> None:
+def _wait(pipe: Connection, asker: int, times: Iterator[int]) -> None:
     """The system waits for others, but there is nobody."""
     if next(times) > MOST:
-        pipe.send(WAITS)
+        pipe.send((asker, WAITS))
         os._exit(0)
 
 

@@ -1,0 +1,72 @@
+"""Finds the user's own line, and the library that it called, in a stack."""
+
+import os
+import sys
+import traceback
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from types import FrameType
+
+_START_DIRECTORY = os.getcwd()  # checks run in scratch directories
+_FENCEPOST = str(Path(__file__).parents[1]) + os.sep
+_TRANSPORTS = {"anyio", "eventlet", "gevent", "trio"}
+"""Libraries that connect on behalf of others, as the standard library does."""
+
+Position = tuple[FrameType, int]
+
+
+def calling_line() -> str:
+    """Return ``file:line`` of the user's code that led to this call, or else of a library."""
+    stack = list(traceback.walk_stack(sys._getframe()))  # noqa: SLF001 - the documented way
+    return _users_line(stack) or _users_line(_waiting_elsewhere()) or _library_line(stack)
+
+
+def raising_line(error: BaseException) -> str:
+    """Return ``file:line`` of the user's code that raised the error or let it pass, or else of a library."""
+    stack = list(traceback.walk_tb(error.__traceback__))[::-1]
+    return _users_line(stack) or _library_line(stack)
+
+
+def calling_package() -> str:
+    """Return the top-level package that made this call, not counting those that only pass it on."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):  # noqa: SLF001 - as above
+        if not _is_infrastructure(frame) and _package(frame) not in _TRANSPORTS:
+            return _package(frame)
+    return ""
+
+
+def _waiting_elsewhere() -> Iterator[Position]:
+    """A pool connects in a thread or a task of its own, while the user's code waits in another one."""
+    for frame in sys._current_frames().values():  # noqa: SLF001 - as above
+        yield from traceback.walk_stack(frame)
+    asyncio = sys.modules.get("asyncio")
+    if asyncio and asyncio._get_running_loop():  # noqa: SLF001 - the public function raises without a loop
+        for task in asyncio.all_tasks():
+            yield from ((frame, frame.f_lineno) for frame in task.get_stack())
+
+
+def _users_line(stack: Iterable[Position]) -> str:
+    for frame, line in stack:
+        if not _is_infrastructure(frame) and "-packages/" not in frame.f_code.co_filename:
+            return _location(frame, line)
+    return ""
+
+
+def _library_line(stack: Iterable[Position]) -> str:
+    return next((_location(frame, line) for frame, line in stack if not _is_infrastructure(frame)), "an unknown line")
+
+
+def _package(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _is_infrastructure(frame: FrameType) -> bool:
+    file = frame.f_code.co_filename
+    is_generated = file.startswith("<")
+    is_entry_point = _package(frame) == "sitecustomize" or os.path.dirname(file).endswith("/bin")
+    return is_generated or is_entry_point or _package(frame) in sys.stdlib_module_names or file.startswith(_FENCEPOST)
+
+
+def _location(frame: FrameType, line: int) -> str:
+    file = frame.f_code.co_filename.rpartition("-packages/")[2]
+    return f"{file.removeprefix(_START_DIRECTORY + os.sep)}:{line}"

@@ -1,0 +1,1 @@
+"""Tests that need the MySQL drivers in C."""

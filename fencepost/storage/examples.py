@@ -1,0 +1,43 @@
+"""Where Hypothesis keeps failing programs, to try them first next time: ``--examples``."""
+
+import os
+from collections.abc import Iterable
+
+from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
+
+from fencepost.guard.addresses import ServerKind, parse_option
+from fencepost.guard.rules import guard
+
+
+def example_database(place: str, system: str) -> ExampleDatabase | None:
+    """The database in this directory, or on the Redis server with this URL; None if no place is given."""
+    if not place:
+        return None
+    if "://" not in place:
+        return DirectoryBasedExampleDatabase(os.path.join(place, system))
+    url = parse_option("--examples", place, ServerKind.REDIS)
+
+    from hypothesis.extra.redis import RedisExampleDatabase  # noqa: PLC0415 - needs the package redis
+    from redis import Redis  # noqa: PLC0415
+
+    return _Trusted(RedisExampleDatabase(Redis.from_url(url.text), key_prefix=f"fencepost-{system}:".encode()))
+
+
+class _Trusted(ExampleDatabase):
+    """Lets Hypothesis reach its server, which the code under test must not."""
+
+    def __init__(self, database: ExampleDatabase) -> None:
+        super().__init__()
+        self._database = database
+
+    def fetch(self, key: bytes) -> Iterable[bytes]:
+        with guard.trusted():
+            return list(self._database.fetch(key))
+
+    def save(self, key: bytes, value: bytes) -> None:
+        with guard.trusted():
+            self._database.save(key, value)
+
+    def delete(self, key: bytes, value: bytes) -> None:
+        with guard.trusted():
+            self._database.delete(key, value)
