@@ -39,7 +39,12 @@ def _check_libpq(given: Mapping[str, Any], unseen_driver: str = "") -> dict[str,
     for endpoint in _libpq_endpoints(settings):
         if storage := guard.redirection(endpoint, database):
             guard.check_database(storage.kind, storage.endpoint, database=storage.database, unseen_driver=unseen_driver)
-            return {"host": storage.host, "port": storage.port, "dbname": storage.database}
+            return {
+                "host": storage.host,
+                "port": storage.port,
+                "dbname": storage.database,
+                "password": storage.password,
+            }
         guard.check_database(ServerKind.POSTGRES, endpoint, database=database, unseen_driver=unseen_driver)
     return {}
 
@@ -99,7 +104,7 @@ def _guard_asyncpg(connect_utils: Any) -> None:
         if storage := guard.redirection(endpoint, params.database):
             endpoint = storage.endpoint
             addr = endpoint.host if endpoint.port is None else (endpoint.host, endpoint.port)
-            params = params._replace(database=storage.database)
+            params = params._replace(database=storage.database, password=storage.password or None)
         guard.check_database(ServerKind.POSTGRES, endpoint, database=params.database)
         return await connect(addr=addr, params=params, **options)
 

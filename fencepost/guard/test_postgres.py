@@ -271,3 +271,8 @@ def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp
     text = f"import os, subprocess\nos.environ['DATABASE_URL'] = {shop.text!r}\n{NOTES}"
     text += "def url(file): return subprocess.getoutput('echo $DATABASE_URL')\n"
     assert "'postgresql://dev@database-url.fencepost.invalid" in check(tmp_path, text, "-k", "answers").stdout
+
+
+def test_the_processes_of_versions_leave_no_database_behind(shop, tmp_path):
+    done = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
+    assert (done.returncode, "programs" in done.stdout) == (0, True), done.stdout

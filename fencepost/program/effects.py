@@ -15,7 +15,7 @@ def enclosing():
 
 
 def stub_effects(effects: Collection[Any], on_call: Callable[..., object] | None = None) -> None:
-    """From now on, these functions and methods only call ``on_call(arguments, options)``.
+    """From now on, these functions and methods only call ``on_call``, with a dict of their arguments by name.
 
     They return None, or their value if ``effects`` is a dict.
     """
@@ -26,6 +26,7 @@ def stub_effects(effects: Collection[Any], on_call: Callable[..., object] | None
 
 def _replace_body(function: Any, result: object, on_call: Callable[..., object] | None) -> None:
     """The function object itself is changed, so that it does not matter who has imported it under which name."""
+    names = function.__code__.co_varnames[: function.__code__.co_argcount]
     is_async = inspect.iscoroutinefunction(function)
     wraps_async = not is_async and inspect.iscoroutinefunction(inspect.unwrap(function))
 
@@ -34,7 +35,8 @@ def _replace_body(function: Any, result: object, on_call: Callable[..., object] 
 
     def instead(arguments: tuple[object, ...], options: dict[str, object]) -> object:
         if on_call:
-            on_call(arguments, options)
+            named = dict(zip(names, arguments, strict=False))
+            on_call(named | {"*": arguments[len(names) :]} | options)
         return later() if wraps_async else result
 
     # New code must have as many free variables as the closure of the function has cells.

@@ -4,7 +4,6 @@ Python imports a module ``sitecustomize`` as it starts, and that calls ``begin``
 """
 
 import contextlib
-import dataclasses
 import functools
 import importlib.util
 import inspect
@@ -92,10 +91,11 @@ def jobs_in(value: object) -> list[str]:
     """The jobs that a value names. A collection may name several; of the fields of a record, only one is the job."""
     if isinstance(value, list | tuple | set | frozenset):
         return sorted({job for item in value for job in jobs_in(item)})
-    if dataclasses.is_dataclass(value):
-        value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if not isinstance(value, dict):
-        return [job for job in JOBS if repr(job) in repr(value)]
+        jobs = [job for job in JOBS if repr(job) in repr(value)]
+        if len(jobs) <= 1 or not hasattr(value, "__dict__"):
+            return jobs
+        value = vars(value)
     by_field = {str(name): jobs for name, item in value.items() if (jobs := jobs_in(item))}
     candidates = [jobs for name, jobs in by_field.items() if "job" in name.lower()] or list(by_field.values())
     if any(jobs != candidates[0] for jobs in candidates):

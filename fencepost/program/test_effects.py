@@ -28,9 +28,10 @@ def test_closures_methods_and_coroutines_are_stubbed():
     async def notify(text):
         real.append(text)
 
-    stub_effects({Api.create: 1, send: 2, notify: 3}, lambda arguments, options: calls.append((arguments[-1], options)))
+    stub_effects({Api.create: 1, send: 2, notify: 3}, calls.append)
     assert (Api.create(5, currency="USD"), asyncio.run(send("a")), asyncio.run(notify("b"))) == (1, 2, 3)
-    assert (real, calls) == ([], [(5, {"currency": "USD"}), ("a", {}), ("b", {})])
+    assert real == []
+    assert calls == [{"cls": Api, "amount": 5, "*": (), "currency": "USD"}, {"text": "a", "*": ()}, {"*": ("b",)}]
 
 
 @dataclass

@@ -3,6 +3,7 @@
 import contextlib
 import importlib.util
 import os
+import re
 import secrets
 import select
 import shutil
@@ -37,6 +38,8 @@ INITDB = (
     # random and never leaves this machine.
     " --auth-local=trust --auth-host=password --pwfile=password -c scram_iterations=1"
 )
+FINAL_ERRORS = re.compile("password|authentication|pg_hba|does not exist|invalid")
+"""Waiting does not help with these. With other errors, a server may still be starting, as beside a CI job."""
 APPLICATION_NAME = f"fencepost_{secrets.token_hex(4)}"
 """Marks the sessions of this process and its forks. The names of their databases begin with it, too."""
 
@@ -71,7 +74,8 @@ class Server:
         self.address: ServerURL = on_a_free_port(lambda port: self._start(port, settings))
         self.url = self.address.text
         stack.callback(self.die)
-        _own[self.address.port] = self
+        _own.append(self)
+        stack.callback(_own.remove, self)
 
     def _start(self, port: int, settings: tuple[str, ...]) -> ServerURL:
         command = [f"{_programs()}/postgres", "-D", "data", "-k", str(self.folder), "-p", str(port)]
@@ -108,8 +112,8 @@ class Server:
         self.process.wait()
 
 
-_own: dict[int | None, Server] = {}
-"""The servers that this process has started, by port."""
+_own: list[Server] = []
+"""The servers that this process has started."""
 _used: list[ServerURL] = []
 """The last one is the server that is used now."""
 
@@ -147,7 +151,11 @@ def address(*, with_clock: bool = False) -> ServerURL:
 
 def is_ours() -> bool:
     """Whether Fencepost has started the server in use."""
-    return address().password == PASSWORD
+    return _own_server(address()) is not None
+
+
+def _own_server(url: ServerURL) -> Server | None:
+    return next((server for server in _own if server.address == url), None)
 
 
 def _resolved(url: ServerURL) -> ServerURL:
@@ -167,7 +175,8 @@ def crash() -> None:
     """Kill one backend of our own server. PostgreSQL then ends all of them, and recovers from its log."""
     with connected() as victim, connected() as witness:
         backend = psutil.Process(victim.info.backend_pid)
-        if not is_ours() or backend.ppid() != _own[address().port].process.pid:
+        server = _own_server(address())
+        if not server or backend.ppid() != server.process.pid:
             raise NoSystem(f"refusing to kill process {backend.pid}: Fencepost has not started it")
         backend.kill()
         select.select([witness], [], [])  # until this one is ended, too
@@ -202,10 +211,8 @@ def _await(url: ServerURL) -> Unwatched:
         try:
             return _connect(url, "postgres")
         except psycopg.Error as error:
-            may_come_up = any(
-                text in str(error) for text in ("refused", "No such file", "system is", "closed", "reset")
-            )
-            if isinstance(error, psycopg.OperationalError) and may_come_up:
+            is_final = not _own_server(url) and FINAL_ERRORS.search(str(error))
+            if isinstance(error, psycopg.OperationalError) and not is_final:
                 raise
             raise NoSystem(f"cannot connect to PostgreSQL at {url.endpoint}: {error}") from None
 
@@ -220,7 +227,7 @@ def connected(database: str = "postgres") -> Unwatched:
 
 def _connect(url: ServerURL, database: str) -> Unwatched:
     options: dict[str, Any] = {"autocommit": True, "application_name": APPLICATION_NAME}
-    if url.password == PASSWORD:  # whatever the code under test has put into the environment
+    if _own_server(url):  # whatever the code under test has put into the environment
         options |= {"hostaddr": LOOPBACK, "sslmode": "disable", "gssencmode": "disable"}
     with guard.trusted():
         return Unwatched.connect(replace(url, database=database).text, **options)

@@ -152,7 +152,7 @@ class Redis:
             self._selected.clear()
         else:
             self._import_server = self.server
-        self.server = None
+        self.server = sockets.Watch.server = None
 
     def wait_for_locks(self, folder: Path, timeout_ms: int) -> None:
         """Redis has no locks."""

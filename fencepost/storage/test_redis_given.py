@@ -127,3 +127,8 @@ def test_a_connection_is_closed_behind_a_forwarded_port(server, tmp_path):
 def test_hypothesis_may_use_a_server_that_the_file_may_not(server, tmp_path):
     done = gate(tmp_path, f"{INBOX}::programs[1]", "--effort", 0.1, "--examples", f"valkey://127.0.0.1:{server.port}")
     assert (done.returncode, b"cmdstat_smembers" in server.con.ask(["INFO", "commandstats"])[0]) == (0, True)
+
+
+def test_the_processes_of_versions_work_in_the_borrowed_database(server, tmp_path):
+    done = check(tmp_path, LIST + "VERSIONS = ['', '']\n", "-k", "versions", "--database", server.url.text)
+    assert (done.returncode, server.con.ask(["INFO", "keyspace"])) == (0, [b"# Keyspace\r\n"]), done.stdout

@@ -18,6 +18,7 @@ from fencepost.guard.rules import guard
 from fencepost.model.base import Call, Ticket
 from fencepost.program.story import with_versions
 from fencepost.program.tools import packages
+from fencepost.storage.files import until_the_end
 from fencepost.storage.own_server import given as given_server
 from fencepost.storage.sqlite import watch_connections
 from fencepost.system.clock import Clock
@@ -52,7 +53,8 @@ class Versions(Instance):
 
     def _ask(self, number: int, function: str, *arguments: object) -> Any:
         process = self.processes[number]
-        process.pipe.send((function, arguments, self.tickets, self.clock.now(), self.path))
+        path = "" if function == "close" else self.path  # before the first ``load``, Redis has no address yet
+        process.pipe.send((function, arguments, self.tickets, self.clock.now(), path))
         if (heard := process.hear()) is None:
             raise NoSystem(f"the process with version {number + 1} has ended")
         reply, tickets = heard
@@ -72,6 +74,7 @@ def _serve(pipe: Connection, file: str) -> None:
     """Do what is asked, on one handle."""
     install()
     system, path = load(Path(file)), ""
+    until_the_end.close()  # the storage of its import: this process will be killed, and cannot clean up then
     kind = system.storage.kind
     system.storage = SimpleNamespace(path=lambda _folder: path, kind=kind)  # that of the process that asks
     instance = Instance(system, Path())
@@ -79,7 +82,7 @@ def _serve(pipe: Connection, file: str) -> None:
     instance.clock = Clock()
     while True:
         function, arguments, given, now, path = pipe.recv()
-        if kind:
+        if kind and path:
             guard.use(ServerURL.parse(path), owns_server=not given_server(kind))
         instance.clock.move_to(now)
         for argument in arguments[0].arguments if function == "_made" else ():
