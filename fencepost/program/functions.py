@@ -27,7 +27,7 @@ class CheckFunction:
     line: str  # FILE:LINE
     positional: Sequence[Parameter]
     keyword_only: Sequence[Parameter]
-    is_variadic: bool
+    variadic: Sequence[Parameter]  # *args and **kwargs, which get no value
     is_coroutine: bool
     is_generator: bool
     definition: Definition | None  # its def in the file, if it has one
@@ -39,7 +39,7 @@ class CheckFunction:
     @property
     def is_plain(self) -> bool:
         """Whether its body shows all that a call does."""
-        return bool(self.definition and not self.definition.decorator_list and not self.is_variadic)
+        return bool(self.definition and not self.definition.decorator_list and not self.variadic)
 
     def __call__(self, *values: object) -> Any:
         if not self.keyword_only:
@@ -71,8 +71,8 @@ def _describe(subject: ModuleType, name: str, function: Any) -> CheckFunction:
     definition = statement if isinstance(statement, Definition) else None
     signature = signature_of(function)
     original = function
-    if definition and definition.decorator_list and _is_variadic(signature):
-        original = _undecorated(subject, definition)  # the decorator hides the parameters
+    if _is_variadic(signature):  # a decorator may hide the parameters
+        original = _undecorated(subject, statement) or function
         signature = signature_of(original)
 
     bound = function.keywords if isinstance(function, functools.partial) else {}
@@ -86,7 +86,7 @@ def _describe(subject: ModuleType, name: str, function: Any) -> CheckFunction:
         line=f"{Path(subject.__file__ or '').name}:{statement.lineno if statement else 1}",
         positional=[each for each in parameters if each.kind <= Parameter.POSITIONAL_OR_KEYWORD],
         keyword_only=keyword_only,
-        is_variadic=_is_variadic(signature),
+        variadic=[each for each in parameters if each.kind in _VARIADIC],
         is_coroutine=inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(original),
         is_generator=inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function),
         definition=definition,
@@ -110,7 +110,17 @@ def _is_variadic(signature: inspect.Signature) -> bool:
     return any(parameter.kind in _VARIADIC for parameter in signature.parameters.values())
 
 
-def _undecorated(subject: ModuleType, definition: Definition) -> Any:
+def _undecorated(subject: ModuleType, statement: ast.stmt | None) -> Any:
+    """The function behind ``@decorator`` or ``name = decorator(function)``; None for any other statement."""
+    match statement:
+        case ast.FunctionDef(decorator_list=[_, *_]) | ast.AsyncFunctionDef(decorator_list=[_, *_]):
+            return _without_decorators(subject, statement)
+        case ast.Assign(value=ast.Call(args=[ast.Name(id=name)])) if inspect.isfunction(getattr(subject, name, None)):
+            return getattr(subject, name)
+    return None
+
+
+def _without_decorators(subject: ModuleType, definition: Definition) -> Any:
     bare = copy.copy(definition)
     bare.decorator_list = []
     flags = __future__.annotations.compiler_flag

@@ -292,9 +292,8 @@ class Postgres:
     def settle(self, folder: Path) -> None:
         """Wait until nobody is at work: the server goes on for a moment for a process that was killed."""
         guard.use(self._url(folder), owns_server=self.is_ours)  # it is new after a load, and after a failover
-        while (
-            self._connected(folder).execute(f"SELECT 1 {OTHERS} AND state <> 'idle'", [self._name(folder)]).fetchone()
-        ):
+        busy = f"SELECT 1 {OTHERS} AND state <> 'idle'"
+        while self._connected(folder).execute(busy, [self._name(folder)]).fetchone():
             time.sleep(0.001)
         clock.settle()
 
@@ -337,9 +336,8 @@ def _drop(con: psycopg.Connection[Any], name: str) -> None:
 
 def _drop_all(prefix: str) -> None:
     with connected() as con:
-        for (name,) in con.execute(
-            "SELECT datname FROM pg_database WHERE starts_with(datname, %s)", [prefix]
-        ).fetchall():
+        found = con.execute("SELECT datname FROM pg_database WHERE starts_with(datname, %s)", [prefix])
+        for (name,) in found.fetchall():
             _drop(con, name)
 
 

@@ -31,6 +31,7 @@ from fencepost.storage.redis_server import Server
 TIMEOUT_FIRST = (b"BLMPOP", b"BZMPOP")
 TIMEOUT_LAST = (b"BLPOP", b"BRPOP", b"BRPOPLPUSH", b"BLMOVE", b"BZPOPMIN", b"BZPOPMAX")
 PLACE_WIDTH = 400
+STATISTICS = ("INFO", "stats")
 BLOCKS_MS, TOGETHER_S = 10, 0.01
 SAVE = """local found = {}
 for _, key in ipairs(redis.call('KEYS', '*')) do
@@ -195,13 +196,13 @@ class Redis:
         sockets.Watch.seen[:1], self.heard = b"\0", self._heard(*commands)
 
     def _heard(self, *commands: Sequence[object]) -> int:
-        """How often the server has heard something, once it has done this."""
-        *_, told = self.server.con.ask(*commands, ["INFO", "stats"])
-        return int(told.partition(b"total_reads_processed:")[2].split()[0])
+        """How many bytes the server has received, once it has done this."""
+        *_, told = self.server.con.ask(*commands, STATISTICS)
+        return int(told.partition(b"total_net_input_bytes:")[2].split()[0])
 
     def _must_be_seen(self) -> None:
         """NotHere if somebody has asked the server since the last ``load``, and nobody at the sockets of Python."""
-        if sockets.Watch.seen[:1] == b"\0" and self._heard() > self.heard + 1:
+        if sockets.Watch.seen[:1] == b"\0" and self._heard() > self.heard + len(resp.packed(STATISTICS)):
             if self.is_ours:  # on the user's server, it may have been another check
                 post(Topic.UNSEEN_DRIVER, _client_without_sockets())
             raise NotHere("its client does not use the sockets of Python")
@@ -253,6 +254,7 @@ class Redis:
         """Raises ConnectionError if there is no connection to close."""
         ask = self.server.con.ask
         address = Endpoint(*sockets.Watch.latest.getsockname()[:2])
+        sockets.Watch.seen[:1] = b"\1"  # the bytes that follow are ours, and must not be taken for an unseen client's
         (closed,) = ask(["CLIENT", "KILL", "ADDR", address])
         if not closed and self.given:  # behind a forwarded port, the server sees other addresses than its clients have
             (clients,) = ask(["CLIENT", "LIST"])

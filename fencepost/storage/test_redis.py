@@ -234,3 +234,23 @@ def test_a_killed_server_leaves_no_files_of_its_clock(tmp_path: Path) -> None:
     (killed := Server(tmp_path)).die()
     assert killed.clock.file
     assert [*Path("/dev/shm").glob(f"*faketime_*_{killed.process.pid}")] == []  # noqa: S108
+
+
+def test_an_operation_without_a_command_does_not_make_the_client_look_unseen(tmp_path):
+    """The commands with which Fencepost injects a fault reach the server, too."""
+    text = """
+import redis
+from fencepost import Call, Model
+class Idle(Model):
+    empty = 0
+    def actions(self, state): return [Call("nothing")]
+    def nothing(self, state): return state, None
+MODEL, _observers = Idle(), []
+def open(url): return url
+def nothing(url): pass
+def observe(url):
+    _observers.append(redis.Redis.from_url(url))
+    return _observers[-1].dbsize()
+"""
+    (result,) = judged(tmp_path, text, ("server", "nothing"))
+    assert (result.unseen_drivers, "sockets of Python" in result.headline) == ([], False)

@@ -33,7 +33,8 @@ KEY = "a"
 """
 FORMS = {
     "keyword-only": "def add(con, *, key='a'): _add(con, key)",
-    "variadic": "def add(con, *rest, key: bool, **more): _add(con, 'a')",
+    "more keywords": "def add(con, *, key: bool, **more): _add(con, 'a')",
+    "decorated by a call": "from library import logged\ndef _one(con, key='a'): _add(con, key)\nadd = logged(_one)",
     "assigned parameter": "def add(con, key='a'):\n    key = key.upper()\n    _add(con, key)",
     "lambda": "add = lambda con: _add(con, 'a')",
     "partial": "import functools\nadd = functools.partial(_add, key='a')",

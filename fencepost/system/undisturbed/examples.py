@@ -44,12 +44,20 @@ def functions(subject: ModuleType) -> dict[str, list[Choices]]:
     return {function.name: list(_choices(subject, function, names)) for function in found}
 
 
-def _choices(subject: ModuleType, function: CheckFunction, others: Collection[str]) -> Iterator[Choices]:
+def _require_callable(function: CheckFunction) -> None:
     line, name = function.line, function.name
     if function.is_generator:
         raise NoSystem(f"{line}: {name} must be a function or a coroutine, not a generator")
+    for each in function.variadic:
+        if each.kind is each.VAR_POSITIONAL:  # a call without any values might do nothing, and so pass every check
+            raise NoSystem(f"{line}: {name} may have no parameter like {each}: name each value that it needs")
     if not function.parameters:
         raise NoSystem(f"{line}: the first parameter of {name} is what open returns: it has none")
+
+
+def _choices(subject: ModuleType, function: CheckFunction, others: Collection[str]) -> Iterator[Choices]:
+    _require_callable(function)
+    line, name = function.line, function.name
     for each in function.parameters[1:]:
         if each.default is not each.empty:
             several = each.default if isinstance(each.default, tuple) and each.default else (each.default,)
