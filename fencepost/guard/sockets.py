@@ -60,11 +60,12 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 def _check_connection(endpoint: Endpoint, *, report: bool = True) -> None:
     if guard.storage and guard.storage.kind is ServerKind.REDIS and guard.is_storage(endpoint):
         return  # the common case, and any client is welcome
-    kind = DRIVERS.get(calling_package()) or _KINDS_BY_PORT.get(endpoint.port or 0)
+    package = calling_package()
+    kind = DRIVERS.get(package) or _KINDS_BY_PORT.get(endpoint.port or 0)
     if replaced_endpoint(endpoint.host):
         guard.refuse_database(kind, endpoint)
     if kind:
-        guard.check_database(kind, endpoint)
+        guard.check_database(kind, endpoint, unseen_driver=_unseen_driver(kind) if package in DRIVERS else "")
     else:
         guard.check_other(endpoint, report=report)
 
@@ -130,7 +131,7 @@ def _is_listener(endpoint: Endpoint | None) -> bool:
 
 
 def _unseen_driver(kind: ServerKind) -> str:
-    """The name of the driver that is sending a handshake, unless Fencepost sees its statements."""
+    """The name of the driver that is connecting, unless Fencepost sees its statements."""
     if kind is ServerKind.REDIS:
         return ""
     package = calling_package()

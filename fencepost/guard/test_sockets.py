@@ -110,6 +110,14 @@ def test_a_database_is_refused_before_its_first_packet(kind, tls, code, tmp_path
     assert f":{port}, which Fencepost does not own" in done.stdout
 
 
+def test_an_allowed_mysql_server_gives_unknown(tmp_path):
+    with listener() as (port, _):
+        connect = f"pymysql.connect(host='127.0.0.1', port={port}, read_timeout=0.1)"
+        text = f"import contextlib, pymysql\nwith contextlib.suppress(pymysql.Error): {connect}\n{NOTES}"
+        done = check(tmp_path, text, "-k", "answers", "--allow-host", f"127.0.0.1:{port}")
+    assert (done.returncode, "cannot see the statements of pymysql" in done.stdout) == (2, True)
+
+
 def test_a_refusal_ends_the_run_although_the_code_keeps_trying(tmp_path):
     with listener() as (port, received):
         retries = f"while True:\n    with contextlib.suppress(Exception): redis.Redis(port={port}).ping()\n"
