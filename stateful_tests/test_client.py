@@ -9,9 +9,9 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import rule
 
-from fencepost.model.client import FAR, NO_LINES, written
-from fencepost.stateful_tests.test_worker import SETTINGS, Comparison, failure
-from fencepost.system.load import load
+from fencepost.exercises.model.client import FAR, NO_LINES, written
+from fencepost.target.loader import load
+from stateful_tests.test_worker import SETTINGS, Comparison, failure
 
 # An event that is known, the next one, one too early, and one that no column can hold.
 SEQS = st.runner().flatmap(lambda self: st.sampled_from([*range(len(self.state.ledger) + 2), FAR]))

@@ -21,12 +21,12 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 
+from fencepost.engine.trial import difference
+from fencepost.exercises.model.worker import Lease
 from fencepost.model.base import Raised, same
-from fencepost.model.worker import Lease
-from fencepost.stateful_tests.exam.faults import candidates
-from fencepost.storage.files import own_folder
-from fencepost.system.load import System, load
-from fencepost.system.trial import difference
+from fencepost.storage.files import scratch_directory
+from fencepost.target.loader import Target, load
+from tests.mutation.faults import candidates
 
 SETTINGS = settings(
     max_examples=200,
@@ -42,14 +42,14 @@ SETTINGS = settings(
 class Comparison(RuleBasedStateMachine):
     """A model and a file side by side. Each step of a program is a call that ``compare`` makes on both."""
 
-    system: ClassVar[System]
+    system: ClassVar[Target]
     """The file under test, the model of it, and how its functions are called."""
 
     def __init__(self) -> None:
         super().__init__()
         self.system.begin()
         self.opened = ExitStack()
-        self.path = str(self.opened.enter_context(own_folder()) / "queue.db")
+        self.path = str(self.opened.enter_context(scratch_directory()) / "queue.db")
         self.con = self.system.subject.open(self.path)
         self.state: Any = self.system.model.empty
 
@@ -149,7 +149,7 @@ TestLeaseQueue.settings = SETTINGS
 def failure(machine: type[Comparison], fault: str) -> str:
     """What Hypothesis says of the shipped file with this fault, which is one of ``exam/*.txt``: always the same."""
     (wrong,) = (each for each in candidates(machine.system.name) if each.name == fault)
-    with own_folder() as folder:
+    with scratch_directory() as folder:
         file = folder / f"{wrong.exercise}.py"
         file.write_text(wrong.text)
         broken = type(machine.__name__, (machine,), {"system": load(file)})

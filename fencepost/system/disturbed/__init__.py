@@ -1,1 +1,0 @@
-"""What happens in the middle of a call, in the same process."""

@@ -1,1 +1,0 @@
-../worker_postgres.py

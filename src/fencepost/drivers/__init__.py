@@ -1,0 +1,1 @@
+"""Intercepts database drivers, files and clocks."""

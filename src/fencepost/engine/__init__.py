@@ -1,0 +1,1 @@
+"""Runs calls on the code under test, and checks them against its model."""

@@ -1,0 +1,58 @@
+"""A ``worker.py``: how each operation of the model is a call of its functions."""
+
+import sqlite3
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from fencepost.exercises.model.worker import QUEUE, Audit, Job, Lease, State
+from fencepost.exercises.tables import Tables
+from fencepost.failpoints import reach
+
+MODEL = QUEUE
+TABLES = Tables(State, numbered=["jobs", "redrives"], jobs=Job, redrives=Audit)
+CONTRACT = Path(__file__).parent / "contracts" / "worker.md"
+POWER_CUT = "durable"
+ON_A_SERVER = {"MODEL": replace(QUEUE, skips=True), "CONTRACT": None}
+"""What is different for a solution that keeps its queue there: the contract speaks of a file."""
+worker: Any = None
+"""The module under test."""
+
+
+def open(path: str) -> sqlite3.Connection:
+    return worker.open_queue(path)
+
+
+def enqueue(con: sqlite3.Connection, job_id: str, qty: int, now_ms: int, ttl_ms: int, max_attempts: int) -> bool:
+    return worker.enqueue(con, {"id": job_id, "qty": qty}, now_ms, ttl_ms, max_attempts)
+
+
+def claim(con: sqlite3.Connection, owner: str, now_ms: int, lease_ms: int) -> Lease | None:
+    ticket = worker.claim(con, owner, now_ms, lease_ms, fault=reach)
+    return ticket and Lease(**ticket)
+
+
+def finish(con: sqlite3.Connection, ticket: Lease, outcome: str, now_ms: int, delay_ms: int) -> str | bool:
+    return worker.finish(con, ticket._asdict(), outcome, now_ms, delay_ms, fault=reach)
+
+
+def redrive(con: sqlite3.Connection, job_id: str, now_ms: int, ttl_ms: int, note: str) -> bool:
+    return worker.redrive(con, job_id, now_ms, ttl_ms, note, fault=reach)
+
+
+def run_once(
+    con: sqlite3.Connection, owner: str, first: int, answer: object, second: int, jitter: float, lease_ms: int
+) -> dict[str, Any] | None:
+    return worker.run_once(con, owner, iter([first, second]).__next__, sending(answer), jitter, lease_ms)
+
+
+def sending(answer: object) -> Callable[[object], object]:
+    """A send that returns this, or raises the error of this name."""
+
+    def send(_event: object) -> object:
+        if isinstance(answer, str):
+            raise getattr(worker, answer, KeyError)
+        return answer
+
+    return send

@@ -1,0 +1,208 @@
+"""Network endpoints, and the URLs of database servers."""
+
+import re
+import socket
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import cache
+from typing import Self
+from urllib.parse import quote, unquote
+
+from fencepost.errors import ConfigError
+from fencepost.text import add_secret, redact
+
+SCRATCH_PREFIX = "fencepost-check-"
+"""How the names of Fencepost's own directories begin. One that is not locked is deleted, so nobody else may use it."""
+
+
+class ServerKind(StrEnum):
+    POSTGRES = "PostgreSQL"
+    MYSQL = "MySQL"
+    REDIS = "Redis"
+
+
+DEFAULT_PORTS = {ServerKind.POSTGRES: 5432, ServerKind.MYSQL: 3306, ServerKind.REDIS: 6379}
+_SCHEMES = {
+    "postgres": ServerKind.POSTGRES,
+    "postgresql": ServerKind.POSTGRES,
+    "postgis": ServerKind.POSTGRES,
+    "mysql": ServerKind.MYSQL,
+    "mariadb": ServerKind.MYSQL,
+    "redis": ServerKind.REDIS,
+    "rediss": ServerKind.REDIS,
+    "valkey": ServerKind.REDIS,
+    "valkeys": ServerKind.REDIS,
+}
+# Not urlsplit: as in libpq, a password may hold "?" and "#", and there may be several hosts.
+_URL = re.compile(
+    r"""(?P<scheme>[a-z]+)(?:\+\w+)?://
+    (?:(?P<user>[^/:?]*)(?::(?!\d+\?)(?P<password>[^/]*))?@)?
+    (?P<hosts>[^/?@]*)
+    (?:/(?P<database>[^?@]*))?
+    (?:\?(?P<query>.*))?""",
+    re.VERBOSE | re.IGNORECASE,
+)
+_HOST_AND_PORT = re.compile(r"(?:\[(?P<ipv6>[^\]]+)\]|(?P<name>[^\s:\[\]]*))(?::(?P<port>\d{0,5}))?")
+_resolve = socket.getaddrinfo  # the guard's own lookups must not be guarded
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    """A host and a port, or the path of a Unix socket."""
+
+    host: str
+    port: int | None = None
+
+    def __str__(self) -> str:
+        if self.port is None:
+            return self.host
+        return f"{_bracketed(self.host)}:{self.port}"
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Read ``HOST``, ``HOST:PORT``, ``[IPV6]:PORT`` or a path. Raises ``ValueError``."""
+        if text.startswith("/"):
+            return cls(text)
+        if re.fullmatch(r"[\da-f]*(:[\da-f]*){2,}", text):  # IPv6 without brackets
+            return cls(text)
+        found = _HOST_AND_PORT.fullmatch(text)
+        if not found or int(found["port"] or 0) > 2**16 - 1:
+            raise ValueError("expected HOST or HOST:PORT")
+        return cls(found["ipv6"] or found["name"], int(found["port"]) if found["port"] else None)
+
+    @classmethod
+    def of_postgres(cls, host: str, port: int) -> Self:
+        """For libpq, a host that begins with a slash is the directory of a Unix socket."""
+        return cls(f"{host.rstrip('/')}/.s.PGSQL.{port}") if host.startswith("/") else cls(host, port)
+
+    @property
+    def is_unix(self) -> bool:
+        return self.host.startswith("/")
+
+    def covers(self, other: "Endpoint") -> bool:
+        """Whether ``other`` leads here. An endpoint without a port covers all ports; a directory, all its sockets."""
+        if self.is_unix or other.is_unix:
+            return f"{other.host}/".startswith(f"{self.host.rstrip('/')}/")
+        if self.port not in (None, other.port):
+            return False
+        return self.host == other.host or not _addresses(self.host).isdisjoint(_addresses(other.host))
+
+
+@cache
+def _addresses(host: str) -> frozenset[object]:
+    try:
+        found = _resolve(host, None, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError):
+        found = []
+    return frozenset({host.lower(), *(address[0] for *_, address in found)})
+
+
+def _bracketed(host: str) -> str:
+    return f"[{host}]" if ":" in host else host
+
+
+@dataclass(frozen=True, repr=False)
+class ServerURL:
+    """The parts of a URL, decoded. ``str()`` hides the password; ``text`` is for drivers."""
+
+    kind: ServerKind
+    host: str = ""
+    port: int | None = None
+    user: str = ""
+    password: str = ""
+    database: str = ""
+    parameters: dict[str, str] = field(default_factory=dict)
+    tls: bool = False  # for Redis; PostgreSQL has the parameter sslmode
+
+    def __repr__(self) -> str:
+        return redact(self.text)
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Read a URL as libpq, SQLAlchemy or redis-py write it. The ``ConfigError`` for a bad one never quotes it."""
+        found = _URL.fullmatch(text.strip())
+        if not found:
+            raise ConfigError(
+                "expected a URL such as postgresql://USER:PASSWORD@HOST:PORT or redis://HOST:PORT,"
+                " with special characters in the password percent-encoded"
+            )
+        scheme = found["scheme"].lower()
+        if scheme not in _SCHEMES:
+            raise ConfigError(f"the scheme {scheme}:// is not supported; use postgresql:// or redis://")
+
+        parts = {name: unquote(found[name] or "") for name in ("user", "password", "database")}
+        parts["host"], parts["port"] = _hosts_and_ports(found["hosts"])
+        parameters = {}
+        for pair in filter(None, (found["query"] or "").split("&")):
+            name, _, value = map(unquote, pair.partition("="))
+            if name in ("dbname", "db"):
+                name = "database"
+            if name in parts:  # as in libpq, the query overrides the rest of the URL
+                parts[name] = value
+            else:
+                parameters[name] = value
+        if "," in parts["host"]:  # alternatives, which only libpq can choose from
+            parameters["port"] = parts["port"]
+            parts["port"] = ""
+        if not re.fullmatch(r"[0-9]{0,5}", parts["port"]):
+            raise ConfigError("the port of the URL is not a number")
+        return cls(
+            kind=_SCHEMES[scheme],
+            host=parts["host"],
+            port=int(parts["port"]) if parts["port"] else None,
+            user=parts["user"],
+            password=parts["password"],
+            database=parts["database"],
+            parameters=parameters,
+            tls=scheme in ("rediss", "valkeys"),
+        )
+
+    @property
+    def endpoint(self) -> Endpoint:
+        host = self.parameters.get("hostaddr") or self.host or "localhost"
+        port = self.port or DEFAULT_PORTS[self.kind]
+        return Endpoint.of_postgres(host, port) if self.kind is ServerKind.POSTGRES else Endpoint(host, port)
+
+    @property
+    def text(self) -> str:
+        """The URL in its most conventional form, with the password."""
+        scheme = self.kind.lower() + ("s" if self.tls else "")
+        login = quote(self.user, safe="")
+        if self.password:
+            login += f":{quote(self.password, safe='')}"
+        if login:
+            login += "@"
+        parameters = dict(self.parameters)
+        if self.host.startswith("/") or "," in self.host:  # SQLAlchemy reads these only from the query
+            address = ""
+            parameters["host"] = self.host
+            if self.port:
+                parameters["port"] = str(self.port)
+        else:
+            address = _bracketed(self.host) + (f":{self.port}" if self.port else "")
+        path = f"/{quote(self.database, safe='')}" if self.database or parameters else ""
+        query = "&".join(f"{quote(name)}={quote(value, safe='/,')}" for name, value in parameters.items())
+        return f"{scheme}://{login}{address}{path}" + (f"?{query}" if query else "")
+
+
+def parse_option(option: str, text: str, *kinds: ServerKind) -> ServerURL:
+    """Read the URL that an option gives, and keep its password out of all output."""
+    try:
+        url = ServerURL.parse(text)
+    except ConfigError as error:
+        raise ConfigError(f"{option}: {error}") from None
+    add_secret(url.password)
+    if url.kind not in kinds:
+        raise ConfigError(f"{option}: {url.kind} is not supported; use {' or '.join(kinds)}")
+    return url
+
+
+def _hosts_and_ports(text: str) -> tuple[str, str]:
+    """Split ``h1:p1,h2:p2`` into ``h1,h2`` and ``p1,p2``."""
+    try:
+        endpoints = [Endpoint.parse(part) for part in text.split(",")]
+    except ValueError:
+        raise ConfigError("the host or the port of the URL is not valid") from None
+    hosts = ",".join(unquote(endpoint.host) for endpoint in endpoints)
+    ports = ",".join(str(endpoint.port or "") for endpoint in endpoints)
+    return hosts, ports

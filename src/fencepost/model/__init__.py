@@ -1,0 +1,1 @@
+"""Models, and the linearizability checker. Nothing here does I/O."""

@@ -1,0 +1,1 @@
+"""Writes a failing history as a program that shows the bug."""

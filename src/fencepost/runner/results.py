@@ -1,0 +1,94 @@
+"""Builds the ``Result`` for each way in which a check can end."""
+
+from dataclasses import replace
+
+from fencepost.engine.context import Work
+from fencepost.engine.instance import causes
+from fencepost.errors import ConfigError, DeadlineExceeded, Unsupported, Violation
+from fencepost.model.explore import SCENES
+from fencepost.notices import post_internal_error
+from fencepost.runner import Check, Result, did_something
+from fencepost.target.loader import Target
+
+
+def of_completion(work: Work) -> Result:
+    """The technique returned, so it found nothing."""
+    if work.stopped_early or DeadlineExceeded.was_raised:  # the code under test may have swallowed it
+        return _of_timeout(work)
+    return Result("right", work.untried or _why_untried(work), program=list(work.shows))
+
+
+def of_exception(work: Work, check: Check, error: BaseException) -> Result:
+    """The technique raised ``error``."""
+    system = work.explored.system
+    if isinstance(error, Unsupported):
+        return Result("right", str(error))
+    if isinstance(error, ConfigError):
+        return Result("unknown", str(error), program=list(error.program))
+    if not isinstance(error, Exception | DeadlineExceeded):
+        return of_fatal_call(system, check, f"raises {type(error).__name__}, which ends its process")
+
+    # The deadline can interrupt any line, and whatever fails afterwards may be its fault.
+    is_unexpected = not isinstance(error, Violation | DeadlineExceeded) and not DeadlineExceeded.was_raised
+    if is_unexpected:
+        post_internal_error(error, f"in {check.technique}[{check.part}] of {system.name}, seed {check.seed}")
+    for cause in causes(error):  # a violation still counts if shrinking it, or cleaning up after it, has failed
+        if isinstance(cause, Violation) and not cause.is_late:
+            return of_violation(system, check, cause)
+    return Result("unknown", describe(error)) if is_unexpected else _of_timeout(work)
+
+
+def of_violation(system: Target, check: Check, wrong: Violation) -> Result:
+    """The system broke a promise. That is only advice if all the clauses it breaks are."""
+    clauses = wrong.clauses or system.clauses_on(check.technique) or system.clauses_on(wrong.operation or check.part)
+    only_advice = {clause.force for clause in clauses} == {"advice"}
+    return Result(
+        verdict="advice" if only_advice and not wrong.must else "wrong",
+        headline=wrong.headline,
+        clauses=[clause.sentence for clause in clauses],
+        reasons=[clause.source for clause in clauses],
+        variants=wrong.variants,
+        followed=check.variants[-1] if check.variants else "",
+        program=wrong.program,
+        script=wrong.script,
+        harm=wrong.harm,
+        lanes=wrong.lanes,
+        rows=wrong.rows,
+        files={name: content.hex() for name, content in wrong.files.items()},
+    )
+
+
+def of_fatal_call(system: Target, check: Check, headline: str) -> Result:
+    """A call hung or ended its process. No injected fault excuses that, so it is never just advice."""
+    wrong = Violation(headline, program=[])
+    wrong.clauses = system.clauses_on(check.part)
+    wrong.must = True
+    return of_violation(system, check, wrong)
+
+
+def with_counts(result: Result, work: Work) -> Result:
+    return replace(result, did=dict(work.did), disturbed=sorted(work.disturbed))
+
+
+def describe(error: BaseException) -> str:
+    """Format an exception in one line. Fencepost's own messages need no type name."""
+    if isinstance(error, ConfigError | Unsupported):
+        return str(error)
+    return f"{type(error).__name__}: {error}"
+
+
+def _of_timeout(work: Work) -> Result:
+    where = ", ".join(filter(None, [work.stage, work.progress]))
+    return Result("right", timed_out=f"in {where}" if where else "during set-up")
+
+
+def _why_untried(work: Work) -> str:
+    """Explain why the check of an operation did nothing. Empty if it did something, or is not about an operation."""
+    system = work.explored.system
+    if work.part not in system.model.operations or did_something(work.did):
+        return ""
+    if not work.did[SCENES]:
+        return "the system does not get so far"
+    if system.waits(work.part):
+        return "it never waits"
+    return "it comes to no place to be cut"

@@ -1,0 +1,1 @@
+"""The techniques: each injects one kind of fault."""

@@ -1,0 +1,1 @@
+"""Records and simulates what a process does to its disk."""

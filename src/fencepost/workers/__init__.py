@@ -1,0 +1,1 @@
+"""Checks whole worker processes."""

@@ -1,0 +1,278 @@
+"""A run leaves the user's own PostgreSQL as it was. The tests start a server that plays that part."""
+
+import contextlib
+import signal
+import subprocess
+import sys
+from dataclasses import replace
+from urllib.parse import urlsplit
+
+import psycopg
+import pytest
+
+from fencepost.errors import ConfigError
+from fencepost.storage import postgres
+from fencepost.storage.postgres_server import Server
+from tests.cli.test_gate import COMMAND, environment, gate
+
+PASSWORD = "s3cr%t"  # noqa: S105 - of a server that the tests start
+JOBS = """
+import os, psycopg
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute("CREATE TABLE IF NOT EXISTS jobs (name text)")
+    return con
+def put(con, name: str): con.execute("INSERT INTO jobs VALUES (%s)", (name,))
+def left(con): return con.execute("SELECT count(*) FROM jobs").fetchone()[0]
+"""
+TWO_COMMITS = JOBS + """def put(con, name: str): [con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]\n"""
+NOTES = """
+from pathlib import Path
+def open(path): return Path(path)
+def note(file): file.touch()
+def noted(file): return file.exists()
+"""
+DELETES = {
+    "psycopg": "psycopg.connect(SHOP, autocommit=True).execute(DELETE)",
+    "psycopg, async": "_run(psycopg.AsyncConnection.connect(SHOP, autocommit=True))",
+    "psycopg, hostaddr": "psycopg.connect(SHOP, host='x', hostaddr='127.0.0.1').execute(DELETE + '; COMMIT')",
+    "psycopg2": "psycopg2.connect(SHOP).cursor().execute(DELETE + '; COMMIT')",
+    "asyncpg": "_run(asyncpg.connect(SHOP))",
+    "pg8000": "pg8000.native.Connection('dev', '127.0.0.1', 'shop', PORT, PASSWORD).run(DELETE)",
+}
+WIPE = """
+import asyncio, asyncpg, contextlib, pg8000.native, psycopg, psycopg2
+SHOP, PORT, PASSWORD, DELETE = {shop.text!r}, {shop.port}, {shop.password!r}, "DELETE FROM orders"
+def _run(connecting):
+    async def delete(): await (await connecting).execute(DELETE)
+    asyncio.run(delete())
+def _wipe():
+    with contextlib.suppress(Exception):
+        {delete}
+"""
+LINE_OF_THE_DELETE = 9
+
+
+@pytest.fixture(scope="module")
+def server():
+    with contextlib.ExitStack() as stack:
+        started = Server(stack)
+        with psycopg.connect(started.url, autocommit=True) as con:
+            con.execute(f"CREATE ROLE dev SUPERUSER LOGIN PASSWORD '{PASSWORD}'")
+            con.execute("CREATE DATABASE shop")
+        yield started
+
+
+@pytest.fixture
+def shop(server):
+    """The URL of the user's database. Afterwards, its order and its session must be there, and nothing else."""
+    url = replace(server.address, user="dev", password=PASSWORD, database="shop")
+    with psycopg.connect(url.text, autocommit=True) as con:
+        con.execute("DROP TABLE IF EXISTS orders, jobs; CREATE TABLE orders AS SELECT 1 AS id")
+        yield url
+        assert con.execute("TABLE orders").fetchall() == [(1,)]
+        assert con.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'public'").fetchall() == [("orders",)]
+        databases = con.execute("SELECT datname FROM pg_database WHERE NOT datistemplate ORDER BY 1").fetchall()
+        assert databases == [("postgres",), ("shop",)]
+
+
+def check(folder, text, *options):
+    (folder / "mine.py").write_text(text)
+    done = gate(folder, "mine.py", "--seed", 1, "--effort", 0.1, *options)
+    reports = "".join(file.read_text() for file in folder.glob("fencepost-results/*.*"))
+    assert "s3cr" not in done.stdout + done.stderr + reports
+    return done
+
+
+@pytest.mark.parametrize("driver", DELETES)
+def test_another_server_is_refused_during_the_import(driver, shop, tmp_path):
+    done = check(tmp_path, WIPE.format(shop=shop, delete=DELETES[driver]) + "_wipe()\n" + JOBS, "-k", "answers")
+    assert done.returncode == 2
+    line = 5 if DELETES[driver].startswith("_run(") else LINE_OF_THE_DELETE  # where the coroutine is awaited
+    assert f"mine.py:{line}: refused a connection to " in done.stdout
+    assert f"--allow-host 127.0.0.1:{shop.port}" in done.stdout
+
+
+@pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "asyncpg", "pg8000"])
+def test_another_database_of_the_given_server_is_refused_in_a_call(driver, shop, tmp_path):
+    text = WIPE.format(shop=shop, delete=DELETES[driver]) + JOBS + "def wipe(con): _wipe()\n"
+    done = check(tmp_path, text, "-k", "answers", "--database", shop.text)
+    assert done.returncode == 2
+    assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in done.stdout
+
+
+def test_collecting_tests_does_no_harm(shop, tmp_path):
+    (tmp_path / "mine.py").write_text(WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\n" + JOBS)
+    (tmp_path / "test_mine.py").write_text("import fencepost\ntest_mine = fencepost.checks('mine.py')\n")
+    command = [sys.executable, "-m", "pytest", "--collect-only"]
+    done = subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False)  # noqa: S603
+    assert (done.returncode, "refused a connection" in done.stdout) == (2, True)
+
+
+@pytest.mark.parametrize("command", ["explore", "bench"])
+def test_commands_without_a_runner_are_guarded(command, shop, tmp_path):
+    text = WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\nSTORAGE = 'files'\n" + NOTES
+    (tmp_path / "mine.py").write_text(text)
+    words = [*COMMAND, command, "mine.py", *(["--seconds", "0.1"] if command == "bench" else [])]
+    done = subprocess.run(words, cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False)  # noqa: S603
+    assert (done.returncode, "refused a connection" in done.stdout) == (2, True)
+
+
+def test_a_server_can_be_allowed_on_purpose(shop, tmp_path):
+    text = f"import psycopg\nSTORAGE = 'files'\npsycopg.connect({shop.text!r}).execute('TABLE orders')\n{NOTES}"
+    done = check(tmp_path, text, "-k", "answers", "--allow-host", f"localhost:{shop.port}")
+    assert done.returncode == 0
+    assert "is allowed, but Fencepost neither resets nor checks its data" in done.stdout
+
+
+@pytest.mark.parametrize(("text", "status"), [(JOBS, 0), (TWO_COMMITS, 1)], ids=["right", "wrong"])
+def test_settings_that_are_read_during_the_import_lead_to_the_storage(text, status, shop, tmp_path, monkeypatch):
+    monkeypatch.setenv("DATABASE_URL", shop.text)
+    settings = """
+URL = os.environ["DATABASE_URL"]
+with psycopg.connect(URL) as migration:
+    migration.execute("DROP TABLE IF EXISTS orders; CREATE TABLE jobs (name text)")
+def open(_url): return psycopg.connect(URL, autocommit=True)
+"""
+    done = check(tmp_path, text + settings, "-k", "kill and put")
+    assert (done.returncode, "processes killed" in done.stdout or "process killed" in done.stdout) == (status, True)
+
+
+def test_a_connection_that_the_import_leaves_open_is_explained(tmp_path):
+    done = check(tmp_path, JOBS + "KEPT = psycopg.connect()\n")
+    assert (done.returncode, "its import leaves a connection to PostgreSQL open" in done.stdout) == (2, True)
+
+
+def test_a_file_without_a_server_does_not_get_the_users_variables(shop, tmp_path, monkeypatch):
+    """No guard runs in the subprocess: only the environment keeps it away."""
+    for name, value in {"DATABASE_URL": shop.text, "PGHOST": shop.host, "PGPORT": str(shop.port)}.items():
+        monkeypatch.setenv(name, value)
+    (tmp_path / "settings.py").write_text(
+        "import os, psycopg\ndef connect(): psycopg.connect(os.environ['DATABASE_URL'])"
+    )
+    text = """
+import settings, subprocess
+subprocess.run("echo $DATABASE_URL $PGHOST > seen", shell=True)
+settings.connect()
+"""
+    done = check(tmp_path, text + NOTES)
+    assert (tmp_path / "seen").read_text().count(".fencepost.invalid") == 2
+    assert done.returncode == 2
+    assert f"settings.py:2: refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in done.stdout
+    assert "STORAGE = 'postgresql'" in done.stdout
+
+
+def test_the_database_in_the_url_is_not_used(shop, tmp_path):
+    url = f"postgresql+psycopg://dev:{PASSWORD}@127.0.0.1:{shop.port}/shop?application_name=ci"
+    done = check(tmp_path, TWO_COMMITS, "-k", "(kill or server) and put", "--database", url, "--issue")
+    assert done.returncode == 1
+    assert "--database 'postgresql+psycopg://dev:***@127.0.0.1" in done.stdout
+
+
+def test_a_wrong_password_is_reported(shop, tmp_path):
+    done = check(tmp_path, JOBS, "--database", replace(shop, password=f"{PASSWORD}!").text)
+    assert (done.returncode, "password authentication failed" in done.stdout) == (2, True)
+
+
+def test_an_error_that_quotes_the_url_shows_no_password(shop, tmp_path):
+    done = check(
+        tmp_path, JOBS + "def open(url): raise ValueError(url, os.environ['PGPASSWORD'])", "--database", shop.text
+    )
+    assert (done.returncode, f"dev:***@127.0.0.1:{shop.port}/fencepost_" in done.stdout) == (2, True)
+
+
+def test_sigterm_leaves_no_database_behind(shop, tmp_path):
+    (tmp_path / "mine.py").write_text(JOBS)
+    command = [*COMMAND, "gate", "mine.py", "--database", shop.text]
+    ours = "SELECT count(*) > 3 FROM pg_database WHERE datname LIKE 'fencepost%'"
+    with subprocess.Popen(command, cwd=tmp_path, env=environment()) as running, psycopg.connect(shop.text) as con:  # noqa: S603
+        while con.execute(ours).fetchone() == (False,):
+            assert running.poll() is None
+        running.send_signal(signal.SIGTERM)
+    assert running.returncode == 2
+
+
+def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, monkeypatch):
+    variables = {
+        "PGHOSTADDR": shop.host,
+        "PGPORT": shop.port,
+        "PGUSER": "dev",
+        "PGSSLMODE": "require",
+        "PGSERVICE": "x",
+    }
+    for name, value in variables.items():
+        monkeypatch.setenv(name, str(value))
+    done = check(tmp_path, JOBS, "-k", "server and put")
+    assert (done.returncode, "broken calls" in done.stdout) == (0, True)
+
+
+def test_a_connection_that_leads_elsewhere_is_not_emptied(shop):
+    """As behind a pooler that maps every name to one database."""
+    with psycopg.connect(shop.text) as con, pytest.raises(ConfigError, match="refusing to change database shop"):
+        postgres._require_ours(con, f"{postgres.APPLICATION_NAME}_check")
+
+
+def test_our_own_server_has_a_plain_url_and_needs_its_password(server):
+    parts = urlsplit(server.url)
+    assert (parts.hostname, parts.query, "%" in server.url) == ("127.0.0.1", "", False)
+    with pytest.raises(psycopg.OperationalError, match="password"):
+        psycopg.connect(host=parts.hostname, port=parts.port, user=parts.username, password="a guess")  # noqa: S106
+
+
+def test_a_locale_that_is_not_installed_does_not_matter(tmp_path, monkeypatch):
+    monkeypatch.setenv("LC_ALL", "xx_XX.UTF-8")
+    assert check(tmp_path, JOBS, "-k", "answers").returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("driver", "text"),
+    [
+        (
+            "psycopg2",
+            JOBS.replace("psycopg.connect(url, autocommit=True)", "_cursor(url)").replace("psycopg", "psycopg2"),
+        ),
+        (
+            "apsw",
+            JOBS.replace("psycopg.connect(url, autocommit=True)", "apsw.Connection(url)").replace("psycopg", "apsw"),
+        ),
+    ],
+    ids=["psycopg2", "apsw"],
+)
+def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, text, tmp_path):
+    text += """
+def _cursor(url):
+    con = psycopg2.connect(url)
+    con.autocommit = True
+    return con.cursor()
+def put(con): [con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]
+def left(con): return (con.execute("SELECT count(*) FROM jobs") or con).fetchone()[0]
+"""
+    done = check(tmp_path, text, "-k", "answers or kill and put")
+    assert (done.returncode, f"cannot see the statements of {driver}" in done.stdout) == (2, True)
+    assert " right " not in done.stdout
+
+
+def test_asyncpg_is_seen_if_another_module_imports_it(tmp_path):
+    (tmp_path / "library.py").write_text("from asyncpg import connect")
+    text = """
+import library
+STORAGE = "postgresql"
+async def open(url):
+    con = await library.connect(url)
+    await con.execute("CREATE TABLE IF NOT EXISTS jobs (name text)")
+    return con
+async def put(con): [await con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]
+async def left(con): return await con.fetchval("SELECT count(*) FROM jobs")
+"""
+    assert check(tmp_path, text, "-k", "kill and put").returncode == 1
+
+
+def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp_path):
+    text = f"import os, subprocess\nos.environ['DATABASE_URL'] = {shop.text!r}\n{NOTES}"
+    text += "def url(file): return subprocess.getoutput('echo $DATABASE_URL')\n"
+    assert "'postgresql://dev@database-url.fencepost.invalid" in check(tmp_path, text, "-k", "answers").stdout
+
+
+def test_the_processes_of_versions_leave_no_database_behind(shop, tmp_path):
+    done = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
+    assert (done.returncode, "programs" in done.stdout) == (0, True), done.stdout
