@@ -1,0 +1,55 @@
+"""It looks, and then writes, without a transaction."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from fencepost import Call, Model, Raised
+
+
+class State(NamedTuple):
+    taken: tuple[tuple[str, int], ...] = ()
+    total: int = 0
+
+
+class Inbox(Model):
+    empty = State()
+
+    def actions(self, state: State) -> Iterator[Call]:
+        for name in "ab":
+            for quantity in (1, 5):
+                yield Call("take", (name, quantity))
+
+    def take(self, state: State, name: str, quantity: int) -> tuple[State, object]:
+        known = dict(state.taken)
+        if name in known:
+            return state, (False if known[name] == quantity else Raised("ValueError"))
+        return State(tuple(sorted((*state.taken, (name, quantity)))), state.total + quantity), True
+
+
+MODEL = Inbox()
+
+
+def open(path: str) -> sqlite3.Connection:
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS inbox (id TEXT PRIMARY KEY, quantity INTEGER)")
+    return con
+
+
+def observe(path: str) -> State:
+    rows = sqlite3.connect(path).execute("SELECT id, quantity FROM inbox ORDER BY id").fetchall()
+    return State(tuple(rows), sum(quantity for _, quantity in rows))
+
+
+def take(con, name, quantity):
+    row = con.execute("SELECT quantity FROM inbox WHERE id = ?", (name,)).fetchone()
+    if row:
+        return False if row == (quantity,) else _refuse()
+    con.execute("INSERT OR REPLACE INTO inbox VALUES (?, ?)", (name, quantity))
+    return True
+
+
+def _refuse():
+    raise ValueError

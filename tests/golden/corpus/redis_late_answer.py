@@ -1,0 +1,32 @@
+"""The answer for a cancelled task goes to the next one."""
+
+import asyncio
+
+STORAGE = "redis"
+SHARED = False
+
+
+class Client:
+    async def ask(self, *words):
+        self.reader._buffer.clear()  # what has come for a task that was cancelled
+        words = [b"$%d\r\n%s\r\n" % (len(each), each) for each in words]
+        self.writer.write(b"*%d\r\n" % len(words) + b"".join(words))
+        return int((await self.reader.readline())[1:])
+
+
+async def open(url):
+    client = Client()
+    client.reader, client.writer = await asyncio.open_connection("127.0.0.1", int(url.split(":")[2].split("/")[0]))
+    return client
+
+
+async def close(client):
+    client.writer.close()
+
+
+async def add(client):
+    return await client.ask(b"INCR", b"adds")
+
+
+async def count(client):
+    return await client.ask(b"INCRBY", b"adds", b"0")

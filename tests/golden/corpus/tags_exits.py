@@ -1,0 +1,20 @@
+"""A call ends its process."""
+
+import os
+import sqlite3
+
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS t (name PRIMARY KEY)")
+    return con
+
+
+def add(con, name: str):
+    if name == "b":
+        os._exit(3)
+    return con.execute("INSERT OR IGNORE INTO t VALUES (?)", (name,)).rowcount
+
+
+def names(con):
+    return sorted(name for (name,) in con.execute("SELECT name FROM t"))
