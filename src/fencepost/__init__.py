@@ -1,18 +1,53 @@
-"""Finds what crashes, races, interrupts and edge times break in code that keeps its state in a database."""
+"""Find what crashes, races, interrupts and edge times break in code that keeps its state in a database.
+
+Every check file and every short reproducer imports this module, so it must stay cheap to import: nothing here may load
+pytest, Hypothesis, asyncio or the driver of a database server.
+"""
 
 import sys
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from fencepost.model.base import Call as Call
-from fencepost.model.base import Model as Model
-from fencepost.model.base import Raised as Raised
-from fencepost.model.base import Step as Step
-from fencepost.model.base import Ticket as Ticket
-from fencepost.model.lease_queue import LeaseQueue as LeaseQueue
-from fencepost.program.inside import did as did
-from fencepost.program.tools import *  # noqa: F403 - what printed programs import
+from fencepost.model.base import Call, Model, Raised, Step, Ticket
+from fencepost.model.lease_queue import LeaseQueue
+from fencepost.program.event_loops import awaited, in_own_loop
+from fencepost.program.forks import beside_a_copy, copied_within, in_a_copy
+from fencepost.program.inside import did
+from fencepost.program.signals import interrupted
+from fencepost.program.sqlite import before_statement, both_halfway, killed, while_read, while_written
+from fencepost.program.tasks import cancelled, meanwhile
+from fencepost.program.threads import at_once, in_two_threads
+from fencepost.program.versions import python
+
+__all__ = [  # noqa: RUF022 - grouped by use
+    # For check files and test suites.
+    "Call",
+    "LeaseQueue",
+    "Model",
+    "Raised",
+    "Step",
+    "Ticket",
+    "checks",
+    "did",
+    # For reproducers.
+    "at_once",
+    "awaited",
+    "before_statement",
+    "beside_a_copy",
+    "both_halfway",
+    "cancelled",
+    "copied_within",
+    "in_a_copy",
+    "in_own_loop",
+    "in_two_threads",
+    "interrupted",
+    "killed",
+    "meanwhile",
+    "python",
+    "while_read",
+    "while_written",
+]
 
 
 def checks(
@@ -23,12 +58,14 @@ def checks(
     allow_hosts: Iterable[str] = (),
     block_network: bool = False,
 ) -> Callable[[Any], None]:
-    """The checks of a system in one's own pytest suite: ``test_queue = fencepost.checks("my_queue.py")``.
+    """Return a pytest test with one case for each check of a check file.
 
-    A test with a case for each check. ``file`` is relative to the file that calls, or absolute. Without a ``seed``,
-    each run has another one. The last two arguments are ``--allow-host`` and ``--block-network``.
+    Use it as ``test_queue = fencepost.checks("my_queue.py")``.
+
+    ``file`` is absolute, or relative to the calling file. Without a ``seed``, each run picks a random one.
+    ``allow_hosts`` and ``block_network`` correspond to the flags ``--allow-host`` and ``--block-network``.
     """
-    from fencepost.cli.suite import make_test  # noqa: PLC0415 - whoever only writes a system does not need pytest
+    from fencepost.cli.suite import make_test  # noqa: PLC0415 - imports pytest
 
-    caller = Path(sys._getframe(1).f_globals["__file__"])  # noqa: SLF001 - the documented way
+    caller = Path(sys._getframe(1).f_globals["__file__"])  # noqa: SLF001 - documented, despite the underscore
     return make_test(caller.parent / file, seed, effort, allow_hosts, block_network=block_network)

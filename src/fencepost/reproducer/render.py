@@ -6,27 +6,23 @@ So a failure is a program that can be pasted and run; ``alone`` makes one of it 
 import ast
 import contextlib
 import inspect
-import re
 import sys
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from importlib import import_module
-from itertools import takewhile
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.model.base import INDETERMINATE, LOCKED, Call, Operation, Raised, Ticket
 from fencepost.notices import post_internal_error
-from fencepost.program import effects, network, resp, tools
-from fencepost.reproducer.dependencies import brought, of_subject
+from fencepost.program import effects, event_loops, network, tools
+from fencepost.reproducer.dependencies import of_subject
 from fencepost.reproducer.inliner import Name, called, can_be_written, inlined, names_in, returns_nothing
 from fencepost.reproducer.literals import source_of
+from fencepost.reproducer.standalone import standalone
 from fencepost.target.functions import bindings, function_of
 from fencepost.text import shorten
 
 FILE = "queue.db"
-OURS = re.compile(rf"from fencepost(\.program\.\w+)? import ((?(1)\w+|(?:{'|'.join(tools.__all__)})))")
-"""How a program imports a tool."""
 IN_THREADS = (tools.in_two_threads, tools.at_once, tools.copied_within, tools.beside_a_copy)
 IN_A_COPY = (tools.in_a_copy, tools.copied_within, tools.beside_a_copy)
 BREAK = (network.disconnected, network.unanswered)
@@ -146,10 +142,16 @@ def _with_imports(subject: Any, lines: list[str], *more: Any) -> list[str]:
     if getattr(subject, "EFFECTS", None):
         lines = ["stub_effects(EFFECTS)", *lines]
     names = names_in(ast.parse("\n".join(lines)))
-    used: Any = filter(None, [*more, effects.stub_effects, tools.in_own_loop, tools.awaited, tools.cancelled])
-    there = {tool.__name__: tool.__module__.removesuffix(".program.tools") for tool in used}
+    used: Any = filter(
+        None, [*more, effects.stub_effects, event_loops.in_own_loop, event_loops.awaited, tools.cancelled]
+    )
+    there = {tool.__name__: _home(tool) for tool in used}
     imported = [f"from {module} import {name}" for name, module in there.items() if name in names]
     return [*imported, *of_subject(subject, lines), *lines]
+
+
+def _home(tool: Any) -> str:
+    return str(tool.__module__) if tool.__module__.endswith(("network", "postgres", "effects")) else "fencepost"
 
 
 def with_versions(
@@ -189,14 +191,7 @@ def printing(program: list[str]) -> list[str]:
     return program
 
 
-def alone(program: Sequence[str]) -> list[str]:
-    """The program for somebody who has no Fencepost: it brings along the tools that it would import."""
-    ours = {line: found for line in program if (found := OURS.fullmatch(line))}
-    modules = [tools, resp, *{import_module(f"fencepost{found[1]}") for found in ours.values() if found[1]}]
-    lines = brought(modules, [found[2] for found in ours.values()])
-    own = [line for line in program if line not in ours]
-    imports = [*takewhile(lambda line: line.startswith(("import ", "from ")), own)]
-    return [*(line for line in imports if line not in lines), *lines, *own[len(imports) :]]
+alone = standalone  # TRANSITIONAL
 
 
 def _step(subject: Any, step: Step, *, shows: bool = False) -> list[str]:

@@ -1,0 +1,38 @@
+"""Make a call in a forked child process, which inherits the open connections of its parent."""
+
+import os
+import signal
+import warnings
+from collections.abc import Callable
+
+from fencepost.program.threads import at_once, in_two_threads
+
+FORK_TIMEOUT_S = 100
+"""A child can inherit a lock without the thread that would release it. It would then wait forever."""
+
+
+def in_a_copy(call: Callable[[], object]) -> None:
+    """Make the call in a fork of this process, and wait until the child has exited."""
+    # Forking while other threads run is the point. The filter stays, since catch_warnings is not thread-safe.
+    warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
+    pid = os.fork()
+    if pid == 0:
+        signal.alarm(FORK_TIMEOUT_S)  # the default action of SIGALRM terminates the process
+        try:
+            call()
+        finally:
+            os._exit(0)  # neither return into the parent's code nor run its exit handlers
+    os.waitpid(pid, 0)
+
+
+def beside_a_copy(call: Callable[[], object], other: Callable[[], object]) -> None:
+    """Make the call while a fork of this process makes ``other``."""
+    at_once(call, lambda: in_a_copy(other))
+
+
+def copied_within(call: Callable[[], object], number: int, other: Callable[[], object], function: str) -> None:
+    """Make the call; when the named C function has returned ``number`` times, a second thread forks.
+
+    The child process makes ``other``.
+    """
+    in_two_threads(call, number, lambda: in_a_copy(other), function)

@@ -1,0 +1,79 @@
+"""Run an action at a chosen moment inside a call.
+
+A *moment* is the return of a function that is written in C. That is where Python runs signal handlers and where another
+thread may have taken over, and a profiler can observe it without changing the code under test.
+"""
+
+import itertools
+import sqlite3
+import sys
+import types
+from collections.abc import Awaitable, Callable
+from types import FrameType
+from typing import Any
+
+MomentMatcher = Callable[[FrameType, Any], bool]
+"""Given the frame of the caller and the C function that has just returned, whether the chosen moment has come."""
+
+PSYCOPG_WAIT = types.SimpleNamespace(__name__="wait")
+"""Stands in for a C function when psycopg has received a result: it waits in Python code, or in Cython."""
+
+PSYCOPG_WAIT_METHODS = ("Connection.wait", "AsyncConnection.wait")
+
+
+def nth_return(number: int, function_name: str) -> MomentMatcher:
+    """Match the ``number``-th return, counted from 1, of a C function with this name.
+
+    With an empty name, every method of a SQLite connection or cursor counts. A matcher can be used only once.
+    """
+    counter = itertools.count(1)
+
+    def matches(_caller: FrameType, function: Any) -> bool:
+        if function_name:
+            counts = function.__name__ == function_name
+        else:
+            owner = getattr(function, "__self__", None)
+            counts = isinstance(owner, sqlite3.Connection | sqlite3.Cursor)
+        return counts and next(counter) == number
+
+    return matches
+
+
+def no_moment(_caller: FrameType, _function: object) -> bool:
+    """Match no moment at all."""
+    return False
+
+
+def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callable[[], object]) -> bool:
+    """Make the call, and run the action at the first matching moment. Return whether that moment was reached.
+
+    An exception from the action is raised inside the call, like one from a signal handler.
+    """
+    reached = False
+    uses_psycopg = "psycopg" in sys.modules
+
+    def profiler(frame: FrameType, event: str, argument: object) -> None:
+        nonlocal reached
+        if event == "c_return":
+            function = argument
+        elif uses_psycopg and event == "return" and is_psycopg_result(frame, argument):
+            function = PSYCOPG_WAIT
+        else:
+            return
+        if moment(frame, function):
+            sys.setprofile(None)
+            reached = True
+            action()
+
+    sys.setprofile(profiler)
+    try:
+        call()
+    finally:
+        sys.setprofile(None)
+    return reached
+
+
+def is_psycopg_result(frame: FrameType, value: object) -> bool:
+    """Whether this frame returns the result of a statement from psycopg."""
+    # A profiler also sees a return each time a coroutine is suspended. The value is then the awaited future.
+    return frame.f_code.co_qualname in PSYCOPG_WAIT_METHODS and not isinstance(value, Awaitable)
