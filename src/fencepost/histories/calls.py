@@ -2,24 +2,26 @@
 
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
+from math import inf
 from typing import Any
 
 from fencepost.histories.edn import frozen
 from fencepost.histories.events import Event, EventType
-from fencepost.model.base import INDETERMINATE, Call, Model
-from fencepost.model.history import FAILED, Made, Register, Store
+from fencepost.model.base import Call, Model
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.registers import FAILED, Register, Store
 
 Pair = tuple[Event, Event | None]
 """An invocation, and its completion if there is one."""
 
 
-def calls_by_part(model: Model, events: Sequence[Event]) -> dict[Hashable, list[Made]]:
+def calls_by_part(model: Model, events: Sequence[Event]) -> dict[Hashable, list[Operation]]:
     """Return the calls, grouped into parts that can be checked independently. Raises ``ValueError``."""
     if unknown := {event.function for event in events} - set(model.operations):
         raise ValueError(f"the model has no {', '.join(sorted(unknown))}")
     if isinstance(model, Register) and _has_independent_keys(events):
         events = [_with_key_from_value(event) for event in events]
-    parts: dict[Hashable, list[Made]] = {}
+    parts: dict[Hashable, list[Operation]] = {}
     for invocation, completion in _pairs(_timed(events)):
         if completion and completion.type is EventType.FAIL and completion.has_error and _is_built_in(model):
             continue  # no effect; and unlike a plain failure of cas, it says nothing about the value
@@ -83,12 +85,12 @@ def _pairs(events: Iterator[Event]) -> Iterator[Pair]:
         yield invocation, None
 
 
-def _made(model: Model, invocation: Event, completion: Event | None) -> Made:
+def _made(model: Model, invocation: Event, completion: Event | None) -> Operation:
     built_in = _is_built_in(model)
     call = _built_in_call(model, invocation) if built_in else _own_call(invocation)
     began = invocation.time or 0
     if completion is None:
-        return Made(call, INDETERMINATE, began)
+        return Operation(call, INDETERMINATE, start=began, end=inf, contended=True)
     if completion.type is EventType.FAIL:
         reply: Any = FAILED
     elif not built_in:
@@ -99,7 +101,7 @@ def _made(model: Model, invocation: Event, completion: Event | None) -> Made:
         raise ValueError(f"line {completion.line}: a cas that did not swap must have the type fail, not ok")
     else:
         reply = frozen(invocation.value)  # the model echoes what was written; a client need not
-    return Made(call, reply, began, completion.time or 0)
+    return Operation(call, reply, start=began, end=completion.time or 0, contended=True)
 
 
 def _built_in_call(model: Model, invocation: Event) -> Call:

@@ -1,134 +1,236 @@
-"""Every state of a model and every transition, breadth first: the first program that leads to a state is a shortest."""
+"""Exploration of a model: its states, and the scenarios that techniques run against the target."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from fencepost.model.base import Call, Model, Operation, Raised, steps
+from fencepost.model.base import WAIT, Call, ExplorationLimits, Model, Raised
+from fencepost.model.history import Operation, in_sequence
+from fencepost.model.queries import steps
 
-MAX_STATES, MAX_DEPTH = 50_000, 500
-SCENES = "situations"  # the word by which reports count them
-PLAIN = str, bool, Raised, type(None)
+MAX_STATES = 50_000
+"""A model with more states is taken to be infinite."""
+
+MAX_DEPTH = 500
+"""A model with a state that takes more calls to reach is taken to be infinite."""
+
+MAX_STATE_WIDTH = 200
+"""How many characters of a state an error message shows."""
+
+SHAPE_CACHE_SIZE = 2048
+"""Neighboring states share most of their parts, so a small cache answers most requests for a shape."""
+
+_SYMBOLIC_RESULTS = (str, bool, Raised, type(None))
+"""Results of these types usually name a case, such as "stale" or False. Results of other types usually carry data."""
+
+
+# The names of these two exceptions appear in messages to the user.
+class Broken(Exception):
+    """A transition of the model violates one of the model's own invariants."""
+
+
+class Endless(Exception):
+    """The model has too many states to be explored."""
+
+
+class Transition(NamedTuple):
+    """An edge of a model's state graph. It omits the result, which need not be hashable."""
+
+    before: Any
+    call: Call
+    after: Any
 
 
 class Scenario(NamedTuple):
-    """A transition: ``program`` leads from the empty state to ``before``, and ``call`` on to ``after``."""
+    """A call in a state: ``prefix`` leads from the empty state to ``before``, and ``call`` from there to ``after``."""
 
-    program: tuple[Call, ...]
+    prefix: tuple[Call, ...]
     before: Any
     call: Call
     after: Any
     result: object
 
     @property
-    def sort(self) -> tuple[str, object]:
-        """The operation, and its sort of reply."""
-        return self.call.function, self.result if isinstance(self.result, PLAIN) else type(self.result)
+    def changes_state(self) -> bool:
+        return bool(self.after != self.before)
+
+    @property
+    def transition(self) -> Transition:
+        return Transition(self.before, self.call, self.after)
+
+    @property
+    def outcome(self) -> tuple[str, object]:
+        """A coarse class of scenarios: the operation, and its result or, if that carries data, the result's type."""
+        if isinstance(self.result, _SYMBOLIC_RESULTS):
+            return self.call.function, self.result
+        return self.call.function, type(self.result)
 
     @property
     def kind(self) -> tuple[object, ...]:
-        """Scenes of one kind are of one sort, and lead from and to states of one shape."""
-        return *self.sort, shape(self.before), shape(self.after)
+        """A fine class of scenarios: the outcome, and the states before and after with only the signs of integers."""
+        return *self.outcome, _shape(self.before), _shape(self.after)
+
+    @property
+    def program(self) -> tuple[Call, ...]:  # TRANSITIONAL
+        return self.prefix
+
+    @property
+    def sort(self) -> tuple[str, object]:  # TRANSITIONAL
+        return self.outcome
 
 
-class Broken(Exception):
-    """The model itself breaks one of its invariants."""
+@lru_cache(maxsize=SHAPE_CACHE_SIZE)
+def _shape(value: object) -> object:
+    """Return the value with each integer in it replaced by its sign."""
+    if isinstance(value, tuple):
+        return tuple(map(_shape, value))
+    if not isinstance(value, int):
+        return value
+    if value == 0:
+        return 0
+    return 1 if value > 0 else -1
 
 
-class Endless(Exception):
-    """The model has more states than anybody can visit."""
+class ReachedState(NamedTuple):
+    """A state, and a shortest call sequence that leads to it from the empty state."""
+
+    state: Any
+    prefix: tuple[Call, ...]
 
 
 class StateSpace:
-    """All that a search has found: the states, each with a shortest program that leads there, and how many transitions
-    each operation has. With ``few``, it looks only at what may be asked in so many states: those that are nearest.
+    """The states and transitions of a model, which the constructor finds by breadth-first search.
+
+    With ``max_expanded``, only the transitions of that many states are followed, nearest first. Raises
+    ``Broken`` and ``Endless``.
     """
 
-    def __init__(self, model: Model, few: int | None = None) -> None:
+    def __init__(self, model: Model, max_expanded: int | None = None) -> None:
         self.model = model
-        self.states: list[tuple[Any, tuple[Call, ...]]] = [(model.empty, ())]
+        self.states = [ReachedState(model.empty, ())]
+        """All states that were found, nearest first. Of states with the same ``Model.key``, only the first is kept."""
+        self.expanded = 0
+        """How many of ``states``, from the first on, had their transitions followed."""
         self.transitions: Counter[str] = Counter()
+        """The number of transitions of each operation."""
         self.kinds: dict[tuple[object, ...], Scenario] = {}
-        """The first scene of each kind, but not those that only wait: there, nothing can be cut."""
-        self.others: dict[int, tuple[Call, ...]] = {0: ()}
-        """By the number of a state, the shortest program that was found last: a real system may remember how it got
-        there. If the model takes several states for one, it may lead to another one of these.
+        """The first scenario of each kind. Waiting is left out, since no fault can be injected into it."""
+        self._index_by_key = {model.key(model.empty): 0}
+        self._last_prefixes: dict[int, tuple[Call, ...]] = {0: ()}
+        """For the index of each state, the last of its shortest prefixes that the search found."""
+        self._invariants = model.invariants
+        self._search(max_expanded)
+
+    def scenarios(self, index: int) -> Iterator[Scenario]:
+        """Yield every scenario that starts in ``states[index]``."""
+        state, prefix = self.states[index]
+        return scenarios_from(self.model, state, prefix)
+
+    def scenarios_by_detour(self, index: int) -> Iterator[Scenario]:
+        """Yield every scenario that starts in ``states[index]`` with a different prefix, if there is one.
+
+        A target may remember more than its model does. To expose that, the prefix takes another way to the state, and
+        then makes every call that should change nothing.
         """
-        self.known = {model.key(model.empty): 0}  # the number of each state, by its key
-        self.looked_at = 0  # so many of the states: what may be asked in the others is not known
-        invariants, (most, deepest) = model.invariants.items(), model._most  # noqa: SLF001 - it is not for everybody
-        for number, (before, program) in enumerate(self.states):  # the list grows meanwhile: it is the queue
-            if number == few or self.transitions.total() >= most or len(program) > deepest:
-                break
-            self.looked_at, last = number + 1, None
-            made = [(call, step) for call in model.actions(before) for step in steps(model, before, call)]
-            for call, (after, reply) in made:
-                for name, holds in invariants:
-                    if not holds(before, call, after, reply):
-                        raise Broken(f"{name}: not after {', '.join(map(str, (*program, call)))}")
+        state, prefix = self.states[index]
+        other_prefix = self._last_prefixes[index]
+        if history_between(self.model, self.model.empty, other_prefix, state) is None:
+            other_prefix = prefix  # the other one leads to a state that only has the same key
+        no_ops = dict.fromkeys(
+            scenario.call
+            for scenario in self.scenarios(index)
+            if not scenario.changes_state and scenario.call.function != WAIT
+        )
+        detour = (*other_prefix, *no_ops)
+        if detour != prefix:
+            yield from scenarios_from(self.model, state, detour)
+
+    def _search(self, max_expanded: int | None) -> None:
+        limits = self.model._exploration_limits  # noqa: SLF001 - private only to keep the name free for operations
+        if hasattr(self.model, "_most"):  # TRANSITIONAL
+            limits = ExplorationLimits(*self.model._most)  # noqa: SLF001
+        while self.expanded < len(self.states) and self.expanded != max_expanded:
+            depth = len(self.states[self.expanded].prefix)
+            if depth > limits.depth or self.transitions.total() >= limits.transitions:
+                return
+            self._expand(self.expanded)
+            self.expanded += 1
+
+    def _expand(self, index: int) -> None:
+        """Follow every transition from ``states[index]``."""
+        before, prefix = self.states[index]
+        previous_effect = None
+        for call in self.model.actions(before):
+            for after, result in steps(self.model, before, call):
+                for name, holds in self._invariants.items():
+                    if not holds(before, call, after, result):
+                        raise Broken(f"{name}: not after {', '.join(map(str, (*prefix, call)))}")
                 self.transitions[call.function] += 1
-                if after is not before:
-                    there = self._number(after, (*program, call))
-                    if len(self.states[there][1]) == len(program) + 1:
-                        self.others[there] = (*self.others[number], call)
-                if call.function != "wait" and last != (last := (call.function, after, reply)):  # if not, it is known
-                    self.kinds.setdefault((scene := Scenario(program, before, call, after, reply)).kind, scene)
+                if after is not before:  # a shortcut, since keys can be expensive
+                    self._reach(after, index, call)
+                # Consecutive calls often differ only in arguments that do not matter, and kinds are expensive too.
+                effect = (call.function, after, result)
+                if call.function != WAIT and effect != previous_effect:
+                    previous_effect = effect
+                    scenario = Scenario(prefix, before, call, after, result)
+                    self.kinds.setdefault(scenario.kind, scenario)
 
-    def _number(self, state: Any, program: tuple[Call, ...]) -> int:
-        """The number of this state, to which the program leads."""
-        if (number := self.known.setdefault(self.model.key(state), len(self.states))) == len(self.states):
-            self.states.append((state, program))
-            if number == MAX_STATES or len(program) > MAX_DEPTH:
-                raise Endless(f"the model has too many states, such as {str(state)[:200]}")
-        return number
+    def _reach(self, state: Any, source: int, call: Call) -> None:
+        """Record that the call leads from ``states[source]`` to the state."""
+        prefix = (*self.states[source].prefix, call)
+        index = self._index_by_key.setdefault(self.model.key(state), len(self.states))
+        if index == len(self.states):
+            if index == MAX_STATES or len(prefix) > MAX_DEPTH:
+                raise Endless(f"the model has too many states, such as {str(state)[:MAX_STATE_WIDTH]}")
+            self.states.append(ReachedState(state, prefix))
+        if len(prefix) == len(self.states[index].prefix):
+            self._last_prefixes[index] = (*self._last_prefixes[source], call)
 
-    def scenes(self, number: int) -> Iterator[Scenario]:
-        """Everything that may be asked in the state of this number."""
-        return scenes_from(self.model, *self.states[number])
-
-    def scenes_again(self, number: int) -> Iterator[Scenario]:
-        """The same after another way there, and all calls that change nothing: a system may remember these."""
-        (state, program), other = self.states[number], self.others[number]
-        if way(self.model, self.model.empty, other, state) is None:
-            other = program
-        idle = [scene.call for scene in self.scenes(number) if scene.after == state and scene.call.function != "wait"]
-        again = (*other, *dict.fromkeys(idle))
-        return scenes_from(self.model, state, again) if again != program else iter(())
+    scenes = scenarios  # TRANSITIONAL
+    scenes_again = scenarios_by_detour  # TRANSITIONAL
+    looked_at = property(lambda self: self.expanded)  # TRANSITIONAL
 
 
-def scenes_from(model: Model, before: Any, program: tuple[Call, ...] = ()) -> Iterator[Scenario]:
-    """Each call that may be made in this state, with the state afterwards and the reply; ``program`` leads there."""
-    for call in model.actions(before):
-        for after, reply in steps(model, before, call):
-            yield Scenario(program, before, call, after, reply)
+def scenarios_from(model: Model, state: Any, prefix: tuple[Call, ...] = ()) -> Iterator[Scenario]:
+    """Yield every scenario that starts in the state, to which ``prefix`` leads."""
+    for call in model.actions(state):
+        for after, result in steps(model, state, call):
+            yield Scenario(prefix, state, call, after, result)
 
 
-def changing(model: Model, choice: Callable[[Sequence[Any]], Any]) -> Iterator[Call]:
-    """Calls that change something, chosen by lot, on and on: first which operation, and only in need that it waits."""
+def random_writes(model: Model, choose: Callable[[Sequence[Any]], Any]) -> Iterator[Call]:
+    """Walk from the empty state, and yield calls that change the state for as long as there are any.
+
+    ``choose`` is a function like ``random.choice``. The operation is chosen before its arguments, so that operations
+    with many possible arguments do not dominate. The walk waits only if nothing else changes the state.
+    """
     state = model.empty
-    while changes := [scene for scene in scenes_from(model, state) if scene.after != state]:
-        name = choice(sorted({scene.call.function for scene in changes} - {"wait"}) or ["wait"])
-        scene = choice([scene for scene in changes if scene.call.function == name])
-        yield scene.call
-        state = scene.after
+    while writes := [scenario for scenario in scenarios_from(model, state) if scenario.changes_state]:
+        operations = sorted({scenario.call.function for scenario in writes} - {WAIT})
+        operation = choose(operations or [WAIT])
+        chosen = choose([scenario for scenario in writes if scenario.call.function == operation])
+        yield chosen.call
+        state = chosen.after
 
 
-def way(model: Model, start: Any, program: Sequence[Call], end: Any) -> list[Operation] | None:
-    """The program with its replies, if it leads from one state to the other; None if it cannot."""
-    if not program:
-        return [] if start == end else None
-    for after, reply in steps(model, start, program[0]):
-        if (rest := way(model, after, program[1:], end)) is not None:
-            return [Operation(program[0], reply), *rest]
-    return None
+def history_between(model: Model, start: Any, calls: Sequence[Call], end: Any) -> list[Operation] | None:
+    """Return a sequential history in which the calls lead from state ``start`` to ``end``, or None if there is none."""
+
+    def search(state: Any, index: int) -> list[Operation] | None:
+        if index == len(calls):
+            return [] if state == end else None
+        for after, result in steps(model, state, calls[index]):
+            rest = search(after, index + 1)
+            if rest is not None:
+                return [Operation(calls[index], result), *rest]
+        return None
+
+    operations = search(start, 0)
+    return None if operations is None else in_sequence(operations)
 
 
-@lru_cache(maxsize=1 << 11)
-def shape(value: object) -> object:
-    """The value with each number replaced by its sign."""
-    if isinstance(value, tuple):
-        return tuple(map(shape, value))
-    if isinstance(value, int):
-        return (value > 0) - (value < 0)
-    return value
+# TRANSITIONAL: everything below
+SCENES = "situations"
+changing = random_writes
+way = history_between

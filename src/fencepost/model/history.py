@@ -1,183 +1,118 @@
-"""Long histories of overlapping calls: whether one order of them explains all replies.
+"""Histories: calls with their results, and with the times at which they started and ended.
 
-Each call takes effect at one instant between its beginning and its end; one without an answer at any time later, or
-never. So an order is right if no call stands before one that had ended when it began. In the field, such a history is
-called linearizable; the search is that of Wing and Gong, as Gavin Lowe improved it in "Testing for linearizability".
-At the end: models of what such histories are mostly about, a register, and a store of keys and values.
+Times are numbers on a clock that all clients share. One operation precedes another if it ends strictly before the
+other starts; otherwise the two overlap. A caller that knows only the order of its operations builds them without
+times, and lets ``in_sequence`` and ``overlapping`` assign logical ones::
+
+    history = in_sequence(setup)
+    history += overlapping(race, start=next_time(history))
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from math import inf
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final
 
-from fencepost.model.base import INDETERMINATE, Call, Model, Operation, Raised, Step, ends, same
-
-BUDGET_EVERY = 1000
+from fencepost.model.base import Call
 
 
-class Made(NamedTuple):
-    """A call, its reply, and when it began and ended, on a clock that all who call have in common."""
+class _Indeterminate:
+    def __repr__(self) -> str:
+        return "no reply"
+
+    def __reduce__(self) -> str:
+        # Pickled by name, so that it keeps its identity when a child process sends it.
+        return "INDETERMINATE"
+
+
+INDETERMINATE: Final = _Indeterminate()
+"""The result of a call that never returned, because it was interrupted or its process died."""
+
+SHARED_CLIENT = 0
+"""The only client that several threads or tasks may use at once. Any other client makes one call at a time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """One call in a history, and its result.
+
+    An operation whose result is ``INDETERMINATE`` takes effect between its start and its end, or never. If it may
+    still take effect at any later time, its end is ``math.inf``.
+    """
 
     call: Call
     result: object
-    began: float
-    ended: float = inf
+    client: int = SHARED_CLIENT
+    start: float = 0
+    end: float = 0
+    contended: bool = False
+    """Whether other clients may have been active during the call, so ``Model.excused`` and ``Model.beside`` apply."""
+
+    def __iter__(self) -> Iterator[Any]:  # TRANSITIONAL
+        return iter((self.call, self.result, self.client))
+
+    def _replace(self, **changes: Any) -> "Operation":  # TRANSITIONAL
+        return replace(self, **changes)
 
 
-class Undecided(Exception):
-    """The search was ended before it had an answer."""
+def in_sequence(operations: Iterable[Operation], start: float = 0) -> list[Operation]:
+    """Assign logical times from ``start`` on, so that each operation precedes the next."""
+    return [
+        Operation(operation.call, operation.result, operation.client, start + step, start + step, operation.contended)
+        for step, operation in enumerate(operations)
+    ]
 
 
-Budget = Callable[[int], None]
-"""Called now and then with the number of configurations found so far. It raises ``Undecided`` to end the search."""
+def overlapping(operations: Sequence[Operation], start: float = 0) -> list[Operation]:
+    """Assign logical times from ``start`` on, so that the operations overlap. If there are several, all are contended.
 
-
-class _Configuration(NamedTuple):
-    """A point in the search: which calls have taken effect, and the state that they lead to."""
-
-    first: int  # all completed calls before this one have taken effect
-    since: int  # and those whose bit, counted from ``first``, is set here
-    state: Any
-    lost: int  # a bit for each call without a reply that has taken effect
-
-
-def explained(model: Model, history: Sequence[Made], budget: Budget | None = None) -> bool:
-    """Whether there is such an order."""
-    calls = sorted(history, key=lambda made: made.began)
-    completed = [made for made in calls if made.result != INDETERMINATE]
-    lost = [made for made in calls if made.result == INDETERMINATE]
-    # A lost call never has to take effect. So if two configurations differ only in the lost calls they have used, and
-    # one has used a subset of the other's, the other is redundant. Taking those with the fewest first finds the subset.
-    by_lost_calls: list[list[_Configuration]] = [[] for _ in range(len(lost) + 1)]
-    by_lost_calls[0].append(_Configuration(first=0, since=0, state=model.empty, lost=0))
-    seen: dict[tuple[int, int, Any], list[int]] = {}
-    count = 0
-    for stack in by_lost_calls:
-        while stack:
-            here = stack.pop()
-            if here.first == len(completed):
-                return True
-            used_before = seen.setdefault((here.first, here.since, here.state), [])
-            if any(used & here.lost == used for used in used_before):
-                continue
-            used_before.append(here.lost)
-            if budget and count % BUDGET_EVERY == 0:
-                budget(count)
-            count += 1
-            for there in _successors(model, completed, lost, here):
-                by_lost_calls[there.lost.bit_count()].append(there)
-    return False
-
-
-def _successors(
-    model: Model, completed: Sequence[Made], lost: Sequence[Made], here: _Configuration
-) -> Iterator[_Configuration]:
-    """Let one more call take effect. It may be any call that began before the first of the remaining calls ended."""
-    horizon = inf
-    candidates = []
-    for index in range(here.first, len(completed)):
-        if completed[index].began > horizon:
-            break
-        if not here.since >> (index - here.first) & 1:
-            candidates.append(index)
-            horizon = min(horizon, completed[index].ended)
-
-    for index in reversed(candidates):  # the stack then has the earliest on top
-        call, reply, began, _ = completed[index]
-        if began <= horizon:
-            first = here.first
-            since = here.since | 1 << (index - first)
-            while since & 1:
-                first += 1
-                since >>= 1
-            for state in ends(model, here.state, Operation(call, reply), concurrent=True):
-                yield _Configuration(first, since, state, here.lost)
-
-    yield from _after_a_lost_call(model, lost, here, horizon)
-
-
-def _after_a_lost_call(
-    model: Model, lost: Sequence[Made], here: _Configuration, horizon: float
-) -> Iterator[_Configuration]:
-    tried: list[Call] = []  # equal calls that have begun are interchangeable
-    for index, (call, reply, began, _) in enumerate(lost):
-        if began > horizon:
-            break
-        if not here.lost >> index & 1 and not any(same(call, other) for other in tried):
-            tried.append(call)
-            for state in ends(model, here.state, Operation(call, reply), concurrent=True) - {here.state}:
-                yield here._replace(state=state, lost=here.lost | 1 << index)
-
-
-def shortest(model: Model, history: Sequence[Made], budget: Budget | None = None) -> list[Made] | None:
-    """The calls up to the first answer that no order explains, without later answers; None if all is right.
-
-    If the budget ends after the history was found to be wrong, the result is the shortest prefix known to be wrong.
+    The exception is a run of consecutive operations of one client other than ``SHARED_CLIENT``: each of them precedes
+    the next. Raises ``ValueError`` if there are two such runs, because no intervals can put both in order without also
+    ordering an operation of one run before an operation of the other.
     """
-    if explained(model, history, budget):
-        return None
-    times = sorted(made.ended for made in history if made.result != INDETERMINATE)
-    low = 0
-    high = len(times) - 1  # the history is wrong up to this time
-    try:
-        while low < high:
-            middle = (low + high) // 2
-            if explained(model, _until(history, times[middle]), budget):
-                low = middle + 1
-            else:
-                high = middle
-    except Undecided:
-        pass
-    return _until(history, times[high])
+    if len(operations) <= 1:
+        return in_sequence(operations, start)
+    run = _sequential_run(operations)
+    last_time = start + max(len(run) - 1, 0)
+    timed = []
+    for index, operation in enumerate(operations):
+        if index in run:
+            own_start = own_end = start + run.index(index)
+        else:
+            own_start = start
+            own_end = last_time
+        timed.append(Operation(operation.call, operation.result, operation.client, own_start, own_end, contended=True))
+    return timed
 
 
-def _until(history: Sequence[Made], time: float) -> list[Made]:
-    """The history as it was known at this time."""
-    begun = (made for made in history if made.began <= time)
-    return [made if made.ended <= time else Made(made.call, INDETERMINATE, made.began) for made in begun]
+def _sequential_run(operations: Sequence[Operation]) -> range:
+    """Return the indices of the operations that one client made one after another, if there are any."""
+    followers = [
+        index
+        for index in range(1, len(operations))
+        if operations[index].client != SHARED_CLIENT and operations[index].client == operations[index - 1].client
+    ]
+    if not followers:
+        return range(0)
+    run = range(followers[0] - 1, followers[-1] + 1)
+    if len(run) != len(followers) + 1:
+        raise ValueError("only one client can make consecutive calls among overlapping operations")
+    return run
 
 
-FAILED = Raised("failed")
-"""What a history says of a call that did nothing."""
+def next_time(history: Sequence[Operation]) -> float:
+    """Return the first logical time after a history that was built with ``in_sequence`` and ``overlapping``."""
+    # Both functions let the last operation end last, so there is no need to look at the others.
+    return history[-1].end + 1 if history else 0
 
 
-class Register(Model):
-    """``read`` returns the value; ``write`` and ``cas`` return what they were given, as Jepsen notes it."""
+# TRANSITIONAL: everything below, for cli/judge.py
+from fencepost.model.linearizability import Undecided as Undecided  # noqa: E402, PLC0414
+from fencepost.model.linearizability import shortest_failing_prefix  # noqa: E402
+from fencepost.model.registers import BUILT_IN_MODELS  # noqa: E402
 
-    empty = None
-
-    def read(self, state: Any) -> Step:
-        return state, state
-
-    def write(self, _state: Any, value: Any) -> Step:
-        return value, value
-
-    def cas(self, state: Any, old: Any, new: Any) -> Step:
-        return (new, (old, new)) if state == old else (state, FAILED)
-
-    def excused(self, call: Call, reply: object) -> bool:
-        return reply == FAILED and call.function != "cas"
+REGISTERS = BUILT_IN_MODELS
+Made = Any
 
 
-class Store(Model):
-    """``get``, ``put`` and ``append``, each with a key. Each key is a part of its own."""
-
-    empty = ""
-
-    def part(self, call: Call) -> object:
-        return call.arguments[0]
-
-    def get(self, state: str, _key: str) -> Step:
-        return state, state
-
-    def put(self, _state: str, _key: str, value: str) -> Step:
-        return value, value
-
-    def append(self, state: str, _key: str, value: str) -> Step:
-        return state + value, value
-
-    def excused(self, _call: Call, reply: object) -> bool:
-        return reply == FAILED
-
-
-REGISTERS: Mapping[str, Model] = {"register": Register(), "store": Store()}
+def shortest(model: Any, history: Any, budget: Any) -> Any:
+    return [(op.call, op.result, op.start, op.end) for op in shortest_failing_prefix(model, history, budget) or ()]

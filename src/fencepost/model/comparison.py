@@ -1,0 +1,41 @@
+"""Comparison of an actual result with the result that a model expects."""
+
+from dataclasses import dataclass
+from typing import Any
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Wildcard:
+    """Matches any value of one type, where an expected result holds something unpredictable, such as a timestamp."""
+
+    type_name: str
+
+    def __eq__(self, other: object) -> bool:
+        if isinstance(other, Wildcard):
+            return other.type_name == self.type_name
+        return type(other).__name__ == self.type_name
+
+    def __hash__(self) -> int:
+        return hash(self.type_name)
+
+    def __repr__(self) -> str:
+        return f"some {self.type_name}"
+
+
+def same_result(actual: Any, expected: Any) -> bool:
+    """Return whether two results are equal and of the same type at every level, so that 1 differs from True.
+
+    A named tuple matches a plain tuple, the order of a dict does not matter, and ``expected`` may contain wildcards.
+    """
+    # Even an identical object is compared, because a NaN is not equal to itself.
+    if actual is expected or isinstance(expected, Wildcard):
+        return bool(expected == actual)
+    if type(actual) is not type(expected) and not (isinstance(actual, tuple) and isinstance(expected, tuple)):
+        return False
+    if isinstance(actual, dict):
+        if actual.keys() != expected.keys():
+            return False
+        return all(same_result(value, expected[key]) for key, value in actual.items())
+    if isinstance(actual, list | tuple):
+        return len(actual) == len(expected) and all(map(same_result, actual, expected))
+    return bool(actual == expected)

@@ -1,0 +1,317 @@
+"""The linearizability checker, by which every technique and ``fencepost judge`` check results against a model.
+
+A history is linearizable if its operations can be put in an order in which the model returns the recorded results, and
+in which no operation comes before one that ended before it started. The search is that of Wing and Gong, with the
+memoization that Gavin Lowe describes in "Testing for linearizability".
+
+It is extended to calls that commit more than once (``Model.between``). Other operations may read the states between
+those commits. If one of them writes there, the model cannot tell how the interrupted call continues, and the outcome
+is ``ANYTHING``.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+from math import inf
+from typing import Any, Final, NamedTuple
+
+from fencepost.model.base import Model
+from fencepost.model.comparison import same_result
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.queries import steps
+
+ANYTHING: Final = object()
+"""Stands for a state that the model cannot determine. No later result or observation can contradict it."""
+
+BUDGET_INTERVAL = 1000
+"""The number of configurations between two calls of the budget, which may be as slow as reading a clock."""
+
+Budget = Callable[[int], None]
+"""Receives the number of configurations visited so far, and raises ``Undecided`` to end the search."""
+
+
+class Undecided(Exception):
+    """The checker cannot say whether the history is linearizable."""
+
+
+class _ModelCannotTell(Undecided):
+    """Every order that might be a linearization leads to ``ANYTHING``."""
+
+    def __init__(self) -> None:
+        super().__init__("the model cannot tell what a call does if another call writes between its commits")
+
+
+def final_states(model: Model, history: Sequence[Operation], initial: Collection[Any] | None = None) -> set[Any]:
+    """Return every state in which the history can end, if it starts in one of the ``initial`` states.
+
+    By default it starts in ``model.empty``. The result is empty if the history is not linearizable, and ``{ANYTHING}``
+    if the model cannot tell.
+    """
+    if initial is None:
+        initial = (model.empty,)
+    if ANYTHING in initial:
+        return {ANYTHING}
+
+    states: set[Any] = set()
+    if len(history) == 1:  # the engine's hottest path, and there is no order to search for
+        for state in initial:
+            states |= _states_after(model, state, history[0])
+        return states
+
+    for state in _Search(model, history).final_states(initial):
+        if state is ANYTHING:
+            return {ANYTHING}
+        states.add(state)
+    return states
+
+
+def is_linearizable(model: Model, history: Sequence[Operation], budget: Budget | None = None) -> bool:
+    """Return whether the history is linearizable from ``model.empty``, stopping at the first linearization.
+
+    Raises ``Undecided`` if the budget runs out, or if the only final state is ``ANYTHING``.
+    """
+    cannot_tell = False
+    for state in _Search(model, history, budget).final_states([model.empty]):
+        if state is not ANYTHING:
+            return True
+        cannot_tell = True
+    if cannot_tell:
+        raise _ModelCannotTell
+    return False
+
+
+def shortest_failing_prefix(
+    model: Model, history: Sequence[Operation], budget: Budget | None = None
+) -> list[Operation] | None:
+    """Return the history as it was known when it stopped being linearizable, or None if it is linearizable.
+
+    Raises ``Undecided`` like ``is_linearizable``. If the budget runs out after the history was found to fail, the
+    result is the shortest prefix that is known to fail.
+    """
+    if is_linearizable(model, history, budget):
+        return None
+    ends = sorted(operation.end for operation in history if not _is_open(operation))
+    low = 0
+    high = len(ends) - 1  # the prefix up to ends[high] is known to fail
+    while low < high:
+        middle = (low + high) // 2
+        try:
+            fails = not is_linearizable(model, _prefix(history, ends[middle]), budget)
+        except _ModelCannotTell:
+            fails = False
+        except Undecided:
+            break
+        if fails:
+            high = middle
+        else:
+            low = middle + 1
+    return _prefix(history, ends[high])
+
+
+def _prefix(history: Sequence[Operation], time: float) -> list[Operation]:
+    """Return the history as it was known at the given time, when some operations had not returned yet."""
+    return [
+        operation if operation.end <= time else replace(operation, result=INDETERMINATE, end=inf)
+        for operation in history
+        if operation.start <= time
+    ]
+
+
+def _is_open(operation: Operation) -> bool:
+    """Return whether the operation never returned, and may take effect at any time after its start."""
+    return operation.result is INDETERMINATE and operation.end == inf
+
+
+def _states_after(model: Model, state: Any, operation: Operation) -> set[Any]:
+    """Return the states in which the operation can leave the storage, given its result, if nothing interrupts it."""
+    call = operation.call
+    allowed = steps(model, state, call)
+    if operation.contended:
+        allowed = [*allowed, *model.beside(state, call)]
+
+    if operation.result is INDETERMINATE:  # it may have stopped before, between or after its commits
+        return {state, *model.between(state, call), *(after for after, _ in allowed)}
+
+    states = {after for after, expected in allowed if same_result(operation.result, expected)}
+    if operation.contended and model.excused(call, operation.result):  # it may have given up before any commit
+        states.add(state)
+        states.update(model.between(state, call))
+    return states
+
+
+class _Unfinished(NamedTuple):
+    """The rest of an operation that has made some of its commits."""
+
+    intermediate_states: tuple[Any, ...]
+    final_states: frozenset[Any]
+    end: float
+
+
+class _Configuration(NamedTuple):
+    """A node of the search: which operations have taken effect, and the state that they lead to."""
+
+    state: Any
+    first_pending: int = 0
+    """The index of the first closed operation that has not taken effect."""
+    closed_mask: int = 0
+    """The later closed operations that have taken effect. Bit 0 is ``first_pending``, which keeps the mask short."""
+    open_mask: int = 0
+    """The open operations that have taken effect."""
+    unfinished: _Unfinished | None = None
+    """An operation that is between two commits. There is at most one: a commit of a second leads to ``ANYTHING``."""
+
+
+class _Search:
+    """One search for the linearizations of a history.
+
+    A *closed* operation has an end, and every linearization includes it. An *open* one (see ``_is_open``) is optional.
+    """
+
+    def __init__(self, model: Model, history: Sequence[Operation], budget: Budget | None = None) -> None:
+        self._model = model
+        self._budget = budget
+        self._closed: list[Operation] = []
+        self._open: list[Operation] = []
+        self._positions: list[int] = []  # of each closed operation in the history
+        for position in sorted(range(len(history)), key=lambda position: history[position].start):
+            if _is_open(history[position]):
+                self._open.append(history[position])
+            else:
+                self._closed.append(history[position])
+                self._positions.append(position)
+        self._open_masks_seen: dict[tuple[object, ...], list[int]] = {}
+        self._visits = 0
+
+    def final_states(self, initial: Iterable[Any]) -> Iterator[Any]:
+        """Yield the final state of each linearization as soon as it is found. A state may be repeated."""
+        # Each pass lets one more open operation take effect. Configurations that use few of them are thus visited
+        # first, which allows ``_visit`` to prune most of the others.
+        roots: Iterator[_Configuration] = (_Configuration(state) for state in initial)
+        for _ in range(len(self._open) + 1):
+            visited = []
+            for configuration in self._depth_first(roots):
+                if configuration.state is ANYTHING:
+                    yield ANYTHING
+                    continue
+                visited.append(configuration)
+                if configuration.first_pending == len(self._closed) and configuration.unfinished is None:
+                    yield configuration.state
+            roots = (root for parent in reversed(visited) for root in self._after_open_operation(parent))
+
+    def _depth_first(self, roots: Iterator[_Configuration]) -> Iterator[_Configuration]:
+        """Yield each new configuration that closed operations lead to from the roots, including the roots."""
+        stack = [roots]
+        while stack:
+            configuration = next(stack[-1], None)
+            if configuration is None:
+                stack.pop()
+            elif self._visit(configuration):
+                yield configuration
+                if configuration.state is not ANYTHING:
+                    stack.append(self._after_closed_operation(configuration))
+
+    def _visit(self, configuration: _Configuration) -> bool:
+        """Record the configuration, and return whether it can lead anywhere that earlier ones cannot."""
+        state, first_pending, closed_mask, open_mask, unfinished = configuration
+        masks_seen = self._open_masks_seen.setdefault((state, first_pending, closed_mask, unfinished), [])
+        for mask in masks_seen:
+            # Open operations are optional, so having used only a subset of them leaves every choice available.
+            if mask & open_mask == mask:
+                return False
+        masks_seen.append(open_mask)
+        if self._budget and self._visits % BUDGET_INTERVAL == 0:
+            self._budget(self._visits)
+        self._visits += 1
+        return True
+
+    def _candidates(self, configuration: _Configuration) -> tuple[list[int], float]:
+        """Return the indices of the closed operations that can take effect next, and the deadline.
+
+        The deadline is the earliest end of a pending operation. Nothing that starts later can take effect next.
+        """
+        deadline = configuration.unfinished.end if configuration.unfinished else inf
+        indices = []
+        taken = configuration.closed_mask
+        for index in range(configuration.first_pending, len(self._closed)):
+            operation = self._closed[index]
+            if operation.start > deadline:
+                break
+            if not taken & 1:
+                indices.append(index)
+                deadline = min(deadline, operation.end)
+            taken >>= 1
+        return indices, deadline
+
+    def _after_closed_operation(self, configuration: _Configuration) -> Iterator[_Configuration]:
+        """Yield the configurations in which one more closed operation, or one more commit, has taken effect."""
+        indices, _ = self._candidates(configuration)
+        interruptible = len(indices) > 1 or bool(self._open) or configuration.unfinished is not None
+        # An inferred model names a state after the first calls that led to it. Trying operations in the order of the
+        # history keeps those names independent of how the times were assigned.
+        indices.sort(key=self._positions.__getitem__)
+        for index in indices:
+            first_pending = configuration.first_pending
+            closed_mask = configuration.closed_mask | 1 << (index - first_pending)
+            while closed_mask & 1:
+                first_pending += 1
+                closed_mask >>= 1
+            for state, unfinished in self._effects(configuration, self._closed[index], interruptible=interruptible):
+                yield _Configuration(state, first_pending, closed_mask, configuration.open_mask, unfinished)
+
+        if configuration.unfinished:
+            for state, unfinished in _continuations(configuration.unfinished):
+                yield configuration._replace(state=state, unfinished=unfinished)
+
+    def _after_open_operation(self, configuration: _Configuration) -> Iterator[_Configuration]:
+        """Yield the configurations in which one more open operation has taken effect."""
+        _, deadline = self._candidates(configuration)
+        tried: list[Operation] = []
+        for index, operation in enumerate(self._open):
+            if operation.start > deadline:
+                break
+            bit = 1 << index
+            if configuration.open_mask & bit or any(_interchangeable(operation, other) for other in tried):
+                continue
+            tried.append(operation)
+            open_mask = configuration.open_mask | bit
+            for state, unfinished in self._effects(configuration, operation, interruptible=True):
+                if state != configuration.state:  # otherwise the operation might as well not take effect
+                    yield _Configuration(
+                        state, configuration.first_pending, configuration.closed_mask, open_mask, unfinished
+                    )
+
+    def _effects(self, configuration: _Configuration, operation: Operation, *, interruptible: bool) -> list["_Effect"]:
+        """Return the ways in which the operation can take effect next: completely, or up to one of its commits."""
+        before = configuration.state
+        after = _states_after(self._model, before, operation)
+        intermediate: tuple[Any, ...] = ()
+        if interruptible and (between := self._model.between(before, operation.call)):
+            intermediate = tuple(state for state in between if state != before)
+
+        if configuration.unfinished:
+            effects: list[_Effect] = []
+            if before in after:
+                effects.append((before, configuration.unfinished))
+            if intermediate or after - {before}:  # a write between the commits of the unfinished operation
+                effects.append((ANYTHING, None))
+            return effects
+        if intermediate:
+            return _continuations(_Unfinished(intermediate, frozenset(after), operation.end))
+        return [(state, None) for state in after]
+
+
+_Effect = tuple[Any, _Unfinished | None]
+"""A new state, and the operation that is between two commits in that state, if there is one."""
+
+
+def _continuations(unfinished: _Unfinished) -> list[_Effect]:
+    """Return the ways in which an operation can continue: to its end, or up to one of its remaining commits."""
+    effects: list[_Effect] = [(state, None) for state in unfinished.final_states]
+    for index, state in enumerate(unfinished.intermediate_states):
+        remaining = unfinished.intermediate_states[index + 1 :]
+        effects.append((state, unfinished._replace(intermediate_states=remaining)))
+    return effects
+
+
+def _interchangeable(one: Operation, other: Operation) -> bool:
+    """Return whether two open operations, once both have started, can have exactly the same effects."""
+    return one.contended == other.contended and same_result(one.call, other.call)

@@ -1,0 +1,73 @@
+"""Questions that the engine asks of a model.
+
+They are functions, not methods, because a new public name on ``Model`` could collide with a user's operation.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
+
+from fencepost.model.base import Call, Model, Step
+
+T = TypeVar("T")
+
+
+def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
+    """Make the call in the model, and return each pair of a new state and a result that the model allows."""
+    return model._steps(state, call)  # noqa: SLF001 - private only to keep the name free for operations
+
+
+def allowed_calls(model: Model, state: Any) -> Mapping[str, list[Call]]:
+    """Return the calls that the model allows in this state, by operation. The result is cached on the model."""
+    by_state = _cache_of(model).by_state
+    by_operation = by_state.get(state)
+    if by_operation is None:
+        by_operation = {}
+        for call in model.actions(state):
+            by_operation.setdefault(call.function, []).append(call)
+        by_state[state] = by_operation
+    return by_operation
+
+
+@dataclass
+class _AllowedCalls:
+    """The cache of ``allowed_calls`` for one model."""
+
+    model_id: int
+    """Reveals a cache that was copied along with its model: the copy may have been given other options."""
+    by_state: dict[Any, dict[str, list[Call]]] = field(default_factory=dict)
+
+
+def _cache_of(model: Model) -> _AllowedCalls:
+    # Stored like a cached_property, because a user's model may be unhashable or a frozen dataclass.
+    cache: _AllowedCalls | None = vars(model).get("_allowed_calls_cache")
+    if cache is None or cache.model_id != id(model):
+        cache = _AllowedCalls(id(model))
+        vars(model)["_allowed_calls_cache"] = cache
+    return cache
+
+
+def allowed_in_any_order(model: Model, state: Any, sequences: Sequence[Sequence[Call]]) -> bool:
+    """Return whether the operation of every call is allowed at its turn, however the sequences are interleaved.
+
+    Only then may the sequences run concurrently: a model need not be correct for an operation that it does not allow.
+    """
+    for index, sequence in enumerate(sequences):
+        if not sequence:
+            continue
+        call = sequence[0]
+        if call.function not in allowed_calls(model, state):
+            return False
+        remaining = list(sequences)
+        remaining[index] = sequence[1:]
+        for after, _ in steps(model, state, call):
+            if not allowed_in_any_order(model, after, remaining):
+                return False
+    return True
+
+
+def first_by_repr(values: Collection[T]) -> T:
+    """Pick one of several states or views, independently of the order in which a set happens to hold them."""
+    if len(values) == 1:  # the usual case, and the repr of a state is expensive
+        return next(iter(values))
+    return min(values, key=repr)
