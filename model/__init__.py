@@ -1,1 +1,5 @@
-"""What is right: pure models, without files, processes, clocks or randomness."""
+"""Pure reference models of ``worker.py`` and ``client.py``: no files, processes, clocks or randomness.
+
+A state holds the rows of the SQLite tables. An operation is a function that takes a state and returns the next state
+and the result of the call. ``stateful_tests`` and ``chaos`` compare the real implementations with these functions.
+"""

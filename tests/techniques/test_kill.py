@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.exercises.model.worker import QUEUE
+from fencepost.exercises.worker_model import QUEUE
 from fencepost.runner import Check, Runner
 
 ROOT = Path(__file__).parents[2]

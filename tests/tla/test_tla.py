@@ -17,9 +17,11 @@ from typing import Any, NamedTuple
 
 import pytest
 
+from fencepost.exercises.client_model import STORE, Stream
 from fencepost.exercises.model import client, worker
-from fencepost.exercises.model.client import STORE, Checkpoint, Entry, Stream
-from fencepost.exercises.model.worker import QUEUE, Audit, Job, Queue
+from fencepost.exercises.model.client import Checkpoint, Entry
+from fencepost.exercises.model.worker import Audit, Job
+from fencepost.exercises.worker_model import QUEUE, Queue
 from fencepost.model.base import Model, Raised
 from fencepost.model.explore import StateSpace
 

@@ -7,7 +7,8 @@ import sqlite3
 from pathlib import Path
 from typing import Any
 
-from fencepost.exercises.model.client import STORE, Checkpoint, Entry, State
+from fencepost.exercises.client_model import STORE
+from fencepost.exercises.model.client import Checkpoint, Entry, State
 from fencepost.exercises.tables import Tables
 from fencepost.failpoints import reach
 

@@ -6,8 +6,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.exercises.model.worker import QUEUE, Audit, Job, Lease, State
+from fencepost.exercises.model.worker import Audit, Job, Lease, State
 from fencepost.exercises.tables import Tables
+from fencepost.exercises.worker_model import QUEUE
 from fencepost.failpoints import reach
 
 MODEL = QUEUE

@@ -1,0 +1,293 @@
+"""The reference model of ``worker.py`` as a ``Model`` that the engine can explore.
+
+``model/worker.py`` defines what each operation does. This module adds what to call in each state, which states are
+equivalent, and what else is correct under concurrency.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property, lru_cache
+from itertools import combinations, product
+
+from fencepost.exercises.model import worker as reference
+from fencepost.exercises.model.worker import Error, Job, Lease, State
+from fencepost.model.base import Call, Invariant, Model, Raised, Step
+
+JOB_IDS = "abcdefgh"
+QTY = 5
+NOTE = "why"
+OUTCOMES = ("ok", "retry", "permanent")
+
+START_MS = 1000
+"""The time of the first call. It is above zero so that earlier times are valid, too."""
+
+AROUND = (-1, 0, 1)
+"""The offsets at which a boundary is tested."""
+
+RESPONSES_AND_JITTERS = (
+    (True, 1),
+    (False, 1),
+    ((True,), 1),  # truthy, but not True
+    ("Retryable", 0.5),
+    ("Retryable", 1),
+    ("Permanent", 1),
+    ("KeyError", 1),
+)
+"""What ``send`` returns or raises in ``run_once``. The jitter matters only for a retry."""
+
+# Exploration meets the same few rows and calls in thousands of states.
+_memoize = lru_cache(maxsize=1 << 16)
+_shared_call = _memoize(Call)
+
+_RAISED = {error: Raised(error.value) for error in Error}
+
+
+@dataclass(frozen=True)
+class Queue(Model):
+    """A finite part of the lease queue's state space. The fields bound the calls that are made."""
+
+    jobs: int = 1
+    """The number of jobs that are enqueued."""
+    budgets: tuple[int, ...] = (1, 2)
+    """The values of ``max_attempts``."""
+    ttls: tuple[int, ...] = (3,)
+    """The values of ``ttl_ms``."""
+    leases: tuple[int, ...] = (2,)
+    """The values of ``lease_ms``."""
+    redrives: int = 2
+    """The number of redrives that succeed."""
+    owners: tuple[str, ...] = ("v", "w")
+    runs: bool = False
+    """Whether ``run_once`` is called."""
+    skips: bool = False
+    """Whether a claim may skip jobs that another client is changing, as with ``SKIP LOCKED``."""
+    smaller: Sequence[Model] = field(default=(), repr=False)
+
+    empty = State()
+
+    @cached_property
+    def large(self) -> Model:
+        """The bounds for random call sequences."""
+        return Queue(
+            jobs=3, budgets=(1, 3, 16), ttls=(9, 60_000), leases=(5, 1000), redrives=9, runs=True, skips=self.skips
+        )
+
+    @property
+    def hooks(self) -> dict[str, dict[str, bool]]:
+        return reference.HOOKS
+
+    @property
+    def invariants(self) -> dict[str, Invariant]:
+        return {
+            "a token is issued once": _token_is_issued_once,
+            "a done job stays as it is": _done_job_is_final,
+            "a live lease is left alone by others": _live_lease_is_kept,
+            "every redrive has its audit": _redrive_is_audited,
+        }
+
+    # --- Operations ---------------------------------------------------------------------------------------------------
+
+    def enqueue(self, state: State, job_id: str, qty: int, now_ms: int, ttl_ms: int, max_attempts: int) -> Step:
+        return _as_step(*reference.enqueue(state, job_id, qty, now_ms, ttl_ms, max_attempts))
+
+    def claim(self, state: State, owner: str, now_ms: int, lease_ms: int) -> Step:
+        return reference.claim(state, owner, now_ms, lease_ms)
+
+    def finish(self, state: State, ticket: Lease, outcome: str, now_ms: int, delay_ms: int) -> Step:
+        return reference.finish(state, ticket, outcome, now_ms, delay_ms)
+
+    def redrive(self, state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> Step:
+        return _as_step(*reference.redrive(state, job_id, now_ms, ttl_ms, note))
+
+    def run_once(
+        self, state: State, owner: str, claim_ms: int, response: object, finish_ms: int, jitter: float, lease_ms: int
+    ) -> Step:
+        return _as_step(*reference.run_once(state, owner, claim_ms, response, finish_ms, jitter, lease_ms))
+
+    # --- Concurrency --------------------------------------------------------------------------------------------------
+
+    def between(self, state: State, call: Call) -> Sequence[State]:
+        """Return the state after the claim of ``run_once``, which is committed before the finish."""
+        if call.function != "run_once":
+            return ()
+        owner, claim_ms, _response, _finish_ms, _jitter, lease_ms = call.arguments
+        claimed, _ticket = reference.claim(state, owner, claim_ms, lease_ms)
+        return (claimed,)
+
+    def beside(self, state: State, call: Call) -> Iterator[Step]:
+        """Yield the steps of a claim that sees only some of the jobs."""
+        if not self.skips or call.function not in ("claim", "run_once"):
+            return
+        operation = getattr(self, call.function)
+        for count in range(len(state.jobs)):
+            for visible in combinations(state.jobs, count):
+                after, result = operation(state._replace(jobs=visible), *call.arguments)
+                changed = {job.seq: job for job in after.jobs}
+                jobs = tuple(changed.get(job.seq, job) for job in state.jobs)
+                yield State(jobs, state.redrives), result
+
+    # --- Exploration --------------------------------------------------------------------------------------------------
+
+    def key(self, state: State) -> State:
+        """Return the equivalent state that starts at ``START_MS`` and names the owners in order of appearance."""
+        times = []
+        holders = []
+        for job in state.jobs:
+            times.append(job.available_at)
+            if job.owner and job.owner not in holders:
+                holders.append(job.owner)
+        for audit in state.redrives:
+            times.append(audit.at_ms)  # noqa: PERF401 - faster than a comprehension for a few rows
+        shift_ms = START_MS - min(times) if times else 0
+        if shift_ms == 0 and tuple(holders) == self.owners[: len(holders)]:
+            return state
+
+        new_names: dict[str | None, str] = dict(zip(holders, self.owners, strict=False))
+        jobs = [_shifted(job, shift_ms, new_names.get(job.owner)) for job in state.jobs]
+        audits = [audit._replace(at_ms=audit.at_ms + shift_ms) for audit in state.redrives]
+        return State(tuple(jobs), tuple(audits))
+
+    def actions(self, state: State) -> Iterator[Call]:
+        """Yield each operation just before, at and just after each time at which its result changes."""
+        times = _boundary_times(state)
+        yield from self._enqueues(state, times)
+        yield from _calls("claim", self._distinct_owners(state), times, self.leases)
+        if self.runs:
+            for claim_ms in times:
+                yield from _runs(claim_ms, self.leases)
+        for job in state.jobs:
+            yield from _finishes(job, times, self.owners)
+            if job.status != "dead":
+                yield _shared_call("redrive", (job.id, times[0], self.ttls[0], NOTE))
+            elif len(state.redrives) < self.redrives:
+                yield from _calls("redrive", (job.id,), times, self.ttls, (NOTE,))
+
+    def _enqueues(self, state: State, times: tuple[int, ...]) -> Iterator[Call]:
+        known_ids = tuple([job.id for job in state.jobs])
+        if len(known_ids) < self.jobs:
+            new_id = next(job_id for job_id in JOB_IDS if job_id not in known_ids)
+            yield from _calls("enqueue", (new_id,), (QTY,), times, self.ttls, self.budgets)
+        # A duplicate and a conflict. Their ttl_ms and max_attempts are unusual, so that an overwritten row shows.
+        yield from _calls("enqueue", known_ids, (QTY, QTY + 1), times[-1:], (9,), (16,))
+
+    def _distinct_owners(self, state: State) -> tuple[str, ...]:
+        """Return the owners that hold a job, and the first that does not: the rest would behave like that one."""
+        holders = {job.owner for job in state.jobs}
+        idle = [owner for owner in self.owners if owner not in holders]
+        return tuple([owner for owner in self.owners if owner not in idle[1:]])
+
+
+def _as_step(state: State, result: object) -> Step:
+    """Translate an error of the reference model into the engine's ``Raised``."""
+    if isinstance(result, Error):
+        return state, _RAISED[result]
+    return state, result
+
+
+@_memoize
+def _shifted(job: Job, shift_ms: int, owner: str | None) -> Job:
+    return job._replace(
+        available_at=job.available_at + shift_ms,
+        deadline=job.deadline + shift_ms,
+        owner=owner,
+        lease_until=job.lease_until + shift_ms if job.lease_until else job.lease_until,
+    )
+
+
+# --- The calls to explore ---------------------------------------------------------------------------------------------
+
+
+def _boundary_times(state: State) -> tuple[int, ...]:
+    """Return the times around each moment at which an open job becomes due or runs out of time."""
+    boundaries = set()
+    for job in state.jobs:
+        if job.status in ("pending", "leased"):
+            boundaries.add(job.deadline)
+            boundaries.add(job.lease_until or job.available_at)
+    if not boundaries:
+        boundaries.add(max((job.available_at for job in state.jobs), default=START_MS))
+    return tuple(sorted({boundary + offset for boundary in boundaries for offset in AROUND}))
+
+
+@_memoize
+def _calls(function: str, *choices: tuple[object, ...]) -> tuple[Call, ...]:
+    """Return a call for every combination of arguments, given the choices for each parameter."""
+    return tuple(_shared_call(function, arguments) for arguments in product(*choices))
+
+
+@_memoize
+def _runs(claim_ms: int, leases: tuple[int, ...]) -> tuple[Call, ...]:
+    """Return calls of ``run_once`` with a clock that goes back, stops, advances, or reaches the end of the lease."""
+    calls = []
+    for elapsed_ms in (*AROUND, leases[0]):
+        for response, jitter in RESPONSES_AND_JITTERS:
+            for lease_ms in leases:
+                arguments = ("v", claim_ms, response, claim_ms + elapsed_ms, jitter, lease_ms)
+                calls.append(Call("run_once", arguments))
+    return tuple(calls)
+
+
+@_memoize
+def _finishes(job: Job, times: tuple[int, ...], owners: tuple[str, ...]) -> tuple[Call, ...]:
+    """Return the calls of ``finish`` for one job, with valid, stale and forged tickets."""
+    if job.lease_until is None or job.owner is None:
+        stale = Lease(job.id, job.qty, owners[0], max(job.token, 1), max(job.attempts, 1), job.deadline)
+        return (Call("finish", (stale, "ok", job.deadline - 1, 0)),)
+
+    ticket = Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
+    last_valid_ms = job.lease_until - 1
+    delays_around_deadline = [job.deadline - last_valid_ms + offset for offset in AROUND]
+    return (
+        *_calls("finish", (ticket,), OUTCOMES, times, (0,)),
+        *(Call("finish", (ticket, "retry", last_valid_ms, delay_ms)) for delay_ms in delays_around_deadline),
+        *(Call("finish", (forged, "ok", last_valid_ms, 0)) for forged in _forgeries(ticket, owners)),
+    )
+
+
+def _forgeries(ticket: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:
+    """Yield the tickets that differ from this one in the owner, or by one in a single number."""
+    other_owner = next(owner for owner in (*owners, "nobody") if owner != ticket.owner)
+    yield ticket._replace(owner=other_owner)
+    for name in ("qty", "token", "attempt", "lease_until"):
+        for offset in (-1, 1):
+            value = getattr(ticket, name) + offset
+            if value != 0:  # zero would make the ticket malformed, not stale
+                yield ticket._replace(**{name: value})
+
+
+# --- The reference model's invariants, in the form that the engine calls ----------------------------------------------
+# Most transitions change nothing, and ``after is before`` skips those cheaply.
+
+
+def _token_is_issued_once(before: State, _call: Call, after: State, result: object) -> bool:
+    if isinstance(result, Lease):
+        return reference.token_is_new(before, result)
+    return after is before or reference.tokens_never_decrease(before, after)
+
+
+def _done_job_is_final(before: State, _call: Call, after: State, _result: object) -> bool:
+    return after is before or reference.done_jobs_never_change(before, after)
+
+
+def _live_lease_is_kept(before: State, call: Call, after: State, _result: object) -> bool:
+    if after is before or call.function != "claim":
+        return True
+    _owner, now_ms, _lease_ms = call.arguments
+    return reference.live_leases_are_kept(before, after, now_ms)
+
+
+def _redrive_is_audited(before: State, call: Call, after: State, result: object) -> bool:
+    if after is before:
+        return not (call.function == "redrive" and result is True)
+    return reference.redrives_are_audited(before, after)
+
+
+QUEUE = Queue(
+    ttls=(2, 4),
+    smaller=(
+        Queue(budgets=(2,), ttls=(4,), redrives=0, runs=True),
+        Queue(jobs=2, budgets=(1,), ttls=(1,), leases=(1,), redrives=1),
+        Queue(jobs=2, budgets=(2,), ttls=(2,), leases=(1,), redrives=0),
+    ),
+)
+"""One job that is redriven twice. The smaller state spaces add ``run_once``, and two jobs with one or two attempts."""
