@@ -1,1 +1,6 @@
-"""What one process shows on the real file: each technique is one file, and knows no system by name."""
+"""Hypothesis state machines that compare ``worker.py`` and ``client.py`` with their reference models in ``model``.
+
+Hypothesis generates sequences of calls, and shrinks one that fails. The same seed generates the same sequences::
+
+    pytest stateful_tests --hypothesis-seed=7
+"""

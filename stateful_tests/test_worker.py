@@ -1,180 +1,177 @@
-"""``worker.py`` does what its model says: Hypothesis makes programs of calls, and shortens one that goes wrong.
+"""``worker.py`` returns the same results as its reference model, and leaves the same rows in its SQLite file."""
 
-``--hypothesis-seed=7`` makes those of seed 7, each time the same.
-"""
-
-from __future__ import annotations
-
-from contextlib import ExitStack
+import sqlite3
+from contextlib import closing
 from pathlib import Path
-from typing import Any, ClassVar
 
-import pytest
-from hypothesis import Phase, seed, settings
 from hypothesis import strategies as st
-from hypothesis.stateful import (
-    Bundle,
-    RuleBasedStateMachine,
-    multiple,
-    precondition,
-    rule,
-    run_state_machine_as_test,
-)
+from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multiple, precondition, rule
 
-from fencepost.engine.trial import difference
-from fencepost.exercises.model.worker import Lease
-from fencepost.model.base import Raised, same
-from fencepost.storage.files import scratch_directory
-from fencepost.target.loader import Target, load
-from tests.mutation.faults import candidates
+import worker
+from model import worker as model
+from stateful_tests.support import SETTINGS, assert_same, result_of, temporary_directory
 
-SETTINGS = settings(
-    max_examples=200,
-    stateful_step_count=15,  # many short programs find more than a few long ones
-    deadline=None,
-    derandomize=False,  # in CI too, where Hypothesis would take no notice of --hypothesis-seed
-    print_blob=True,
-    phases=set(Phase) - {Phase.explain},  # it takes longer than all the others
-    report_multiple_bugs=False,  # to shorten one program is enough
-)
+# Few names and short times, so that calls often meet the same job, the end of a lease, or a deadline.
+JOB_IDS = st.sampled_from("abcd")
+OWNERS = st.sampled_from("vw")
+TTLS = st.integers(1, 20)
+LEASES = st.integers(1, 9)
+ELAPSED = st.integers(-1, 2)  # time can go back, because the clocks of two workers differ
 
 
-class Comparison(RuleBasedStateMachine):
-    """A model and a file side by side. Each step of a program is a call that ``compare`` makes on both."""
+def read_rows(path):
+    """Read both tables through a connection of their own, which sees only what is committed."""
+    with closing(sqlite3.connect(path)) as con:
+        jobs = con.execute("SELECT * FROM jobs ORDER BY seq").fetchall()
+        redrives = con.execute("SELECT * FROM redrives ORDER BY seq").fetchall()
+    return model.State(
+        jobs=tuple(model.Job(*row) for row in jobs),
+        redrives=tuple(model.Audit(*row) for row in redrives),
+    )
 
-    system: ClassVar[Target]
-    """The file under test, the model of it, and how its functions are called."""
 
-    def __init__(self) -> None:
+def forge(ticket, field):
+    """Return a ticket that differs from this one in a single field."""
+    if field == "owner":
+        return ticket._replace(owner="stranger")
+    return ticket._replace(**{field: getattr(ticket, field) + 1})
+
+
+class LeaseQueueMachine(RuleBasedStateMachine):
+    """Each rule makes one call on the model and on the real queue. The invariants are checked after every rule."""
+
+    worker = worker  # the mutation tests put a broken copy here
+    tickets = Bundle("tickets")
+
+    def __init__(self):
         super().__init__()
-        self.system.begin()
-        self.opened = ExitStack()
-        self.path = str(self.opened.enter_context(scratch_directory()) / "queue.db")
-        self.con = self.system.subject.open(self.path)
-        self.state: Any = self.system.model.empty
+        self.directory = temporary_directory()
+        self.path = Path(self.directory.name, "queue.db")
+        self.con = self.worker.open_queue(self.path)
+        self.state = model.State()
+        self.previous_state = self.state
+        self.now_ms = 0
 
-    def teardown(self) -> None:
+    def teardown(self):
         self.con.close()
-        self.opened.close()
+        self.directory.cleanup()
 
-    @rule()
-    def reopen(self) -> None:
-        self.con.close()
-        self.con = self.system.subject.open(self.path)
+    def advance_clock(self, elapsed_ms):
+        self.now_ms = max(0, self.now_ms + elapsed_ms)
+        return self.now_ms
 
-    def compare(self, operation: str, arguments: dict[str, Any]) -> Any:
-        """Make the call in the model and on the file: the replies must be the same, and then the rows."""
-        self.state, expected = getattr(self.system.model, operation)(self.state, **arguments)
-        try:
-            reply = getattr(self.system.subject, operation)(self.con, **arguments)
-        except Exception as error:  # noqa: BLE001 - an error is a reply, too
-            reply = Raised(type(error).__name__, str(error))
-        if not same(reply, expected):
-            raise AssertionError(f"{operation} returns {reply!r}, must be {expected!r}")
-        rows = self.system.subject.observe(self.path)
-        if rows != self.state:
-            raise AssertionError(f"after {operation}, {difference(rows, self.state)}")
-        return reply
+    def advance_model(self, operation, *arguments):
+        """Apply an operation of the model, and return the result that the real call must have."""
+        self.previous_state = self.state
+        self.state, expected = operation(self.state, *arguments)
+        return expected
 
+    def count_jobs(self, *statuses):
+        return len([job for job in self.state.jobs if job.status in statuses])
 
-IDS, OWNERS = st.sampled_from("abcd"), st.sampled_from("vw")
-TTLS, LEASES = st.integers(1, 20), st.integers(1, 9)  # ms; so short that calls often meet the end of one
+    # --- Rules. The preconditions keep the few steps of a sequence for calls that can have an effect. -----------------
 
-
-@st.composite
-def now(draw: st.DrawFn) -> int:
-    """The time stands still or goes on from call to call; or back by 1 ms, as the clocks of two workers differ."""
-    machine = draw(st.runner())
-    machine.now_ms = max(0, machine.now_ms + draw(st.integers(-1, 2)))
-    return int(machine.now_ms)
-
-
-def or_forged(ticket: Lease) -> st.SearchStrategy[Lease]:
-    """The ticket itself, or one that differs in a single field."""
-    numbers = ("qty", "token", "attempt", "lease_until")
-    forged = [ticket._replace(**{name: getattr(ticket, name) + 1}) for name in numbers]
-    return st.just(ticket) | st.sampled_from([*forged, ticket._replace(owner="x")])
-
-
-class LeaseQueue(Comparison):
-    system = load(Path(__file__).parents[1] / "worker.py")
-    tickets = Bundle("ticket")
-    now_ms = 0
-
-    def count(self, *statuses: str) -> int:
-        return sum(job.status in statuses for job in self.state.jobs)
-
-    @precondition(lambda self: self.count("pending", "leased") < 2)
-    @rule(job_id=IDS, qty=st.sampled_from((5, 6)), now_ms=now(), ttl_ms=TTLS, max_attempts=st.sampled_from((1, 2, 16)))
-    def enqueue(self, **arguments: Any) -> None:
-        self.compare("enqueue", arguments)
-
-    @precondition(lambda self: self.count("pending", "leased") > 0)
-    @rule(target=tickets, owner=OWNERS, now_ms=now(), lease_ms=LEASES)
-    def claim(self, **arguments: Any) -> Any:
-        return self.compare("claim", arguments) or multiple()
-
-    @precondition(lambda self: self.count("leased") > 0)
+    @precondition(lambda self: self.count_jobs("pending", "leased") < 2)
     @rule(
-        ticket=tickets.flatmap(or_forged),
-        outcome=st.sampled_from(("ok", "retry", "permanent")),
-        now_ms=now(),
+        job_id=JOB_IDS,
+        qty=st.sampled_from([5, 6]),
+        elapsed_ms=ELAPSED,
+        ttl_ms=TTLS,
+        max_attempts=st.sampled_from([1, 2, 16]),
+    )
+    def enqueue(self, job_id, qty, elapsed_ms, ttl_ms, max_attempts):
+        now_ms = self.advance_clock(elapsed_ms)
+        event = {"id": job_id, "qty": qty}
+        expected = self.advance_model(model.enqueue, job_id, qty, now_ms, ttl_ms, max_attempts)
+        actual = result_of(lambda: self.worker.enqueue(self.con, event, now_ms, ttl_ms, max_attempts), model.Error)
+        assert_same(actual, expected, "enqueue()")
+
+    @precondition(lambda self: self.count_jobs("pending", "leased") > 0)
+    @rule(target=tickets, owner=OWNERS, elapsed_ms=ELAPSED, lease_ms=LEASES)
+    def claim(self, owner, elapsed_ms, lease_ms):
+        now_ms = self.advance_clock(elapsed_ms)
+        ticket = self.advance_model(model.claim, owner, now_ms, lease_ms)
+        actual = self.worker.claim(self.con, owner, now_ms, lease_ms)
+        assert model.live_leases_are_kept(self.previous_state, self.state, now_ms)
+        if ticket is None:
+            assert_same(actual, None, "claim()")
+            return multiple()  # adds nothing to the bundle
+        assert_same(actual, ticket._asdict(), "claim()")
+        assert model.token_is_new(self.previous_state, ticket)
+        return ticket
+
+    @precondition(lambda self: self.count_jobs("leased") > 0)
+    @rule(
+        ticket=tickets,
+        forged_field=st.none() | st.sampled_from(["qty", "owner", "token", "attempt", "lease_until"]),
+        outcome=st.sampled_from(["ok", "retry", "permanent"]),
+        elapsed_ms=ELAPSED,
         delay_ms=st.integers(0, 9),
     )
-    def finish(self, **arguments: Any) -> None:
-        self.compare("finish", arguments)
+    def finish(self, ticket, forged_field, outcome, elapsed_ms, delay_ms):
+        now_ms = self.advance_clock(elapsed_ms)
+        if forged_field is not None:
+            ticket = forge(ticket, forged_field)
+        expected = self.advance_model(model.finish, ticket, outcome, now_ms, delay_ms)
+        actual = self.worker.finish(self.con, ticket._asdict(), outcome, now_ms, delay_ms)
+        assert_same(actual, expected, "finish()")
 
-    @precondition(lambda self: self.count("dead") > 0)
-    @rule(job_id=IDS, now_ms=now(), ttl_ms=TTLS, note=st.just("why"))
-    def redrive(self, **arguments: Any) -> None:
-        self.compare("redrive", arguments)
+    @precondition(lambda self: self.count_jobs("dead") > 0)
+    @rule(job_id=JOB_IDS, elapsed_ms=ELAPSED, ttl_ms=TTLS)
+    def redrive(self, job_id, elapsed_ms, ttl_ms):
+        now_ms = self.advance_clock(elapsed_ms)
+        expected = self.advance_model(model.redrive, job_id, now_ms, ttl_ms, "why")
+        actual = result_of(lambda: self.worker.redrive(self.con, job_id, now_ms, ttl_ms, "why"), model.Error)
+        assert_same(actual, expected, "redrive()")
 
-    @precondition(lambda self: self.count("pending", "leased") > 0)
+    @precondition(lambda self: self.count_jobs("pending", "leased") > 0)
     @rule(
         owner=OWNERS,
-        first=now(),  # what the clock says before the job is sent ...
-        answer=st.sampled_from((True, 1, "Retryable", "Permanent", "KeyError")),  # returned or raised
-        second=now(),  # ... and afterwards
-        jitter=st.sampled_from((0, 0.01, 0.02, 1)),
+        elapsed_ms=ELAPSED,
+        response=st.sampled_from([True, 1, "Retryable", "Permanent", "KeyError"]),
+        send_ms=ELAPSED,
+        jitter=st.sampled_from([0, 0.01, 0.02, 1]),  # the small ones give delays that end before the deadline
         lease_ms=LEASES,
     )
-    def run_once(self, **arguments: Any) -> None:
-        self.compare("run_once", arguments)
+    def run_once(self, owner, elapsed_ms, response, send_ms, jitter, lease_ms):
+        claim_ms = self.advance_clock(elapsed_ms)
+        finish_ms = self.advance_clock(send_ms)
+        readings = [claim_ms, finish_ms]
+        exceptions = {"Retryable": self.worker.Retryable, "Permanent": self.worker.Permanent, "KeyError": KeyError}
+
+        def clock():
+            return readings.pop(0)
+
+        def send(_event):
+            if response in exceptions:
+                raise exceptions[response]
+            return response
+
+        expected = self.advance_model(model.run_once, owner, claim_ms, response, finish_ms, jitter, lease_ms)
+        actual = result_of(lambda: self.worker.run_once(self.con, owner, clock, send, jitter, lease_ms), model.Error)
+        assert_same(actual, expected, "run_once()")
+
+    @rule()
+    def reopen(self):
+        self.con.close()
+        self.con = self.worker.open_queue(self.path)
+
+    # --- Invariants ---------------------------------------------------------------------------------------------------
+
+    @invariant()
+    def rows_match_the_model(self):
+        assert_same(read_rows(self.path), self.state, "rows")
+
+    @invariant()
+    def no_transaction_is_left_open(self):
+        assert not self.con.in_transaction
+
+    @invariant()
+    def model_keeps_its_invariants(self):
+        assert model.tokens_never_decrease(self.previous_state, self.state)
+        assert model.done_jobs_never_change(self.previous_state, self.state)
+        assert model.redrives_are_audited(self.previous_state, self.state)
 
 
-TestLeaseQueue = LeaseQueue.TestCase
+TestLeaseQueue = LeaseQueueMachine.TestCase
 TestLeaseQueue.settings = SETTINGS
-
-
-def failure(machine: type[Comparison], fault: str) -> str:
-    """What Hypothesis says of the shipped file with this fault, which is one of ``exam/*.txt``: always the same."""
-    (wrong,) = (each for each in candidates(machine.system.name) if each.name == fault)
-    with scratch_directory() as folder:
-        file = folder / f"{wrong.exercise}.py"
-        file.write_text(wrong.text)
-        broken = type(machine.__name__, (machine,), {"system": load(file)})
-        try:
-            run_state_machine_as_test(seed(0)(broken), settings=SETTINGS)
-        except AssertionError as error:
-            return "\n".join([str(error), *error.__notes__])
-    return "nothing was found"
-
-
-def test_a_late_finish_would_be_found() -> None:
-    told = failure(LeaseQueue, "a late finish is taken while no one else claims")
-    assert "'status': 'done'}, must be {'id': 'a', 'token': 1, 'status': 'stale'}" in told
-    assert "state.run_once(answer=True, first=0, jitter=0, lease_ms=1, owner='v', second=1)" in told
-    assert "@reproduce_failure(" in told
-
-
-@pytest.mark.parametrize(
-    ("fault", "told"),
-    [
-        ("a new job has the token 1", "after enqueue, jobs[0].token is 1, must be 0"),
-        ("the ticket has the attempt before", "attempt=0, lease_until=1), must be Lease("),
-        ("a finish counts its delay against the lease", "finish returns False, must be 'done'"),
-        ("the audit has the next token", "after redrive, redrives[0].token is 1, must be 0"),
-    ],
-)
-def test_a_fault_in_each_other_operation_would_be_found(fault: str, told: str) -> None:
-    assert told in failure(LeaseQueue, fault)

@@ -1,1 +1,1 @@
-"""Who judges the judge: wrong implementations that must be found, and right ones that must not."""
+"""Mutation tests: Fencepost must find every broken copy of the exercises' solutions, and accept every correct one."""

@@ -1,0 +1,52 @@
+"""What both state machines need: settings, a directory for the database, and a strict comparison."""
+
+import os
+import tempfile
+from collections.abc import Callable
+from enum import Enum
+
+from hypothesis import Phase, settings
+
+SETTINGS = settings(
+    max_examples=200,
+    stateful_step_count=15,  # many short sequences find more than a few long ones
+    deadline=None,
+    derandomize=False,  # the default in CI is True, which ignores --hypothesis-seed
+    print_blob=True,
+    phases=set(Phase) - {Phase.explain},  # it takes longer than all other phases together
+    report_multiple_bugs=False,
+)
+
+RAM_DISK = "/dev/shm"  # noqa: S108 - only the parent of a private temporary directory
+
+
+def temporary_directory() -> tempfile.TemporaryDirectory[str]:
+    """Create a directory, in memory if possible: on a disk, the tests would mostly wait for fsync."""
+    parent = RAM_DISK if os.access(RAM_DISK, os.W_OK) else None
+    return tempfile.TemporaryDirectory(prefix="stateful-", dir=parent)
+
+
+def result_of(call: Callable[[], object], errors: type[Enum]) -> object:
+    """Return what the call returns, or the member of ``errors`` that names the exception it raises."""
+    try:
+        return call()
+    except Exception as exception:
+        for error in errors:
+            if error.value == type(exception).__name__:
+                return error
+        raise
+
+
+def assert_same(actual: object, expected: object, name: str) -> None:
+    """Assert that two values are equal and have the same types (1 is not True). Name the first part that differs."""
+    if isinstance(actual, dict) and isinstance(expected, dict) and actual.keys() == expected.keys():
+        for key in expected:
+            assert_same(actual[key], expected[key], f"{name}[{key!r}]")
+    elif isinstance(actual, tuple) and isinstance(expected, tuple) and len(actual) == len(expected):
+        fields = getattr(expected, "_fields", None)
+        for index in range(len(expected)):
+            part = f"{name}.{fields[index]}" if fields else f"{name}[{index}]"
+            assert_same(actual[index], expected[index], part)
+
+    if type(actual) is not type(expected) or actual != expected:
+        raise AssertionError(f"{name} is {actual!r}, expected {expected!r}")
