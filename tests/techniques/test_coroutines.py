@@ -11,7 +11,6 @@ import pytest
 from fencepost.errors import ConfigError
 from fencepost.reproducer.render import alone
 from fencepost.runner import Check, Result, Runner
-from fencepost.techniques.syscalls import _injections
 
 TRANSFER = """
 import asyncio, sqlite3, threading
@@ -266,9 +265,3 @@ def test_an_open_that_raises_is_told(tmp_path: Path) -> None:
     result = judged(tmp_path, TRANSFER.replace(" IF NOT EXISTS", "") + MOVE.format(**RIGHT), "cancel")
     assert result.verdict == "wrong"
     assert result.headline.startswith("open('queue.db') raises OperationalError: table a already exists (")
-
-
-def test_system_calls_of_two_threads_may_be_those_of_one_next_time() -> None:
-    trace = "7 fsync(3</data/queue.db>) = 0\n8 fsync(3</data/queue.db>) = 0\n"
-    kills = {what for what, _ in _injections(trace, "/data") if "KILL" in what}
-    assert kills == {"fsync:signal=SIGKILL:when=1", "fsync:signal=SIGKILL:when=2"}

@@ -6,10 +6,8 @@ shown here, but by ``power_cut``.
 """
 
 import math
-import re
 import socket
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from multiprocessing.connection import Connection, wait
 
@@ -20,9 +18,9 @@ from fencepost.model.base import INDETERMINATE
 from fencepost.model.explore import Scenario
 from fencepost.techniques import atomicity
 from fencepost.techniques.disk import strace
+from fencepost.techniques.disk.injections import Injection, error_was_injected, injecting, possible_injections
 
 SCENES, INJECTIONS, IN_ONE = 10, 40, 5
-KILL = "signal=SIGKILL"
 
 
 def syscalls(work: Work) -> None:
@@ -37,30 +35,13 @@ def in_scenes(work: Work, *scenes: Scenario, most: int = IN_ONE) -> bool:
     """Cut so many of their system calls, by lot. False if they have none."""
     strace.check(work)
     with Caller(work, scenes) as caller:
-        traces, folder = enumerate(map(caller.call, range(len(scenes)))), str(work.instance.folder)
-        possible = [(scene, *each) for scene, trace in traces for each in _injections(trace, folder)]
+        traces, folder = enumerate(map(caller.call, range(len(scenes)))), work.instance.folder
+        possible = [(scene, each) for scene, trace in traces for each in possible_injections(trace, folder)]
         chosen = work.chance.sample(possible, min(len(possible), math.ceil(most * work.effort)))
-        for scene, what, told in work.tracked(chosen, "fault"):
-            if "(INJECTED)" in caller.call(scene, what, told) or not caller.process:
+        for scene, what in work.tracked(chosen, "fault"):
+            if error_was_injected(caller.call(scene, what)) or not caller.process:
                 work.count(scenes[scene].call, "system calls cut")
     return bool(possible)
-
-
-def _injections(trace: str, folder: str) -> Iterator[tuple[str, str]]:
-    """Each fault of each system call in this folder: for strace, and in words. "when=3+": from the third on."""
-    numbers: Counter[tuple[str, str]] = Counter()
-    for process, name, rest in re.findall(r"^(\d+) +(\w+)\((.*)", trace, re.MULTILINE):
-        numbers.update(keys := [(process, name), ("", name)])  # strace counts by thread; next time, one may do all
-        file, kind = re.search(re.escape(folder) + r'/?([^">]*)', rest), strace.KINDS[name]
-        if not file or (kind == "open" and not re.search("creat|O_CREAT|O_TMPFILE", name + rest)):
-            continue
-        for number in sorted({numbers[key] for key in keys}):
-            error, call, where = strace.FAILS[kind][0], f"its {name} number {number}", f"on {file[1] or 'its folder'}:"
-            yield f"{name}:error={error}:when={number}+", f"the disk says {error} from {call} on, {where}"
-            if kind != "open":  # SQLite would try again, and have a connection that can only read
-                yield f"{name}:error={error}:when={number}", f"the disk says {error} at {call}, {where}"
-            if kind not in ("read", "pread"):
-                yield f"{name}:{KILL}:when={number}", f"its process is killed at {call}, {where}"
 
 
 class Caller(ExitStack):
@@ -72,31 +53,31 @@ class Caller(ExitStack):
         self.over, self.end = map(self.enter_context, socket.socketpair())  # strace does not make a send fail
         self.process: Process | None = None
 
-    def call(self, scene: int, what: str = "", told: str = "") -> str:
+    def call(self, scene: int, what: Injection | None = None) -> str:
         """Make the call, let this happen to it, and judge it. Returns its system calls."""
         lot = self.work.chance.getstate()
         if used := self.process:
             if self.reuses:
                 with suppress(Violation):  # an earlier call may be the reason: from now on, new processes decide
-                    return self._call(scene, what, told)
+                    return self._call(scene, what)
             used.kill()
             self.process, self.reuses = None, False
         self.work.chance.setstate(lot)
-        return self._call(scene, what, told)
+        return self._call(scene, what)
 
-    def _call(self, scene: int, what: str, told: str) -> str:
+    def _call(self, scene: int, what: Injection | None) -> str:
         handles = (0, 1) if self.work.part == atomicity.NEW_FILE or self.work.chance.random() < 0.5 else ()
         trial = atomicity.begin(self.work, self.scenes[scene])
-        calls, option = (what.split(":")[:1], f"-einject={what}") if what else ([*strace.KINDS], "-y")
+        told = what.description if what else ""
         process = self.process = self.process or self.enter_context(Process(self._serve))
         process.pipe.send((scene, told, handles))
-        with strace.traced(process, calls, "-o", str(self.trace), "-s0", option):
+        with injecting(process, what, self.trace):
             if self.over in wait([self.over, process.pipe]):
                 self.over.recv(1)
         if not process.hear():
             process.kill()
             atomicity.judge_disturbed(trial, self.scenes[scene], INDETERMINATE, told)
-            if KILL not in what:
+            if not (what and what.kills):
                 raise trial.wrong("ends its process")
             atomicity.check(self.work, trial)
             self.process = None
@@ -111,8 +92,7 @@ class Caller(ExitStack):
             strace.wait_for_strace(pipe)
             reply = trial.instance.call(scene.call)
             self.end.send(b".")
-            pipe.poll(None)
-            pipe.recv()
+            strace.wait_for_detach(pipe)
             atomicity.judge_disturbed(trial, scene, reply, told)
             trial.go_on(handles)
             trial.instance.close()

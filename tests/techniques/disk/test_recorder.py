@@ -1,48 +1,59 @@
-"""Random programs on real files: what strace shows of them must be what the kernel has made of them."""
-
-from __future__ import annotations
+"""Random programs run on real files. Replaying their recording must give what the kernel has made of them."""
 
 import os
-import random
 import shutil
 import stat
 import tempfile
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from contextlib import suppress
-from multiprocessing.connection import Connection
 from pathlib import Path
 from threading import Thread
+from typing import NamedTuple
 
-import pytest
 from hypothesis import given, settings
-from hypothesis import strategies as choice
+from hypothesis import strategies as st
 
 from fencepost.engine.process import Process
-from fencepost.storage.files import Files, Image, scratch_directory
-from fencepost.techniques.disk import recorder as writes
-from fencepost.techniques.disk import strace
-from fencepost.techniques.disk.simulator import SECTOR, STORAGE, Disk, Name
+from fencepost.storage.files import Files, scratch_directory
+from fencepost.techniques.disk.crash_states import crash_states
+from fencepost.techniques.disk.events import ROOT_DIRECTORY, AllSynced, FileChanged, FileSynced, Name, NamesChanged
+from fencepost.techniques.disk.recorder import record
+from fencepost.techniques.disk.simulator import SimulatedDisk
+from fencepost.techniques.disk.strace import Message, wait_for_strace
+from fencepost.techniques.disk.units import SECTOR_BYTES
+from tests.techniques.disk.support import needs_strace
 
-needs_strace = pytest.mark.skipif(not shutil.which("strace"), reason="there is no strace")
-NAMES = ("a", "b", "c", "d", "d/a", "d/b", "d/e", "d/e/a")
-BEGINNING = (
-    ("make a folder", "d", "", 0),
-    ("make a folder", "d/e", "", 0),
-    ("replace", "a", "", 700),
-    ("replace", "d/a", "", 20),
-    ("link by name", "b", "a", 0),
-)
-Operation = tuple[str, str, str, int]
-"""What is done to two files, and with how many bytes."""
+pytestmark = needs_strace
+
+PATHS = ("a", "b", "c", "d", "d/a", "d/b", "d/e", "d/e/a")
+UNUSED_DESCRIPTOR = 77
+OPERATIONS = []
 
 
-def open_(path: Path, flags: int = 0) -> int:
+def operation(function):
+    """Let the random programs use this function. It gets two paths and a number of bytes."""
+    OPERATIONS.append(function)
+    return function
+
+
+def open_for_writing(path, flags=0):
     return os.open(path, os.O_WRONLY | os.O_CREAT | flags, 0o666)
 
 
-def write_somewhere(one: Path, _other: Path, size: int) -> None:
-    file = os.open(one, os.O_RDWR | os.O_CREAT)
+@operation
+def overwrite(path, _other, size):
+    path.write_bytes(b"r" * size)
+
+
+@operation
+def append(path, _other, size):
+    os.write(open_for_writing(path, os.O_APPEND), b"a" * size)
+
+
+@operation
+def write_at_several_offsets(path, _other, size):
+    file = os.open(path, os.O_RDWR | os.O_CREAT)
     os.writev(file, [b"ab" * size, b"cd"])
     os.pwritev(file, [b"1", b"2"], size)
     os.lseek(file, 3, os.SEEK_SET)
@@ -51,24 +62,27 @@ def write_somewhere(one: Path, _other: Path, size: int) -> None:
     os.close(file)
 
 
-def write_by_copies(one: Path, _other: Path, size: int) -> None:
-    file = open_(one, os.O_DSYNC)
-    copy = os.dup(file)
-    os.dup2(file, 77)
-    os.write(copy, b"c" * size)
+@operation
+def write_through_duplicated_descriptors(path, _other, size):
+    file = open_for_writing(path, os.O_DSYNC)
+    duplicate = os.dup(file)
+    os.dup2(file, UNUSED_DESCRIPTOR)
+    os.write(duplicate, b"c" * size)
     os.close(file)
-    os.write(77, b"77")
-    os.close(copy)
-    os.close(77)
+    os.write(UNUSED_DESCRIPTOR, b"77")
+    os.close(duplicate)
+    os.close(UNUSED_DESCRIPTOR)
 
 
-def write_in_two_processes(one: Path, other: Path, size: int) -> None:
-    file = open_(one)
-    if (child := os.fork()) == 0:
+@operation
+def write_in_two_processes(path, other, size):
+    file = open_for_writing(path)
+    child = os.fork()
+    if child == 0:
         try:
             os.write(file, b"child")
             os.close(file)
-            os.write(open_(other), b"o" * size)
+            os.write(open_for_writing(other), b"o" * size)
         finally:
             os._exit(0)
     os.waitpid(child, 0)
@@ -76,178 +90,261 @@ def write_in_two_processes(one: Path, other: Path, size: int) -> None:
     os.close(file)
 
 
-def write_in_two_threads(one: Path, other: Path, size: int) -> None:
-    def write(path: Path) -> None:
-        with suppress(OSError), path.open("wb", buffering=0) as file:
+@operation
+def write_in_two_threads(path, other, size):
+    def write(target):
+        with suppress(OSError), target.open("wb", buffering=0) as file:
             for _ in range(3):
                 file.write(b"w" * size)
                 os.fsync(file.fileno())
 
-    threads = [Thread(target=write, args=[path]) for path in (one, other)]
+    threads = [Thread(target=write, args=[target]) for target in (path, other)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
 
 
-def write_without_a_name(one: Path, _other: Path, size: int) -> None:
-    file = os.open(one.parent, os.O_TMPFILE | os.O_WRONLY, 0o600)
+@operation
+def write_before_linking(path, _other, size):
+    file = os.open(path.parent, os.O_TMPFILE | os.O_WRONLY, 0o600)
     os.write(file, b"t" * size)
-    os.link(f"/proc/self/fd/{file}", one, src_dir_fd=0, follow_symlinks=True)
+    os.link(f"/proc/self/fd/{file}", path, src_dir_fd=0, follow_symlinks=True)
     os.write(file, b"more")
     os.close(file)
 
 
-def copy_parts(one: Path, other: Path, size: int) -> None:
-    source, into = os.open(one, os.O_RDONLY), open_(other)
-    os.copy_file_range(source, into, 5)
-    os.copy_file_range(source, into, size, 3, size)
-    os.copy_file_range(source, into, 5)
+@operation
+def copy(path, other, _size):
+    shutil.copy2(path, other)
 
 
-def work_in_the_folder(one: Path, other: Path, size: int) -> None:
-    before, folder = os.getcwd(), os.open(one.parent, os.O_RDONLY)
-    os.chdir(folder)
+@operation
+def copy_ranges(path, other, size):
+    source = os.open(path, os.O_RDONLY)
+    destination = open_for_writing(other)
+    os.copy_file_range(source, destination, 5)
+    os.copy_file_range(source, destination, size, 3, size)
+    os.copy_file_range(source, destination, 5)
+
+
+@operation
+def truncate(path, _other, size):
+    os.truncate(path, size)
+
+
+@operation
+def change_permissions(path, _other, size):
+    path.chmod(0o400 + size % 0o100)
+
+
+@operation
+def touch(path, _other, size):
+    os.utime(path, ns=(size, size))
+
+
+@operation
+def make_directory(path, _other, _size):
+    path.mkdir()
+
+
+@operation
+def delete(path, _other, _size):
+    if path.is_dir():
+        shutil.rmtree(path)
+    else:
+        path.unlink()
+
+
+@operation
+def rename(path, other, _size):
+    path.rename(other)
+
+
+@operation
+def hard_link(path, other, _size):
+    os.link(path, other)
+
+
+@operation
+def symlink(path, other, size):
+    path.symlink_to(other if size % 2 else other.name)
+
+
+@operation
+def use_relative_paths(path, other, size):
+    working_directory = os.getcwd()
+    directory = os.open(path.parent, os.O_RDONLY)
+    os.chdir(directory)
     try:
-        Path(one.name).write_bytes(b"f" * size)
-        os.rename(one.name, other, src_dir_fd=folder)
+        Path(path.name).write_bytes(b"f" * size)
+        os.rename(path.name, other, src_dir_fd=directory)
     finally:
-        os.chdir(before)
-        os.close(folder)
+        os.chdir(working_directory)
+        os.close(directory)
 
 
-def move_from_elsewhere(one: Path, _other: Path, size: int) -> None:
-    file, path = tempfile.mkstemp()
+@operation
+def move_in_from_outside(path, _other, size):
+    file, outside = tempfile.mkstemp()
     os.write(file, b"e" * size)
-    os.replace(path, one)
+    os.replace(outside, path)
 
 
-def sync(one: Path, _other: Path, _size: int) -> None:
-    file = os.open(one, os.O_RDONLY)
+@operation
+def sync_file(path, _other, _size):
+    file = os.open(path, os.O_RDONLY)
     os.fsync(file)
     os.close(file)
 
 
-OPERATIONS: Mapping[str, Callable[[Path, Path, int], object]] = {
-    "replace": lambda one, _, size: one.write_bytes(b"r" * size),
-    "append": lambda one, _, size: os.write(open_(one, os.O_APPEND), b"a" * size),
-    "write somewhere": write_somewhere,
-    "write by copies": write_by_copies,
-    "write in two processes": write_in_two_processes,
-    "write in two threads": write_in_two_threads,
-    "write without a name": write_without_a_name,
-    "copy": lambda one, other, _: shutil.copy2(one, other),
-    "copy parts": copy_parts,
-    "truncate": lambda one, _, size: os.truncate(one, size),
-    "permit": lambda one, _, size: one.chmod(0o400 + size % 0o100),
-    "touch": lambda one, _, size: os.utime(one, ns=(size, size)),
-    "make a folder": lambda one, _, __: one.mkdir(),
-    "delete": lambda one, _, __: shutil.rmtree(one) if one.is_dir() else one.unlink(),
-    "rename": lambda one, other, _: one.rename(other),
-    "link": lambda one, other, _: os.link(one, other),
-    "link by name": lambda one, other, size: one.symlink_to(other if size % 2 else other.name),
-    "work in the folder": work_in_the_folder,
-    "move from elsewhere": move_from_elsewhere,
-    "sync": sync,
-    "sync the folder": lambda one, _, __: sync(one.parent, one, 0),
-    "sync all": lambda _, __, ___: os.sync(),
-}
-PROGRAMS = choice.lists(
-    choice.tuples(*map(choice.sampled_from, (sorted(OPERATIONS), NAMES, NAMES)), choice.integers(0, 900)), max_size=20
+@operation
+def sync_directory(path, other, size):
+    sync_file(path.parent, other, size)
+
+
+@operation
+def sync_all(_path, _other, _size):
+    os.sync()
+
+
+class Step(NamedTuple):
+    operation: Callable
+    path: str
+    other: str = ""
+    size: int = 0
+
+
+PROLOGUE = (
+    Step(make_directory, "d"),
+    Step(make_directory, "d/e"),
+    Step(overwrite, "a", size=700),
+    Step(overwrite, "d/a", size=20),
+    Step(symlink, "b", "a"),
 )
+STEPS = st.builds(
+    Step, st.sampled_from(OPERATIONS), st.sampled_from(PATHS), st.sampled_from(PATHS), st.integers(0, 900)
+)
+PROGRAMS = st.lists(STEPS, max_size=20)
 
 
-def run(program: Sequence[Operation], folder: Path) -> writes.Watcher:
-    """Run the program in this folder, and watch it."""
+def record_program(program, directory):
+    """Run the program in a new directory, and return its events."""
 
-    def work(pipe: Connection) -> None:
-        os.chdir(folder.parent)
-        tempfile.tempdir = str(folder.parent)
-        strace.wait_for_strace(pipe)
-        for name, one, other, size in (*BEGINNING, *program):
-            try:
-                OPERATIONS[name](folder / one, folder / other, size)
-            except OSError:  # there is no such file, or it is a folder: that changes nothing, or a part
-                continue
-        pipe.send(writes.OVER)
+    def run(pipe):
+        os.chdir(directory.parent)
+        tempfile.tempdir = str(directory.parent)
+        wait_for_strace(pipe)
+        pipe.send(Message.CALL_RETURNED)  # ends the setup, whose directories would count as durable
+        for step in (*PROLOGUE, *program):
+            with suppress(OSError):  # such as a missing file; the step may still have changed something
+                step.operation(directory / step.path, directory / step.other, step.size)
+        pipe.send(Message.FINISHED)
 
-    folder.mkdir()
-    watcher = writes.Watcher(folder)
-    watcher.has_returned = True
-    with Process(work) as process, strace.traced(process, writes.CALLS, *writes.OPTIONS) as lines:
-        watcher.watch(process, lines)
-    return watcher
+    directory.mkdir()
+    with Process(run) as process:
+        return record(process, directory).events
 
 
-def told(image: Image) -> dict[str, tuple[int, bytes, list[str]]]:
-    """What a program sees in the folder, but for the times."""
-    numbers = [(kept.number, name) for name, kept in image.items()]
-    return {
-        name: (kept.mode, kept.content, sorted(other for number, other in numbers if number == kept.number))
-        for name, kept in image.items()
-    }
+def without_times(snapshot):
+    """Return the mode, the content and all hard links of each path."""
+    links = defaultdict(set)
+    for path, entry in snapshot.items():
+        links[entry.number].add(path)
+    return {path: (entry.mode, entry.content, links[entry.number]) for path, entry in snapshot.items()}
 
 
-@needs_strace
+def times(snapshot):
+    return {path: entry.changed_ns for path, entry in snapshot.items()}
+
+
+def sectors(content):
+    return {offset: content[offset : offset + SECTOR_BYTES] for offset in range(0, len(content), SECTOR_BYTES)}
+
+
+class History:
+    """Every value that a name, a size or a sector has ever had, and which files are synced."""
+
+    def __init__(self):
+        self.names = set()
+        self.sizes = defaultdict(lambda: {0})  # a new file is empty
+        self.sectors = defaultdict(lambda: {bytes(SECTOR_BYTES)})
+        self.latest_content = {ROOT_DIRECTORY: b""}
+        self.synced_content = {}
+        self.unsynced_files = set()
+
+    def add(self, event):
+        match event:
+            case NamesChanged(updates):
+                self.names.update(updates.items())
+            case FileChanged(entry):
+                self.add_entry(entry)
+            case FileSynced(file):
+                self.synced_content[file] = self.latest_content[file]
+                self.unsynced_files.discard(file)
+            case AllSynced():
+                self.synced_content = dict(self.latest_content)
+                self.unsynced_files.clear()
+
+    def add_entry(self, entry):
+        file = entry.number
+        self.latest_content[file] = entry.content
+        self.sizes[file].add(len(entry.content))
+        for offset, sector in sectors(entry.content).items():
+            self.sectors[file, offset].add(sector.ljust(SECTOR_BYTES, b"\0"))
+        initial_content = entry.content if stat.S_ISLNK(entry.mode) else b""
+        if entry.content != self.synced_content.setdefault(file, initial_content):
+            self.unsynced_files.add(file)
+
+    def assert_explains(self, snapshot, loss):
+        directories = [entry.number for entry in snapshot.values() if stat.S_ISDIR(entry.mode)]
+        assert len(set(directories)) == len(directories), loss
+        for path, entry in snapshot.items():
+            file = entry.number
+            parent, _, basename = path.rpartition("/")
+            directory = snapshot[parent].number if parent else ROOT_DIRECTORY
+            assert (Name(directory, basename), file) in self.names, loss
+            assert file in self.unsynced_files or entry.content == self.latest_content[file], loss
+            assert len(entry.content) in self.sizes[file], loss
+            for offset, sector in sectors(entry.content).items():
+                assert any(value.startswith(sector) for value in self.sectors[file, offset]), loss
+
+
 @settings(max_examples=60, deadline=None)
 @given(PROGRAMS)
-def test_what_strace_shows_is_what_the_kernel_has_made(program: Sequence[Operation]) -> None:
-    with scratch_directory() as folder:
-        disk = run(program, folder / "storage").disk
-        assert told(disk.files({})) == told(Files().save(folder / "storage"))
+def test_replaying_a_recording_gives_the_real_files(program):
+    disk = SimulatedDisk()
+    with scratch_directory() as scratch:
+        for event in record_program(program, scratch / "storage"):
+            disk.apply(event)
+        real = Files().save(scratch / "storage")
+    assert without_times(disk.after_power_loss({})) == without_times(real)
 
 
-@needs_strace
 @settings(max_examples=30, deadline=None)
 @given(PROGRAMS)
-def test_a_folder_comes_back_as_it_was(program: Sequence[Operation]) -> None:
-    with scratch_directory() as folder:
-        run(program, folder / "storage")
-        image = Files().save(folder / "storage")
-        Files().load(folder / "storage", image)
-        again = Files().save(folder / "storage")
-        assert told(again) == told(image)
-        assert {name: kept.changed_ns for name, kept in again.items()} == {
-            name: kept.changed_ns for name, kept in image.items()
-        }
+def test_restoring_a_snapshot_gives_the_same_directory(program):
+    with scratch_directory() as scratch:
+        directory = scratch / "storage"
+        record_program(program, directory)
+        snapshot = Files().save(directory)
+        Files().load(directory, snapshot)
+        restored = Files().save(directory)
+    assert without_times(restored) == without_times(snapshot)
+    assert times(restored) == times(snapshot)
 
 
-@needs_strace
 @settings(max_examples=60, deadline=None)
-@given(PROGRAMS, choice.randoms(use_true_random=False))
-def test_a_power_cut_leaves_only_what_was_there_and_all_that_was_synced(
-    program: Sequence[Operation], chance: random.Random
-) -> None:
-    with scratch_directory() as folder:
-        changes = run(program, folder / "storage").changes
-    disk, unsynced = Disk(), set[object]()
-    names, sizes = set[tuple[Name, int | None]](), defaultdict[int, set[int]](lambda: {0})  # a new file was empty
-    sectors = defaultdict[tuple[int, int], set[bytes]](lambda: {bytes(SECTOR)})
-    for what, arguments in changes:
-        disk.apply(what, arguments)
-        names |= {*disk.now.items()}
-        for number, (_, data, *_) in disk.seen.items():
-            sizes[number].add(len(data))
-            for at in range(0, len(data), SECTOR):
-                sectors[number, at].add(bytes(data[at : at + SECTOR]).ljust(SECTOR, b"\0"))
-        if what == "see":
-            (kept,) = arguments
-            unsynced |= {kept.number} if kept.content != disk.safe[kept.number].content else set()
-        elif what == "sync":
-            unsynced.discard(arguments[0])
-        elif what == "sync_all":
-            unsynced.clear()
-            assert not disk.pending
-    for missing, reached in disk.cuts(chance, 20):
-        image = disk.files(reached)
-        folders = [kept.number for kept in image.values() if stat.S_ISDIR(kept.mode)]
-        assert len({*folders}) == len(folders), missing
-        numbers = {"": STORAGE} | {name: kept.number for name, kept in image.items()}
-        for path, kept in image.items():
-            number, content, (inside, _, name) = kept.number, kept.content, path.rpartition("/")
-            assert ((numbers[inside], name), number) in names, missing
-            assert number in unsynced or content == disk.seen[number].content, missing
-            assert len(content) in sizes[number], missing
-            for at in range(0, len(content), SECTOR):
-                sector = content[at : at + SECTOR]
-                assert any(value.startswith(sector) for value in sectors[number, at]), missing
+@given(PROGRAMS, st.randoms(use_true_random=False))
+def test_a_power_loss_keeps_what_was_synced_and_invents_nothing(program, random):
+    with scratch_directory() as scratch:
+        events = record_program(program, scratch / "storage")
+    disk = SimulatedDisk()
+    history = History()
+    for event in events:
+        disk.apply(event)
+        history.add(event)
+        if isinstance(event, AllSynced):
+            assert not disk.unsynced_writes()
+    for state in crash_states(disk, random, samples=20):
+        history.assert_explains(disk.after_power_loss(state.cutoffs), state.loss)

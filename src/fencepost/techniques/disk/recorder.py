@@ -1,173 +1,256 @@
-"""Shows what a process changes on its disk. It stands still after each system call that may change something, and a
-look at its files says what has become of them. Only a sync cannot be seen there.
+"""Record what a forked process changes in a directory, and what it syncs.
+
+The process stops after each system call that may change a file, and a snapshot of the directory shows what has changed.
+So there is no need to model what the kernel does with descriptors, positions, links, forks and shared memory. Only
+syncs leave no trace in the files; they are read from the output of strace.
 """
 
+import contextlib
 import itertools
 import os
 import re
-import signal
 import stat
-from collections.abc import Iterable, Iterator, Mapping
-from glob import glob
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
-from fencepost.drivers import file_times
 from fencepost.engine.process import Process
 from fencepost.errors import Unsupported
 from fencepost.storage.files import Files, Kept
-from fencepost.techniques.disk import strace
-from fencepost.techniques.disk.simulator import STORAGE, Disk, Name
+from fencepost.techniques.disk.events import (
+    ROOT_DIRECTORY,
+    AllSynced,
+    CallReturned,
+    Event,
+    FileChanged,
+    FileId,
+    FileSynced,
+    FileTouched,
+    Name,
+    NameAssumedDurable,
+    NamesChanged,
+    RangeSynced,
+    Recording,
+)
+from fencepost.techniques.disk.stops import STOP_OPTIONS, STOPPING_SYSCALLS, ThreadId, stops
+from fencepost.techniques.disk.strace import Message, traced
+from fencepost.techniques.disk.syscall_table import KIND_OF_SYSCALL, SyscallKind
 
-NO_STOPS = ("read", "pread", "copy", "splice", "fallocate")
-"""The first two change nothing. The others would begin again after a stop, for ever: the next stop shows their work."""
-CALLS = [*(name for name, kind in strace.KINDS.items() if kind not in NO_STOPS), "sync", "msync", "io_uring_enter"]
-STOP = ("-e", f"inject={','.join(f'?{name}' for name in CALLS)}:signal=SIGSTOP", "-e", "signal=SIGSTOP")
-OPTIONS = ("-o", "/dev/stdout", "-y", "-s0", *STOP)
-"""What ``strace.traced`` needs, so that the process stands still after each of them."""
-OVER = "over"
-"""What a process says when it changes nothing more; whatever it says before means that a call has returned."""
 DESCRIPTOR = re.compile(r"(\d+)<")
-WRITTEN = re.compile(r"\) += ([1-9]\d*)")
-OFFSET = re.compile(r'(?:""(?:\.\.\.)?|\]), \d+, (\d+)')
-"""In the arguments of ``pwrite64`` and ``pwritev``, after the data and their count. -1 means the file position."""
-Change = tuple[str, tuple[Any, ...]]
-"""The name of a method of ``Disk``, and its arguments; or "returned"."""
+"""Matches a file descriptor, which strace prints as ``3</data/queue.db>``."""
+
+BYTES_WRITTEN = re.compile(r"\) += ([1-9]\d*)")
+"""Matches the result of a write that has written at least one byte."""
+
+WRITE_OFFSET = re.compile(r'(?:""(?:\.\.\.)?|\]), \d+, (\d+)')
+"""Matches the offset of ``pwrite64`` or ``pwritev``, after the data and its length; but not -1, the file position."""
+
+SYNC_FLAG = re.compile("RWF_D?SYNC")
+"""Matches the flags with which ``pwritev2`` syncs a single write."""
 
 
-class Watcher:
-    """``changes``: all that were made in the folder, in their order. ``disk`` has them. ``numbers``: by the number that
-    the kernel gives to a file, a folder or a link, the one that it has on the disk.
+def record(process: Process, directory: Path) -> Recording:
+    """Record a fork until it sends ``Message.FINISHED`` or exits. The directory must be empty.
+
+    The fork starts with ``wait_for_strace`` and sends ``Message.CALL_RETURNED`` after each call. The first call is
+    taken to set up the storage: the directories that it creates survive every power loss.
     """
+    recorder = _Recorder(directory)
+    with traced(process, STOPPING_SYSCALLS, *STOP_OPTIONS) as lines:
+        recorder.follow(process, lines)
+    return Recording(recorder.start_ns, tuple(recorder.events))
 
-    def __init__(self, folder: Path) -> None:
-        state = folder.stat()
-        self.folder, self.disk, self.changes = folder, Disk(state.st_mtime_ns), list[Change]()
-        self.device, self.numbers = state.st_dev, {state.st_ino: STORAGE}
-        self.new, self.has_returned = itertools.count(STORAGE + 1), False
-        file_times.begin(str(folder))  # the times of what another process changes are not ours to set
 
-    def watch(self, process: Process, lines: Iterable[str]) -> None:
-        """Look at what the process does, of which strace tells in these lines, until it is over."""
-        for calls in _stops(lines):
-            self._look(" ".join(calls.values()))
-            for thread, call in calls.items():
-                self._sync(f"/proc/{thread}", call)
-            while process.pipe.poll():
-                if process.hear() in (OVER, None):
-                    return
-                self.has_returned = True
-                self._do("returned")
+class _Recorder:
+    """Turns the stops of a process into events."""
 
-    def _do(self, what: str, *arguments: object) -> None:
-        self.changes.append((what, arguments))
-        self.disk.apply(what, arguments)
+    def __init__(self, directory: Path) -> None:
+        status = directory.stat()
+        self.start_ns = status.st_mtime_ns
+        self.events: list[Event] = []
+        self._directory = directory
+        self._device = status.st_dev
+        self._ids_by_inode = {status.st_ino: ROOT_DIRECTORY}
+        self._unused_ids = itertools.count(ROOT_DIRECTORY + 1)
+        self._entries: dict[FileId, Kept] = {}
+        self._names: dict[Name, FileId | None] = {}
+        self._is_setting_up = True
 
-    def _look(self, calls: str) -> None:
-        """What is different after these system calls."""
-        there, folders = dict[Name, int](), {"": STORAGE}
-        for path, kept in Files().save(self.folder).items():
-            folder, _, name = path.rpartition("/")
-            there[folders[folder], name] = folders[path] = self._see(kept, calls)
-        now = self.disk.now
-        if names := {name: there.get(name) for name in now | there if there.get(name) != now.get(name)}:
-            gone = {*now.values()} - {*there.values()}  # the kernel may give such a number again
-            self.numbers = {inode: number for inode, number in self.numbers.items() if number not in gone}
-            self._do("name", names)
-            for each, number in names.items():
-                if number and stat.S_ISDIR(self.disk.seen[number].mode) and not self.has_returned:
-                    self._do("keep", each)  # a system is set up once, long before a power cut
+    def follow(self, process: Process, lines: Iterable[str]) -> None:
+        """Record each stop that strace reports in these lines, until the fork has finished."""
+        with contextlib.closing(stops(lines)) as all_stops:  # closing resumes the fork after its last stop
+            for syscalls in all_stops:
+                self._record_stop(syscalls)
+                # Sending a message is a write, so the fork stops right after it, and the order of events is exact.
+                while process.pipe.poll():
+                    if process.hear() in (Message.FINISHED, None):
+                        return
+                    self._is_setting_up = False
+                    self.events.append(CallReturned())
 
-    def _see(self, kept: Kept, calls: str = "") -> int:
-        """The number of this file, folder or link on the disk, which then has all that is different in it."""
-        kept = kept._replace(number=self.numbers.setdefault(kept.number, next(self.new)))
-        old = self.disk.seen.get(kept.number)
-        if not old or (old.mode, old.content) != (kept.mode, kept.content):
-            self._do("see", kept)
-        elif old.changed_ns != kept.changed_ns and "utimensat(" in calls:
-            self._do("touch", kept.number, kept.changed_ns if "tv_sec" in calls else None)
-        self.disk.seen[kept.number] = kept
-        return kept.number
+    def _record_stop(self, syscalls: Mapping[ThreadId, str]) -> None:
+        """Record the effects of the system calls after which the threads of a process have stopped."""
+        self._record_directory(" ".join(syscalls.values()))
+        for thread, syscall in syscalls.items():
+            self._record_sync(Path(f"/proc/{thread}"), syscall)
 
-    def _sync(self, process: str, call: str) -> None:
-        """``process``: where Linux tells of it."""
-        name, _, arguments = call.partition("(")
-        if " = -1 " in arguments:
+    def _record_directory(self, syscalls: str) -> None:
+        """Record how the directory differs from the last stop."""
+        names: dict[Name, FileId] = {}
+        ids_by_path = {"": ROOT_DIRECTORY}
+        for path, entry in Files().save(self._directory).items():
+            parent, _, basename = path.rpartition("/")
+            file = self._record_file(entry, syscalls)
+            ids_by_path[path] = file
+            names[Name(ids_by_path[parent], basename)] = file
+        self._record_names(names)
+
+    def _record_file(self, entry: Kept, syscalls: str = "") -> FileId:
+        """Record how a file, directory or symbolic link differs from the last stop, and return its id."""
+        file = self._ids_by_inode.setdefault(entry.number, next(self._unused_ids))
+        new = entry._replace(number=file)
+        old = self._entries.get(file)
+        self._entries[file] = new
+        if old is None or old.mode != new.mode or old.content != new.content:
+            self.events.append(FileChanged(new))
+        elif old.changed_ns != new.changed_ns and "utimensat(" in syscalls:
+            is_explicit = "tv_sec" in syscalls  # otherwise the process has asked for the current time
+            self.events.append(FileTouched(file, new.changed_ns if is_explicit else None))
+        return file
+
+    def _record_names(self, names: Mapping[Name, FileId]) -> None:
+        """Record how the names differ from the last stop."""
+        updates = {}
+        for name in {**self._names, **names}:
+            if names.get(name) != self._names.get(name):
+                updates[name] = names.get(name)
+        if not updates:
+            return
+
+        # The kernel may give the inode number of a deleted file to a new one.
+        deleted = set(self._names.values()) - set(names.values())
+        self._ids_by_inode = {inode: file for inode, file in self._ids_by_inode.items() if file not in deleted}
+        self._names.update(updates)
+        self.events.append(NamesChanged(updates))
+
+        if self._is_setting_up:  # which happens once, and in practice long before any power loss
+            for name, file in updates.items():
+                if file is not None and stat.S_ISDIR(self._entries[file].mode):
+                    self.events.append(NameAssumedDurable(name))
+
+    def _record_sync(self, proc: Path, syscall: str) -> None:
+        """Record what a system call has synced, if anything. ``proc`` is the directory of its thread in /proc."""
+        name, _, arguments = syscall.partition("(")
+        kind = KIND_OF_SYSCALL.get(name)
+        has_failed = " = -1 " in arguments
+        if has_failed:
             return
         if name == "io_uring_enter":
             raise Unsupported("it uses io_uring, as uvloop does: strace does not show what that writes")
         if name in ("sync", "syncfs"):
-            self._do("sync_all")
+            self.events.append(AllSynced())
         elif name == "msync" and "MS_SYNC" in arguments:
             address, length, _ = arguments.split(",", 2)
-            self._sync_memory(process, int(address, 16), int(length))
-        elif strace.KINDS.get(name) == "sync":
-            for descriptor in DESCRIPTOR.findall(arguments):
-                if number := self._see_open(Path(process, "fd", descriptor)):
-                    self._do("sync", number)
-        elif strace.KINDS.get(name) == "write":
-            self._sync_written(process, name, arguments)
+            self._record_msync(proc, int(address, 16), int(length))
+        elif kind is SyscallKind.SYNC:
+            self._record_fsync(proc, arguments)
+        elif kind is SyscallKind.WRITE:
+            self._record_synchronous_write(proc, name, arguments)
 
-    def _see_open(self, path: Path) -> int | None:
-        """The number of an open file, if it is on this disk. It may have no name yet, or one in another directory."""
-        state = path.stat()
-        if state.st_dev != self.device:
-            return None
-        if stat.S_ISREG(state.st_mode):
-            self._see(Kept(state.st_mode, path.read_bytes(), state.st_mtime_ns, state.st_ino))
-        return self.numbers.get(state.st_ino)
+    def _record_fsync(self, proc: Path, arguments: str) -> None:
+        for descriptor in DESCRIPTOR.findall(arguments):
+            file = self._record_open_file(proc / "fd" / descriptor)
+            if file is not None:
+                self.events.append(FileSynced(file))
 
-    def _sync_written(self, process: str, name: str, arguments: str) -> None:
-        """A write with ``O_DSYNC`` or ``O_SYNC`` syncs the bytes that it wrote, not the rest of the file."""
+    def _record_synchronous_write(self, proc: Path, name: str, arguments: str) -> None:
+        """Record that a write with ``O_DSYNC`` or ``O_SYNC`` has synced its own bytes, but no others."""
         descriptor = DESCRIPTOR.match(arguments)
-        result = WRITTEN.search(arguments)
-        if not descriptor or not result:
+        written = BYTES_WRITTEN.search(arguments)
+        if descriptor is None or written is None:
             return
-        info = Path(process, "fdinfo", descriptor[1]).read_text().split()
-        flags = int(info[info.index("flags:") + 1], 8)
-        if not (flags & os.O_DSYNC or re.search("RWF_D?SYNC", arguments)):
+        info = _DescriptorInfo.read(proc / "fdinfo" / descriptor[1])
+        if not info.flags & os.O_DSYNC and not SYNC_FLAG.search(arguments):  # O_SYNC includes the bit of O_DSYNC
             return
-        path = Path(process, "fd", descriptor[1])
-        number = self._see_open(path)
-        if not number:
+        link = proc / "fd" / descriptor[1]
+        file = self._record_open_file(link)
+        if file is None:
             return
-        length = int(result[1])
-        offset = OFFSET.search(arguments) if name.startswith("pwrite") else None
-        if flags & os.O_APPEND or "RWF_APPEND" in arguments:  # Linux then ignores the offset of pwrite
-            end = path.stat().st_size
-        elif offset:
+
+        length = int(written[1])
+        offset = WRITE_OFFSET.search(arguments) if name.startswith("pwrite") else None
+        if info.flags & os.O_APPEND or "RWF_APPEND" in arguments:  # Linux then ignores the offset of pwrite
+            end = link.stat().st_size
+        elif offset is not None:
             end = int(offset[1]) + length
         else:
-            end = int(info[info.index("pos:") + 1])
-        self._do("sync_range", number, end - length, end)
+            end = info.position
+        self.events.append(RangeSynced(file, end - length, end))
 
-    def _sync_memory(self, process: str, address: int, length: int) -> None:
-        """``msync`` syncs the parts of files that are mapped, and shared, in this range of memory."""
-        for line in Path(process, "maps").read_text().splitlines():
-            addresses, permissions, offset, _, inode, *_ = line.split()
-            mapped_from, mapped_to = (int(each, 16) for each in addresses.split("-"))
-            begin = max(address, mapped_from)
-            end = min(address + length, mapped_to)
-            if begin < end and permissions.endswith("s") and int(inode) in self.numbers:
-                shift = int(offset, 16) - mapped_from
-                self._do("sync_range", self.numbers[int(inode)], begin + shift, end + shift)
+    def _record_msync(self, proc: Path, address: int, length: int) -> None:
+        """Record that the parts of files with a shared mapping in this range of memory have been synced."""
+        for line in (proc / "maps").read_text().splitlines():
+            mapping = _MemoryMapping.parse(line)
+            file = self._ids_by_inode.get(mapping.inode)
+            start = max(address, mapping.start)
+            end = min(address + length, mapping.end)
+            if file is not None and mapping.is_shared and start < end:
+                self.events.append(RangeSynced(file, mapping.file_offset_of(start), mapping.file_offset_of(end)))
+
+    def _record_open_file(self, link: Path) -> FileId | None:
+        """Record the file behind a link in /proc/PID/fd, and return its id if it is on the recorded disk.
+
+        The file may have no name yet, or one in another directory, and be moved into the recorded one later.
+        """
+        status = link.stat()
+        if status.st_dev != self._device:
+            return None
+        if stat.S_ISREG(status.st_mode):
+            self._record_file(Kept(status.st_mode, link.read_bytes(), status.st_mtime_ns, status.st_ino))
+        return self._ids_by_inode.get(status.st_ino)
 
 
-def _stops(lines: Iterable[str]) -> Iterator[Mapping[str, str]]:
-    """Each time a process stands still: the last system call of each of its threads. Then it goes on."""
-    calls, stopped, ended = dict[str, str](), set[str](), set[str]()
-    for line in lines:
-        thread, text = line.split(maxsplit=1)
-        if not text.startswith(("---", "+++")):
-            calls[thread] = calls.get(thread, "") * (" resumed>" in text) + text
-            continue
-        stopped |= {thread} if text.startswith("--- stopped") else set()
-        ended |= {thread} if text.startswith("+++") else set()
-        for each in [*stopped]:  # the signal for one thread stops all others, too
-            threads = {*glob("*", root_dir=f"/proc/{each}/task")}  # of its process; none if that has ended
-            if each in stopped and threads and threads <= stopped | ended:
-                stopped -= threads
-                try:
-                    yield {name: calls.pop(name, "") for name in threads}
-                finally:
-                    os.kill(int(each), signal.SIGCONT)
+@dataclass(frozen=True)
+class _DescriptorInfo:
+    """The state of an open file descriptor; see proc_pid_fdinfo(5)."""
+
+    flags: int
+    position: int
+
+    @classmethod
+    def read(cls, fdinfo: Path) -> "_DescriptorInfo":
+        words = fdinfo.read_text().split()
+        flags = words[words.index("flags:") + 1]
+        position = words[words.index("pos:") + 1]
+        return cls(int(flags, 8), int(position))
+
+
+@dataclass(frozen=True)
+class _MemoryMapping:
+    """A range of the address space of a process; see proc_pid_maps(5)."""
+
+    start: int
+    end: int
+    is_shared: bool
+    file_offset: int
+    inode: int
+
+    @classmethod
+    def parse(cls, line: str) -> "_MemoryMapping":
+        addresses, permissions, offset, _device, inode, *_ = line.split()
+        start, end = addresses.split("-")
+        return cls(int(start, 16), int(end, 16), permissions.endswith("s"), int(offset, 16), int(inode))
+
+    def file_offset_of(self, address: int) -> int:
+        return self.file_offset + address - self.start
+
+
+CALLS, OPTIONS, OVER = STOPPING_SYSCALLS, STOP_OPTIONS, Message.FINISHED  # TRANSITIONAL
+
+
+class Watcher(_Recorder):  # TRANSITIONAL
+    def watch(self, process: Process, lines: Iterable[str]) -> None:
+        self.follow(process, lines)
+        self.disk, self.began_ns = self, self.start_ns
+        words = {FileSynced: "sync", RangeSynced: "sync", AllSynced: "sync", CallReturned: "returned"}
+        self.changes = [(words.get(type(event), ""), event) for event in self.events]

@@ -1,89 +1,116 @@
-"""Shows the system calls of a process under test, and can make them fail."""
+"""Attach strace to a forked process.
+
+The fork calls ``wait_for_strace`` where tracing should start, while its parent enters ``traced``.
+"""
 
 import contextlib
 import ctypes
+import enum
 import select
 import shutil
 import subprocess
-from collections.abc import Collection, Iterator
+from collections.abc import Iterable, Iterator
 from multiprocessing.connection import Connection
-from typing import IO
+from typing import IO, Any
 
 import psutil
 
-from fencepost.engine.context import Work
 from fencepost.engine.process import Process
 from fencepost.errors import Unsupported
-from fencepost.program import tools
-from fencepost.reproducer.render import Cancelled
+from fencepost.program import tools  # TRANSITIONAL
 from fencepost.storage.files import Files
 
-PR_SET_PTRACER, ANYBODY = 0x59616D61, ctypes.c_ulong(-1)
+PR_SET_PTRACER = 0x59616D61
+"""The option of prctl(2) that names who may trace this process."""
 
-FAILS = {
-    "open": ("EMFILE", "open openat openat2 creat"),
-    "mkdir": ("ENOSPC", "mkdir mkdirat"),
-    "symlink": ("ENOSPC", "symlink symlinkat"),
-    "link": ("ENOSPC", "link linkat"),
-    "rename": ("EIO", "rename renameat renameat2"),
-    "unlink": ("EIO", "unlink unlinkat rmdir"),
-    "chmod": ("EIO", "chmod fchmod fchmodat fchmodat2"),
-    "utime": ("EIO", "utimensat"),
-    "truncate": ("EIO", "truncate ftruncate"),
-    "fallocate": ("ENOSPC", "fallocate"),
-    "write": ("ENOSPC", "write writev pwrite64 pwritev pwritev2"),
-    "copy": ("ENOSPC", "copy_file_range sendfile"),
-    "splice": ("ENOSPC", "splice"),
-    "sync": ("EIO", "fsync fdatasync"),
-    "syncfs": ("EIO", "syncfs"),
-    "read": ("EIO", "read readv"),
-    "pread": ("EIO", "pread64 preadv preadv2"),
-}
-"""What can be done to files, how that may fail, and the system calls that do it. x86_64 has all of them; arm64 has only
-the newer ones of a kind, such as ``renameat``.
-"""
-KINDS = {name: kind for kind, (_, names) in FAILS.items() for name in names.split()}
+PR_SET_PTRACER_ANY = ctypes.c_ulong(-1)
+
+EXIT_POLL_MS = 20
+EXIT_POLLS = 50
+"""Together, these give strace one second to detach and flush its output."""
 
 
-def check(work: Work) -> None:
-    """Unsupported where strace is missing, or where it would not see the disk."""
-    if not isinstance(work.explored.system.storage, Files):
+class Message(enum.Enum):
+    """What a traced fork and its parent send each other."""
+
+    READY = enum.auto()
+    """From the fork: strace may attach."""
+    ATTACHED = enum.auto()
+    """From the parent: strace has attached."""
+    CALL_RETURNED = enum.auto()
+    """From a fork that is being recorded: a call of the code under test has returned."""
+    FINISHED = enum.auto()
+    """From a fork that is being recorded: it will change no more files."""
+    DETACHED = enum.auto()
+    """From the parent: strace is gone."""
+
+
+def require_strace(storage: object) -> None:
+    """Raise ``Unsupported`` if strace is missing, or would not see the disk of this storage."""
+    if not isinstance(storage, Files):
         raise Unsupported("its storage is a server")
     if not shutil.which("strace"):
         raise Unsupported("needs strace")
 
 
 def wait_for_strace(pipe: Connection) -> None:
-    """In the process: allow that it is traced, as on some systems only a parent may do so, and wait for a message."""
-    ctypes.CDLL(None).prctl(PR_SET_PTRACER, ANYBODY, 0, 0, 0)
-    # A cancelled task gets a fixed time to clean up: we cannot watch its threads, as strace may make reads fail.
-    vars(tools)["until_quiet"] = lambda: range(3 + round(500 * Cancelled.patience_s))
-    pipe.send("ready")
+    """In the fork: block until the parent has attached strace.
+
+    From then on, any read may fail or stop the process, so the fork must not poll its threads in /proc: pass
+    ``watch_threads=False`` to the tools that cancel a task.
+    """
+    # strace is a sibling of this process, and with the Yama security module only an ancestor may trace it by default.
+    ctypes.CDLL(None).prctl(PR_SET_PTRACER, PR_SET_PTRACER_ANY, 0, 0, 0)
+    vars(tools)["until_quiet"] = True  # TRANSITIONAL
+    pipe.send(Message.READY)
     pipe.recv()
 
 
+def wait_for_detach(pipe: Connection) -> None:
+    """In the fork: block until the parent has left ``traced``."""
+    pipe.poll(None)  # strace may still be making reads fail, but it leaves a poll alone
+    pipe.recv()
+
+
+def syscall_set(names: Iterable[str]) -> str:
+    """Format system calls for an option of strace, so that it ignores those that this architecture lacks."""
+    return ",".join(f"?{name}" for name in names)
+
+
 @contextlib.contextmanager
-def traced(process: Process, calls: Collection[str], *options: str) -> Iterator[IO[str]]:
-    """Within the context, strace watches the process, which gets a message before and after. It tells of these system
-    calls in the lines that the context gives, if no option says where else to. Unsupported if it may not.
+def traced(process: Process, syscalls: Iterable[str], *options: str) -> Iterator[IO[str]]:
+    """Trace these system calls in all threads and children of a fork, and yield the standard output of strace.
+
+    The fork must call ``wait_for_strace``. Raise ``Unsupported`` if strace is not allowed to attach.
     """
-    process.hear()
-    command = ["strace", "-f", "-p", str(process.pid)]
-    command += ["-e", "trace=" + ",".join(f"?{name}" for name in calls), *options]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdout=pipe, stderr=pipe, text=True) as strace:  # noqa: S603 - our own command
-        assert strace.stdout and strace.stderr  # noqa: S101, PT018 - for mypy
+    process.hear()  # Message.READY
+    command = ["strace", "-f", "-p", str(process.pid), "-e", f"trace={syscall_set(syscalls)}", *options]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as strace:  # noqa: S603
+        assert strace.stdout is not None  # noqa: S101 - for mypy
+        assert strace.stderr is not None  # noqa: S101 - for mypy
         try:
-            if "attached" not in (said := strace.stderr.readline()):
-                raise Unsupported(f"strace cannot trace: {said}")
-            process.pipe.send("go")
+            first_line = strace.stderr.readline()
+            if "attached" not in first_line:
+                raise Unsupported(f"strace cannot trace: {first_line}")
+            process.pipe.send(Message.ATTACHED)
             yield strace.stdout
         finally:
             strace.terminate()
-            (end := select.poll()).register(strace.stderr, select.POLLHUP)
-            for _ in range(50):  # until it has ended, or the process has
-                if end.poll(20) or psutil.Process(process.pid).status() == "zombie":
-                    break
-            strace.kill()  # it may wait for ever for a process that has several threads and has been killed
-    with contextlib.suppress(BrokenPipeError):
-        process.pipe.send("nobody watches any more")
+            _wait_for_exit(strace.stderr, process.pid)
+            strace.kill()  # strace can wait forever for a killed process that had several threads
+    with contextlib.suppress(BrokenPipeError):  # the fork may have been killed
+        process.pipe.send(Message.DETACHED)
+
+
+def _wait_for_exit(strace_stderr: IO[str], traced_pid: int) -> None:
+    """Wait briefly until strace or the traced process has exited."""
+    # ``Popen.wait`` would measure its timeout with the clock that a check replaces, so watch the pipe instead.
+    hangup = select.poll()
+    hangup.register(strace_stderr, select.POLLHUP)
+    for _ in range(EXIT_POLLS):
+        if hangup.poll(EXIT_POLL_MS) or psutil.Process(traced_pid).status() == psutil.STATUS_ZOMBIE:
+            return
+
+
+def check(work: Any) -> None:  # TRANSITIONAL
+    require_strace(work.explored.system.storage)

@@ -1,0 +1,133 @@
+"""Choose which of the states that a power loss could leave are worth checking.
+
+There are exponentially many, so the extreme ones are enumerated, and the rest are sampled at random.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from random import Random
+
+from fencepost.techniques.disk.losses import (
+    AllUnsyncedLost,
+    LaterStepsLost,
+    Loss,
+    NameLost,
+    NameOperation,
+    NothingLost,
+    OtherSectorsLost,
+    OtherStepsLost,
+    RandomPartLost,
+    StepLost,
+    UnitLost,
+)
+from fencepost.techniques.disk.simulator import SimulatedDisk
+from fencepost.techniques.disk.units import Cutoffs, FileMode, FileSize, NameGroup, NameWrite, Sector, Step, Unit, Write
+
+BEFORE_ALL_CHANGES: Step = 0
+"""The cutoff with which a unit keeps its synced value."""
+
+
+@dataclass(frozen=True)
+class CrashState:
+    """One outcome of a power loss. ``SimulatedDisk.after_power_loss(cutoffs)`` returns its files."""
+
+    loss: Loss
+    cutoffs: Cutoffs
+
+
+def crash_states(disk: SimulatedDisk, random: Random, *, samples: int, brief: bool = False) -> Iterator[CrashState]:
+    """Yield states that a power loss could leave now: first the extreme ones, then ``samples`` random ones.
+
+    ``brief`` leaves out the states that single out one sector or one step. Different states may have the same files.
+    The disk must not change during the iteration.
+    """
+    unsynced = _UnsyncedUnits(disk)
+    yield CrashState(NothingLost(), {})
+    single_units = _in_hash_order(unsynced.metadata) if brief else [*unsynced.metadata, *unsynced.sectors]
+    for unit in single_units:
+        yield unsynced.lose_unit(unit)
+    yield CrashState(AllUnsyncedLost(), unsynced.cut_all_at(BEFORE_ALL_CHANGES))
+    if not brief:
+        for step in disk.steps_since_sync():
+            yield from unsynced.single_out_step(step)
+        for sector in sorted(unsynced.sectors):
+            yield unsynced.lose_other_sectors(sector)
+    if unsynced.writes:
+        for number in range(samples):
+            yield CrashState(RandomPartLost(number), unsynced.cut_at_random(random))
+
+
+class _UnsyncedUnits:
+    """The units of a disk that have unsynced writes, in the order of their first such write."""
+
+    def __init__(self, disk: SimulatedDisk) -> None:
+        self.disk = disk
+        self.writes: dict[Unit, list[Write]] = {}
+        for write in disk.unsynced_writes():
+            self.writes.setdefault(write.unit, []).append(write)
+        self.sectors = [unit for unit in self.writes if isinstance(unit, Sector)]
+        self.metadata: list[Unit] = [unit for unit in self.writes if not isinstance(unit, Sector)]
+
+    def cut_all_at(self, step: Step) -> dict[Unit, Step]:
+        return dict.fromkeys(self.writes, step)
+
+    def cut_at_random(self, random: Random) -> Cutoffs:
+        cutoffs = {}
+        for unit, writes in self.writes.items():
+            steps = [write.step for write in writes]
+            cutoffs[unit] = random.choice([BEFORE_ALL_CHANGES, *steps])
+        return cutoffs
+
+    def lose_unit(self, unit: Unit) -> CrashState:
+        write = self.writes[unit][-1]
+        loss: Loss
+        if isinstance(write, NameWrite):
+            loss = self._name_lost(write)
+        else:
+            loss = UnitLost(write.unit, self.disk.path_of(write.unit.file))
+        return CrashState(loss, {unit: BEFORE_ALL_CHANGES})
+
+    def lose_other_sectors(self, sector: Sector) -> CrashState:
+        loss = OtherSectorsLost(sector, self.disk.path_of(sector.file))
+        return CrashState(loss, {other: BEFORE_ALL_CHANGES for other in self.sectors if other != sector})
+
+    def single_out_step(self, step: Step) -> Iterator[CrashState]:
+        """Yield the states that have the changes up to a step, all changes but this step's, or only this step's."""
+        last_step = self.disk.step
+        yield CrashState(LaterStepsLost(step, last_step), self.cut_all_at(step))
+
+        changed = [unit for unit, writes in self.writes.items() if any(write.step == step for write in writes)]
+        without_step = dict.fromkeys(changed, step - 1)
+        only_step = self.cut_all_at(BEFORE_ALL_CHANGES) | dict.fromkeys(changed, step)
+        # Metadata decides whether a sector can be read at all, so try each state with all of it and with none.
+        for metadata_cutoff in (last_step, BEFORE_ALL_CHANGES):
+            metadata = dict.fromkeys(self.metadata, metadata_cutoff)
+            yield CrashState(StepLost(step, last_step), without_step | metadata)
+            yield CrashState(OtherStepsLost(step, last_step), only_step | metadata)
+
+    def _name_lost(self, write: NameWrite) -> NameLost:
+        added = [name for name, file in write.updates.items() if file is not None]
+        removed = [name for name, file in write.updates.items() if file is None]
+        if not removed:
+            return NameLost(NameOperation.CREATE, self.disk.path_of_name(added[0]))
+        operation = NameOperation.RENAME if added else NameOperation.DELETE
+        return NameLost(operation, self.disk.path_of_name(removed[0]))
+
+
+def _in_hash_order(metadata: Sequence[Unit]) -> list[Unit]:
+    """Return units of metadata in the iteration order of a set of integer pairs, one for each unit.
+
+    Neither the order nor the pairs mean anything. They are fixed because they decide which of several failing states
+    a seed reports.
+    """
+    units_by_pair: dict[tuple[int, int], Unit] = {}
+    for unit in metadata:
+        match unit:
+            case NameGroup(step):
+                units_by_pair[0, step] = unit
+            case FileSize(file):
+                units_by_pair[file, -1] = unit
+            case FileMode(file):
+                units_by_pair[file, -2] = unit
+    pairs = set(units_by_pair.keys())  # a set that is built from the dict itself has another size, and so another order
+    return [units_by_pair[pair] for pair in pairs]

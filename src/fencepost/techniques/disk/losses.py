@@ -1,0 +1,135 @@
+"""What is missing on a disk after a power loss, and how a report words it."""
+
+import enum
+from dataclasses import dataclass
+from typing import assert_never
+
+from fencepost.techniques.disk.units import FileMode, FileSize, FileUnit, Sector, Step
+
+
+class NameOperation(enum.Enum):
+    """What a system call has done to the names in a directory."""
+
+    CREATE = enum.auto()
+    RENAME = enum.auto()
+    DELETE = enum.auto()
+
+
+@dataclass(frozen=True)
+class NothingLost:
+    """Every change has reached the disk."""
+
+
+@dataclass(frozen=True)
+class AllUnsyncedLost:
+    """Only what was synced has reached the disk."""
+
+
+@dataclass(frozen=True)
+class UnitLost:
+    """The changes to one unit of a file are lost. ``path`` is None if the file has never had a name."""
+
+    unit: FileUnit
+    path: str | None
+
+
+@dataclass(frozen=True)
+class NameLost:
+    """One change of names is lost. For a rename, ``path`` is the old path."""
+
+    operation: NameOperation
+    path: str
+
+
+@dataclass(frozen=True)
+class StepLost:
+    """The change of one step is lost."""
+
+    step: Step
+    last_step: Step
+
+
+@dataclass(frozen=True)
+class LaterStepsLost:
+    """The changes after one step are lost, as on a disk that writes in order."""
+
+    step: Step
+    last_step: Step
+
+
+@dataclass(frozen=True)
+class OtherStepsLost:
+    """Only the change of one step has reached the disk."""
+
+    step: Step
+    last_step: Step
+
+
+@dataclass(frozen=True)
+class OtherSectorsLost:
+    """Only one sector has reached the disk, along with all metadata."""
+
+    sector: Sector
+    path: str | None
+
+
+@dataclass(frozen=True)
+class RandomPartLost:
+    """Each unit has lost a random number of its latest changes."""
+
+    sample_number: int
+
+
+Loss = (
+    NothingLost
+    | AllUnsyncedLost
+    | UnitLost
+    | NameLost
+    | StepLost
+    | LaterStepsLost
+    | OtherStepsLost
+    | OtherSectorsLost
+    | RandomPartLost
+)
+
+_NAME_OPERATIONS = {
+    NameOperation.CREATE: "the new name",
+    NameOperation.RENAME: "the new name of",
+    NameOperation.DELETE: "the deletion of",
+}
+
+
+def describe_loss(loss: Loss) -> str:
+    """Return the words that follow "missing on the disk:" in a report."""
+    match loss:
+        case NothingLost():
+            return "nothing"
+        case AllUnsyncedLost():
+            return "all that was not synced"
+        case UnitLost(unit, path):
+            return _describe_unit(unit, path)
+        case NameLost(operation, path):
+            return f"{_NAME_OPERATIONS[operation]} {path}"
+        case StepLost(step, last_step):
+            return f"change {step} of {last_step}"
+        case LaterStepsLost(step, last_step):
+            return f"all after change {step} of {last_step}"
+        case OtherStepsLost(step, last_step):
+            return f"all but change {step} of {last_step}"
+        case OtherSectorsLost(sector, path):
+            return f"all but {_describe_unit(sector, path)}"
+        case RandomPartLost(sample_number):
+            return f"a random part, number {sample_number}"
+        case _:
+            assert_never(loss)
+
+
+def _describe_unit(unit: FileUnit, path: str | None) -> str:
+    file = "a file without a name" if path is None else path
+    match unit:
+        case FileSize():
+            return f"the size of {file}"
+        case FileMode():
+            return f"the permissions of {file}"
+        case Sector(offset=offset):
+            return f"the sector at {offset} of {file}"

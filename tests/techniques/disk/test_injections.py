@@ -1,0 +1,39 @@
+"""The faults that can be injected into the system calls of a trace."""
+
+from pathlib import Path
+
+from fencepost.techniques.disk.injections import possible_injections
+
+
+def injections_in(trace):
+    return list(possible_injections(trace, Path("/data")))
+
+
+def test_a_write_can_fail_for_good_fail_once_or_kill():
+    injections = injections_in('7 write(3</data/queue.db>, ""..., 9) = 9\n')
+    assert [(injection.option, injection.kills) for injection in injections] == [
+        ("-einject=write:error=ENOSPC:when=1+", False),
+        ("-einject=write:error=ENOSPC:when=1", False),
+        ("-einject=write:signal=SIGKILL:when=1", True),
+    ]
+    assert [injection.description for injection in injections] == [
+        "the disk says ENOSPC from its write number 1 on, on queue.db:",
+        "the disk says ENOSPC at its write number 1, on queue.db:",
+        "its process is killed at its write number 1, on queue.db:",
+    ]
+
+
+def test_system_calls_on_other_files_are_counted_but_not_disturbed():
+    trace = "7 fsync(3</etc/other>) = 0\n7 fsync(4</data>) = 0\n"
+    assert {(injection.invocation, injection.path) for injection in injections_in(trace)} == {(2, "")}
+
+
+def test_an_open_is_disturbed_only_if_it_can_create_a_file():
+    assert not injections_in('7 openat(AT_FDCWD, "/data/queue.db", O_RDONLY) = 3\n')
+    assert injections_in('7 openat(AT_FDCWD, "/data/queue.db", O_RDWR|O_CREAT, 0644) = 3\n')
+
+
+def test_one_thread_may_make_the_system_calls_of_two_when_the_call_is_repeated():
+    trace = "7 fsync(3</data/queue.db>) = 0\n8 fsync(3</data/queue.db>) = 0\n"
+    kills = {injection.option for injection in injections_in(trace) if injection.kills}
+    assert kills == {"-einject=fsync:signal=SIGKILL:when=1", "-einject=fsync:signal=SIGKILL:when=2"}
