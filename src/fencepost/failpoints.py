@@ -1,104 +1,142 @@
-"""The places at which a call can be cut: before each SQL statement and each opening of a file, and at hooks that a
-system names by itself. Whoever watches a storage calls ``reach``.
+"""Failpoints: the points within a call at which a fault can be injected or another client can run.
+
+Interceptors ``announce`` each failpoint just before it happens. Techniques listen with ``on_failpoint`` or
+``at_failpoint``. Their action runs in the thread of the call, which stays paused until the action returns.
 """
 
 import itertools
-import sys
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from enum import Enum, auto
 from threading import get_ident
 from typing import Any
 
-OURS = "fencepost"
-"""How the names of the threads begin that are not the library's own."""
-LOOK_S = 0.002  # so often, we look whether a call has to wait for others
+from fencepost.patching import patched
+
+# A call that reaches the same failpoint more often than this in a row is polling for another client's lock.
 MAX_REPEATS = 500
 
 
-class _Watch:
-    """What is to be done when a thread reaches a place, and when it waits for somebody else."""
+class FailpointKind(Enum):
+    """What the code under test is about to do."""
 
-    reached: Callable[[str], object] | None = None
-    waits: Callable[[], object] | None = None
-    latest, times = "", 0
-
-
-_everywhere = _Watch()
-_of_threads: dict[int, _Watch] = {}
-
-
-def watch_this_thread(watch: _Watch | None = None) -> None:
-    """From now on, its places are its own, or those of the thread that has started it and has this ``watch``."""
-    _of_threads[get_ident()] = watch or _Watch()
+    STATEMENT = auto()
+    """Execute an SQLite statement."""
+    FILE_OPEN = auto()
+    """Open a data file."""
+    REQUEST = auto()
+    """Send a statement or a command to a server."""
+    HOOK = auto()
+    """Continue after a fault hook that it has called by name."""
 
 
-def here() -> _Watch:
-    """That of this thread."""
-    return _of_threads.get(get_ident(), _everywhere)
+@dataclass(frozen=True, slots=True)
+class Failpoint:
+    """A point that a call has reached. ``text`` names it in reports: the statement, the file or the hook."""
+
+    kind: FailpointKind
+    text: str
 
 
-def reach(place: str) -> None:
-    """A call has come to this place. What is done there has no places of its own."""
-    watch = here()
-    watch.times = watch.times + 1 if place == watch.latest else 0
-    watch.latest = place
-    if watch.times > MAX_REPEATS:  # it asks again and again whether something is free now
-        wait_for_others()
-    if watch.reached is not None:
-        reached, watch.reached = watch.reached, None
-        try:
-            reached(place)
-        finally:
-            watch.reached = reached
+FailpointAction = Callable[[Failpoint], object]
 
 
-def wait_for_others() -> None:
-    """A call has found something locked, and is about to try again: whoever holds it has to go on."""
-    if waits := here().waits:
-        waits()
+@dataclass(slots=True)
+class Listener:
+    """What happens when the threads of one client reach a failpoint, or wait for another client."""
+
+    on_failpoint: FailpointAction | None = None
+    on_blocked: Callable[[], object] | None = None
+    last_text: str = ""
+    repeats: int = 0  # how often in a row the last failpoint has been reached again
 
 
-class replaced:  # noqa: N801 - it is used as a function
-    """Within the context, its attribute of this name has this value."""
-
-    def __init__(self, holder: object, name: str, value: object) -> None:
-        self.holder, self.name, self.value, self.before = holder, name, value, getattr(holder, name)
-
-    def __enter__(self) -> None:
-        setattr(self.holder, self.name, self.value)
-
-    def __exit__(self, *_: object) -> None:
-        setattr(self.holder, self.name, self.before)
+# This state is global because the code under test reaches failpoints through the standard library, which passes no
+# context along. A `threading.local` would not do for the default: all threads without a listener share one.
+_default_listener = Listener()
+_listener_by_thread: dict[int, Listener] = {}
 
 
-def like_builtin(replacement: Callable[..., Any]) -> Any:
-    """Prepare a function to replace a builtin: as an attribute of a class, it must not receive ``self``."""
-    return staticmethod(replacement)
+def current_listener() -> Listener:
+    """Return the listener of the calling thread."""
+    return _listener_by_thread.get(get_ident(), _default_listener)
 
 
-def when_waiting(action: Callable[[], object]) -> replaced:
-    """``action`` is called within the context each time that this thread waits for others."""
-    return replaced(here(), "waits", action)
+def bind_listener(listener: Listener | None = None) -> None:
+    """Send the failpoints of the calling thread to ``listener``, by default a new one, for as long as it runs."""
+    _listener_by_thread[get_ident()] = listener or Listener()
 
 
-def watched(action: Callable[[str], object]) -> replaced:
-    """``action`` gets the name of each place that a call reaches within the context."""
-    return replaced(here(), "reached", action)
+def is_listening() -> bool:
+    """Return whether a failpoint in the calling thread would trigger an action."""
+    return current_listener().on_failpoint is not None
 
 
-def at_failpoint(number: int, action: Callable[[str], object]) -> replaced:
-    """``action`` gets the name of the place of this number, counted from 0."""
-    numbers = itertools.count()
-    return watched(lambda place: action(place) if next(numbers) == number else None)
+def announce(failpoint: Failpoint) -> None:
+    """Report that the calling thread has reached a failpoint, and run the listener's action."""
+    listener = current_listener()
+    if failpoint.text == listener.last_text:
+        listener.repeats += 1
+        if listener.repeats > MAX_REPEATS:
+            report_blocked()
+    else:
+        listener.last_text = failpoint.text
+        listener.repeats = 0
 
-
-async def looking(look: Callable[[], object], call: Awaitable[Any]) -> Any:
-    """What the coroutine returns; while it waits, ``look`` is called again and again."""
-
-    def later() -> Any:
-        return sys.modules["asyncio"].get_running_loop().call_later(LOOK_S, lambda: (look(), timers.append(later())))
-
-    timers: Any = [later()]
+    action = listener.on_failpoint
+    if action is None:
+        return
+    listener.on_failpoint = None  # the action may use the storage itself, which must not trigger it again
     try:
-        return await call
+        action(failpoint)
     finally:
-        timers[-1].cancel()
+        listener.on_failpoint = action
+
+
+def reach(hook_name: str) -> None:
+    """Announce a named fault hook. Adapters pass this function to the code under test as its ``fault`` callback."""
+    announce(Failpoint(FailpointKind.HOOK, hook_name))
+
+
+def report_blocked() -> None:
+    """Report that the calling thread waits, perhaps for a lock that only a paused client can release."""
+    action = current_listener().on_blocked
+    if action is not None:
+        action()
+
+
+def on_failpoint(action: FailpointAction | None) -> AbstractContextManager[None]:
+    """Run ``action`` at each failpoint that this thread reaches within the context. None mutes an outer action."""
+    return patched(current_listener(), "on_failpoint", action)
+
+
+def at_failpoint(number: int, action: FailpointAction) -> AbstractContextManager[None]:
+    """Run ``action`` at a single failpoint: the one with this number, counted from 0 within the context."""
+    numbers = itertools.count()
+
+    def count(failpoint: Failpoint) -> None:
+        if next(numbers) == number:
+            action(failpoint)
+
+    return on_failpoint(count)
+
+
+def on_blocked(action: Callable[[], object]) -> AbstractContextManager[None]:
+    """Run ``action`` each time that this thread waits within the context."""
+    return patched(current_listener(), "on_blocked", action)
+
+
+# TRANSITIONAL: everything below, and the import of Any.
+replaced = patched
+LOOK_S = 0.002
+
+
+def watched(action: Callable[[str], object]) -> AbstractContextManager[None]:
+    return on_failpoint(lambda failpoint: action(failpoint.text))
+
+
+def looking(look: Callable[[], object], call: Any) -> Any:
+    from fencepost.drivers.polling import await_polling  # noqa: PLC0415
+
+    return await_polling(call, look)

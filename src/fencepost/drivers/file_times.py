@@ -1,87 +1,150 @@
-"""When a file was changed, as Python's clock says it: a program may compare the two, as a lock that ends by itself.
+"""Makes the timestamps of files follow the virtual clock, for programs that compare the two to expire a lock file.
 
-The operating system writes the real time. Where Python's clock is set, each file that was changed gets that time before
-the clock goes on; whoever asks earlier is told the same.
+The kernel stamps a changed file with the real time. So before the virtual clock advances, each such file is stamped
+again with the virtual time. Until then, ``os.stat`` reports the current virtual time in place of the real one.
 """
 
 import contextlib
 import functools
 import mmap
 import os
-import sys
 import time
-from collections.abc import Callable
-from typing import Any, cast
+from collections.abc import Callable, Iterator
+from typing import Any
 
-from fencepost.drivers.sql_time import Leading
-from fencepost.failpoints import like_builtin
+from fencepost.drivers.clock import VirtualClock
+from fencepost.patching import audit_hook, like_builtin, patched
 
-EVENTS = ("open", "os.mkdir", "os.rename", "os.scandir", "os.utime")
-"""How Python names what changes a file or a folder, or shows their times."""
-LATELY_NS = 3600 * 10**9  # no check takes so long: a real time that is younger was written by it
+StatFunction = Callable[..., os.stat_result]
 
+NS_PER_S = 10**9
+# No check runs for an hour, and the virtual clock is years away: a timestamp this close to the real time is real.
+REAL_TIME_WINDOW_NS = 3600 * NS_PER_S
 
-class Times:
-    """``folder``: the watched one. ``changed``: Python has changed a file there. ``looks``: ``keep`` is running."""
-
-    folder, looks = "", False
-    changed = mmap.mmap(-1, 1)
-
-
-def begin(folder: str) -> None:
-    """From now on, the files in this folder are those of the system. They all have their times."""
-    if folder != Times.folder:
-        Times.changed = mmap.mmap(-1, 1)  # shared with the copies of this process, but with no other check
-    Times.folder, Times.changed[0] = folder, False
+_STAT_FUNCTIONS = ("stat", "lstat", "fstat")
+_TIME_FIELDS = ("st_atime", "st_mtime", "st_ctime")  # the last items of a `stat_result`
+_RELEVANT_AUDIT_EVENTS = frozenset({"open", "os.mkdir", "os.rename", "os.scandir", "os.utime"})
+_WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 
 
-def keep() -> None:
-    """Each file of the system that was changed since the last time was changed now."""
-    if not Times.changed[0] or not Leading.clock or Times.looks:
-        return
-    now, Times.looks = time.time_ns(), True
-    for folder, _, files in os.walk(Times.folder):
-        for name in (*files, ""):
-            with contextlib.suppress(OSError):  # somebody else has deleted it
-                if _is_real(_really_lstat(path := f"{folder}/{name}").st_mtime_ns):
-                    os.utime(path, ns=(now, now), follow_symlinks=False)
-    Times.looks = False
+class _SharedFlag:
+    """A boolean that a process shares with its later forks, in anonymous shared memory."""
+
+    def __init__(self) -> None:
+        self._memory = mmap.mmap(-1, 1)
+
+    def __bool__(self) -> bool:
+        return bool(self._memory[0])
+
+    def set(self) -> None:
+        self._memory[0] = 1
+
+    def clear(self) -> None:
+        self._memory[0] = 0
 
 
-def _is_real(time_ns: int) -> bool:
-    return bool(Leading.clock) and abs(Leading.clock.really_ns() - time_ns) < LATELY_NS
+class FileTimeInterceptor:
+    """Keeps the timestamps in one directory on the virtual clock, as long as that is frozen."""
+
+    def __init__(self, clock: VirtualClock) -> None:
+        self._clock = clock
+        self._real_lstat = os.lstat
+        self._directory = ""
+        # Whether Python code has written to the directory. It stays set, as an open file can be written again unseen.
+        # Most targets write only through SQLite, and never pay for a walk of the directory.
+        self._was_written = _SharedFlag()
+        self._is_stamping = False
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """Replace ``os.stat`` and its variants, and notice changes to files, within the context."""
+        with contextlib.ExitStack() as stack:
+            for name in _STAT_FUNCTIONS:
+                real_stat = getattr(os, name)
+                stat = self._with_virtual_times(real_stat)
+                stack.enter_context(patched(os, name, stat))
+                stack.enter_context(_with_capabilities_of(real_stat, stat))
+            stack.enter_context(audit_hook(self._on_audit_event))
+            stack.enter_context(self._clock.before_advance(self._stamp_changed_files))
+            yield
+
+    def track(self, directory: str | os.PathLike[str]) -> None:
+        """Follow the changes in this directory from now on, and leave the timestamps that its files have so far."""
+        directory = os.fspath(directory)
+        if directory != self._directory:
+            self._directory = directory
+            self._was_written = _SharedFlag()  # the old one may be inherited, and shared with another check
+        self._was_written.clear()
+
+    def _on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event not in _RELEVANT_AUDIT_EVENTS or not self._directory:
+            return
+        if not str(arguments[0]).startswith(self._directory):
+            return
+        if event == "os.scandir":
+            self._stamp_changed_files()  # `DirEntry.stat` cannot be patched, so the files themselves must be right
+        elif event == "open":
+            _path, _mode, flags = arguments
+            if flags & _WRITE_FLAGS:
+                self._was_written.set()
+        else:
+            self._was_written.set()
+
+    def _stamp_changed_files(self) -> None:
+        """Give the current virtual time to everything that has a real timestamp."""
+        if not self._was_written or not self._clock.is_frozen or self._is_stamping:
+            return
+        now_ns = time.time_ns()
+        with patched(self, "_is_stamping", value=True):  # the walk raises `os.scandir` events itself
+            for directory, _, names in os.walk(self._directory):
+                for name in names:
+                    self._stamp(f"{directory}/{name}", now_ns)
+                self._stamp(f"{directory}/", now_ns)
+
+    def _stamp(self, path: str, now_ns: int) -> None:
+        with contextlib.suppress(OSError):  # another client has deleted the file
+            if self._is_real(self._real_lstat(path).st_mtime_ns):
+                os.utime(path, ns=(now_ns, now_ns), follow_symlinks=False)
+
+    def _is_real(self, timestamp_ns: int) -> bool:
+        """Return whether the kernel has written this timestamp while the code under test sees another time."""
+        return self._clock.is_frozen and abs(self._clock.real_ns() - timestamp_ns) < REAL_TIME_WINDOW_NS
+
+    def _with_virtual_times(self, real_stat: StatFunction) -> StatFunction:
+        @functools.wraps(real_stat)
+        def stat(*args: Any, **kwargs: Any) -> os.stat_result:
+            result = real_stat(*args, **kwargs)
+            if not self._is_real(result.st_ctime_ns):  # no program can set the ctime, so this file is old
+                return result
+            is_stamped = not self._is_real(result.st_mtime_ns)
+            return _with_times(result, result.st_mtime_ns if is_stamped else time.time_ns())
+
+        return like_builtin(stat)
 
 
-def _told(look: Callable[..., os.stat_result]) -> Callable[..., os.stat_result]:
-    """Takes the place of ``os.stat`` and the like."""
-
-    @like_builtin
-    @functools.wraps(look)
-    def stat(*arguments: Any, **options: Any) -> os.stat_result:
-        found = look(*arguments, **options)
-        if not _is_real(found.st_ctime_ns):  # nobody can set this one
-            return found
-        changed = time.time_ns() if _is_real(found.st_mtime_ns) else found.st_mtime_ns
-        made: Any = found.__reduce__()
-        _, (values, more) = made
-        for name in ("st_atime", "st_mtime", "st_ctime"):
-            more |= {name: changed / 1e9, f"{name}_ns": changed}
-        return os.stat_result((*values[:7], *[changed // 10**9] * 3), more)
-
-    for able in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
-        if look in able:
-            able.add(stat)
-    return cast("Callable[..., os.stat_result]", stat)
+def _with_times(result: os.stat_result, time_ns: int) -> os.stat_result:
+    """Return a copy of ``result`` in which all timestamps are ``time_ns``."""
+    # A `stat_result` is immutable. Only its pickled form has both its items and the fields that are not among them.
+    reduced: Any = result.__reduce__()
+    _class, (items, fields) = reduced
+    items = list(items[: -len(_TIME_FIELDS)])
+    for name in _TIME_FIELDS:
+        items.append(time_ns // NS_PER_S)
+        fields[name] = time_ns / 1e9
+        fields[f"{name}_ns"] = time_ns
+    return os.stat_result(items, fields)
 
 
-def _notice(event: str, arguments: tuple[Any, ...]) -> None:
-    if event in EVENTS and Times.folder and str(arguments[0]).startswith(Times.folder):
-        if event == "os.scandir":  # its entries know the times, too
-            keep()
-        elif event != "open" or arguments[2] & (os.O_WRONLY | os.O_RDWR | os.O_CREAT):
-            Times.changed[0] = True
+@contextlib.contextmanager
+def _with_capabilities_of(real_stat: StatFunction, stat: StatFunction) -> Iterator[None]:
+    """List ``stat`` in the ``os.supports_*`` sets that list ``real_stat``: ``shutil`` and others look it up there."""
+    with contextlib.ExitStack() as stack:
+        for functions in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+            if real_stat in functions:
+                functions.add(stat)
+                stack.callback(functions.discard, stat)
+        yield
 
 
-_really_lstat = os.lstat
-os.stat, os.lstat, os.fstat = _told(os.stat), _told(os.lstat), _told(os.fstat)
-sys.addaudithook(_notice)
+def begin(folder: str) -> None:  # TRANSITIONAL
+    __import__("fencepost.transitional").transitional.instruments.file_times.track(folder)

@@ -1,32 +1,61 @@
-"""The time of day in SQLite's SQL is that of Python: where one of them is set, the other one must not go on."""
+"""Makes "now" in SQLite's SQL follow Python's clock, which SQLite would otherwise bypass."""
 
+import _sqlite3
+import functools
 import sqlite3
 from datetime import UTC, datetime, timedelta
-from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-NAMES = {"current_timestamp": "datetime", "current_date": "date", "current_time": "time"}
-FUNCTIONS = (*NAMES, "date", "time", "datetime", "julianday", "unixepoch", "strftime", "timediff")
-_sqlite = sqlite3.connect(":memory:", check_same_thread=False)
-"""Works out what a function says, once it is told the time."""
+from fencepost.drivers.clock import VirtualClock
 
-
-class Leading:
-    """``clock`` is what sets Python's time now: that of a server goes with it. SQL's time is so much ``behind_s``."""
-
-    clock: Any = None
-    behind_s: float = 0
+# SQLite evaluates each of these keywords by calling a function of the same name, which equals another function.
+_FUNCTION_BY_KEYWORD = {
+    "current_timestamp": "datetime",
+    "current_date": "date",
+    "current_time": "time",
+}
+_TIME_FUNCTIONS = (*_FUNCTION_BY_KEYWORD, "date", "time", "datetime", "julianday", "unixepoch", "strftime", "timediff")
+_ANY_NUMBER_OF_ARGUMENTS = -1
 
 
-def follow_python(con: sqlite3.Connection) -> None:
-    """From now on, "now" means in the SQL of this connection what Python says."""
-    for name in FUNCTIONS:
-        con.create_function(name, -1, partial(_told, name), deterministic=True)
+def override_time_functions(connection: sqlite3.Connection, clock: VirtualClock) -> None:
+    """Replace the date and time functions of a connection with ones that take the current time from Python."""
+    for name in _TIME_FUNCTIONS:
+        function = functools.partial(_evaluate, clock, name)
+        # SQLite allows only deterministic functions in indexes and generated columns, as the built-in ones are there.
+        connection.create_function(name, _ANY_NUMBER_OF_ARGUMENTS, function, deterministic=True)
 
 
-def _told(name: str, *arguments: object) -> Any:
-    """What SQL's function of this name says of these arguments."""
-    form, times = (arguments[:1], arguments[1:]) if name == "strftime" else ((), arguments)
-    now = (datetime.now(UTC) - timedelta(seconds=Leading.behind_s)).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
-    values = [*form, *(now if str(each).lower() == "now" else each for each in times or ["now"])]
-    return _sqlite.execute(f"SELECT {NAMES.get(name, name)}({', '.join('?' * len(values))})", values).fetchone()[0]
+def _evaluate(clock: VirtualClock, name: str, *arguments: object) -> Any:
+    """Return the result of SQLite's own function, with an explicit time in place of "now"."""
+    format_count = 1 if name == "strftime" else 0
+    values = list(arguments[:format_count])
+    now = _storage_time(clock)
+    for argument in arguments[format_count:] or ["now"]:  # without a time value, the functions mean "now"
+        values.append(now if str(argument).lower() == "now" else argument)  # noqa: PERF401 - too long for one line
+
+    function = _FUNCTION_BY_KEYWORD.get(name, name)
+    placeholders = ", ".join("?" * len(values))
+    return _plain_connection().execute(f"SELECT {function}({placeholders})", values).fetchone()[0]
+
+
+def _storage_time(clock: VirtualClock) -> str:
+    """Return the storage's current time in SQLite's format, which ends with milliseconds."""
+    now = datetime.now(UTC) - timedelta(seconds=clock.storage_lag_s)
+    return now.replace(tzinfo=None).isoformat(sep=" ", timespec="milliseconds")
+
+
+@functools.cache
+def _plain_connection() -> sqlite3.Connection:
+    """Return a connection that stores nothing, and still has the built-in functions."""
+    return _sqlite3.connect(":memory:", check_same_thread=False)
+
+
+def __getattr__(name: str) -> Any:  # TRANSITIONAL
+    if name != "Leading":
+        raise AttributeError(name)
+    return getattr(__import__("fencepost.transitional").transitional, name)
+
+
+if TYPE_CHECKING:  # TRANSITIONAL
+    from fencepost.transitional import Leading as Leading  # noqa: PLC0414

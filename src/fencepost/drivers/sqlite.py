@@ -1,166 +1,104 @@
-"""Watches SQLite and the opening of files: each statement is a place, and settings can be pinned.
-
-Import this before the library under test: it stands between the library and ``sqlite3.connect``.
-"""
+"""Intercepts ``sqlite3``: statements become failpoints, and Fencepost decides how long they wait for a lock."""
 
 import _sqlite3
 import contextlib
 import ctypes
-import os
-import re
+import functools
 import sqlite3
-import sys
-import threading
 import weakref
-from collections.abc import Mapping
-from functools import lru_cache, partial
-from sqlite3 import Connection
+from collections.abc import Callable, Iterator
 from typing import Any
 
-from fencepost.drivers.sql_time import follow_python
-from fencepost.failpoints import OURS, here, like_builtin, reach, replaced, watch_this_thread
-from fencepost.program.tools import is_data
+from fencepost.drivers.clock import VirtualClock
+from fencepost.drivers.sql_time import override_time_functions
+from fencepost.drivers.sqlite_library import database_pointer, set_busy_timeout
+from fencepost.failpoints import Failpoint, FailpointKind, announce
+from fencepost.patching import patched
+from fencepost.program.sqlite_patch import connect_with_factory, patch_sqlite
 
-connect_unwatched, _really_start = sqlite3.connect, threading.Thread.start
-_library = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
-"""SQLite, as Python's module uses it."""
-_set_patience = getattr(_library, "sqlite3_busy_timeout", lambda *_: None)  # some Pythons hide their SQLite
+connect_unwatched = _sqlite3.connect
+"""Opens a connection for Fencepost's own use. No patch reaches the extension module."""
 
 
-class Watch:
-    """``patience_ms``: the wait for a lock; None if nothing is watched. ``sets_time``: the clock is ours."""
+class SqliteInterceptor:
+    """Configures each new SQLite connection. Outside of ``watching``, it leaves connections as they are."""
 
-    patience_ms: int | None = None
-    sets_time = False
-    pinned: Mapping[str, str] = {}
-    own: dict[str, str]
+    def __init__(self, clock: VirtualClock) -> None:
+        self.lock_timeout_ms: int | None = None
+        """How long a new connection waits for a lock; None if connections are not being watched."""
+        self.default_factory: type[sqlite3.Connection] = sqlite3.Connection
+        """The class that ``sqlite3.connect`` instantiates. It may be patched with a subclass of its value."""
+        self.on_connect: Callable[[sqlite3.Connection], None] | None = None
+        """Called with each new connection, before it is watched."""
+        self._clock = clock
+        self._sql_follows_clock = False
+        self._shared: weakref.WeakSet[sqlite3.Connection] = weakref.WeakSet()  # traced, and open to other threads
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """Route all new connections through this interceptor within the context."""
+        configure = self._configure
+        real_connect = sqlite3.connect
+
+        class _Connection(sqlite3.Connection):
+            def __init__(self, *args: Any, **kwargs: Any) -> None:
+                super().__init__(*args, **kwargs)
+                configure(self, is_shared=not kwargs.get("check_same_thread", True))
+
+        def connect(*args: Any, **kwargs: Any) -> sqlite3.Connection:
+            return connect_with_factory(real_connect, self.default_factory, *args, **kwargs)
+
+        with patched(self, "default_factory", _Connection), patch_sqlite(_Connection, connect=connect):
+            yield
+
+    @contextlib.contextmanager
+    def watching(self, lock_timeout_ms: int | None, *, sql_follows_clock: bool) -> Iterator[None]:
+        """Trace the connections that are opened within the context; see ``Instruments.watching``."""
+        with patched(self, "lock_timeout_ms", lock_timeout_ms), patched(self, "_sql_follows_clock", sql_follows_clock):
+            yield
+
+    def untrace_shared_connections(self) -> None:
+        """Stop tracing the open connections that several threads may use. Call it before two threads can run.
+
+        SQLite holds the connection's mutex while its trace callback waits for the GIL. Another thread may hold the GIL
+        and wait for that mutex.
+        """
+        while self._shared:
+            connection = self._shared.pop()
+            with contextlib.suppress(sqlite3.ProgrammingError):  # the connection is closed
+                connection.set_trace_callback(None)
+
+    def _configure(self, connection: sqlite3.Connection, *, is_shared: bool) -> None:
+        if self.on_connect is not None:
+            self.on_connect(connection)
+        if self.lock_timeout_ms is not None:
+            # A subclass may override `execute`, and its own `__init__` has not finished yet.
+            _sqlite3.Connection.execute(connection, f"PRAGMA busy_timeout = {self.lock_timeout_ms}").close()
+            # The callback gets a pointer: a reference would form a cycle, and keep an abandoned connection open.
+            connection.set_trace_callback(functools.partial(self._before_statement, database_pointer(connection)))
+            if is_shared:
+                self._shared.add(connection)
+        if self._sql_follows_clock:
+            override_time_functions(connection, self._clock)
+
+    def _before_statement(self, database: ctypes.c_void_p, statement: str) -> None:
+        # SQLite applies this pragma as it prepares the statement, so the library's own timeout is in force by now.
+        if "busy_timeout" in statement.lower():
+            set_busy_timeout(database, self.lock_timeout_ms or 0)
+        announce(Failpoint(FailpointKind.STATEMENT, statement))
+
+
+# TRANSITIONAL: everything below.
+_forever = contextlib.ExitStack()
 
 
 def watch_connections(patience_ms: int | None, *, sets_time: bool = False) -> None:
-    """From now on, each new connection waits so long for a lock, whatever the library says, and its statements are
-    places; None ends this.
-
-    Where one process plays two, it is no use to wait for a lock: whoever holds it stands still meanwhile.
-    """
-    Watch.patience_ms, Watch.sets_time = patience_ms, sets_time
+    interceptor = SqliteInterceptor(VirtualClock())
+    _forever.enter_context(interceptor.installed())
+    _forever.enter_context(interceptor.watching(patience_ms, sql_follows_clock=sets_time))
 
 
-def lock_in_memory() -> None:
-    """From now on, no other process uses the files that are opened here: their locks need no system calls."""
-    with contextlib.suppress(AttributeError):  # some Pythons hide their SQLite: then it is only slower
-        _library.sqlite3_vfs_find.restype = ctypes.c_void_p
-        _library.sqlite3_vfs_register(ctypes.c_void_p(_library.sqlite3_vfs_find(b"unix-excl")), 1)
-
-
-def hurry(con: object) -> None:
-    """What this connection writes need not last: no process dies, and no machine."""
-    if isinstance(con, Connection):  # watched or not
-        for setting in ("journal_mode = MEMORY", "synchronous = OFF"):
-            with contextlib.suppress(sqlite3.OperationalError):  # a WAL stays one while others are connected
-                con.execute(f"PRAGMA {setting}")
-
-
-def overwrite(file: int, content: bytes) -> None:
-    """Open connections read the database again, as its counter of changes is new. Not if it has a WAL."""
-    counter = (int.from_bytes(os.pread(file, 4, 24)) + 1).to_bytes(4)
-    os.ftruncate(file, os.pwrite(file, content[:24] + counter + content[28:], 0))
-
-
-def pin(pragmas: Mapping[str, str]) -> Mapping[str, str]:
-    """Force these settings on new connections, unless the value is empty. Returns what the library asks for."""
-    Watch.pinned, Watch.own = pragmas, {}
-    return Watch.own
-
-
-def _keep_pinned(action: int, name: str | None, value: str | None, *_: object) -> int:
-    """Leave out what the library sets, and note it."""
-    setting = (name or "").lower()
-    if action != sqlite3.SQLITE_PRAGMA or not value or setting not in Watch.pinned:
-        return sqlite3.SQLITE_OK
-    Watch.own[setting] = value.upper()
-    return sqlite3.SQLITE_OK if Watch.pinned[setting] in ("", value.upper()) else sqlite3.SQLITE_IGNORE
-
-
-def _statement(database: ctypes.c_void_p, text: str) -> None:
-    if "busy_timeout" in text.lower():  # the library may have changed it
-        _set_patience(database, Watch.patience_ms or 0)
-    reach(text)
-
-
-class _Connection(sqlite3.Connection):
-    def __init__(self, *args: Any, **options: Any) -> None:
-        super().__init__(*args, **options)
-        if Watch.pinned:  # without autocommit, there always is a transaction: some settings cannot be changed in one
-            with replaced(self, "autocommit", value=True) if hasattr(self, "autocommit") else contextlib.nullcontext():
-                super().executescript("".join(f"PRAGMA {name} = {it};" for name, it in Watch.pinned.items() if it))
-            self.set_authorizer(_keep_pinned)
-        if Watch.patience_ms is not None:
-            super().execute(f"PRAGMA busy_timeout = {Watch.patience_ms}").close()
-            # The first field of the object is the connection of SQLite's library.
-            self.set_trace_callback(partial(_statement, ctypes.c_void_p.from_address(id(self) + object.__basicsize__)))
-            if not options.get("check_same_thread", True):
-                _shared.add(self)
-        if Watch.sets_time:
-            follow_python(self)
-
-
-_shared: weakref.WeakSet[_Connection] = weakref.WeakSet()
-"""Connections that several threads may use."""
-
-
-def _start(thread: threading.Thread) -> None:
-    """Takes the place of ``Thread.start``. Coroutines mostly wait for a thread before they begin another one."""
-    if not thread.name.startswith(OURS):
-        events = sys.modules.get("asyncio.events")
-        if not (events and events._get_running_loop()):  # noqa: SLF001 - without one, the public function raises
-            let_threads_share()
-        watch, run = here(), thread.run
-        thread.run = lambda: (watch_this_thread(watch), run())[1]  # type: ignore[method-assign, func-returns-value]
-    _really_start(thread)
-
-
-def let_threads_share() -> None:
-    """From now on, the connections that several threads may use at once are not watched any more. One thread would
-    wait for SQLite, which tells of a statement, and SQLite for Python, which that thread holds.
-    """
-    while _shared:
-        con = _shared.pop()
-        with contextlib.suppress(sqlite3.ProgrammingError):  # it is closed
-            con.set_trace_callback(None)
-
-
-class _Answering(_Connection):
-    """Where the journal mode is pinned, whoever sets another one hears which is in force, as SQLite always says."""
-
-    def cursor(self, factory: Any = None) -> Any:
-        return super().cursor(factory or _AnsweringCursor)
-
-    def execute(self, *arguments: Any) -> Any:
-        return self.cursor().execute(*arguments)
-
-
-class _AnsweringCursor(sqlite3.Cursor):
-    def execute(self, statement: str, *values: Any) -> Any:
-        if found := JOURNAL.match(statement):
-            Watch.own["journal_mode"] = found[1].upper()
-            statement = "PRAGMA journal_mode"
-        return super().execute(statement, *values)
-
-
-def _connect(*args: Any, **options: Any) -> Any:
-    factory = _Answering if Watch.pinned.get("journal_mode") else _Connection
-    return connect_unwatched(*args, **(options if len(args) > FACTORY_INDEX else {"factory": factory} | options))
-
-
-def _opened(event: str, arguments: tuple[Any, ...]) -> None:
-    """Python opens a file that the system keeps beside its database, or in its place."""
-    if event == "open" and here().reached and _is_data(file := str(arguments[0]), (os.getcwd(),)):
-        reach(f"the opening of {found[0] if (found := re.search('queue.db.*', file)) else 'another file'}")
-
-
-JOURNAL = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?journal_mode\s*[=(]\s*['\"]?(\w+)", re.IGNORECASE)
-threading.Thread.start = _start  # type: ignore[assignment, method-assign]
-FACTORY_INDEX, _is_data = 5, lru_cache(is_data)
-sqlite3.connect = sqlite3.dbapi2.connect = like_builtin(_connect)
-sqlite3.Connection = sqlite3.dbapi2.Connection = _Connection  # type: ignore[misc]  # some libraries call it themselves
-sys.addaudithook(_opened)
+def __getattr__(name: str) -> Any:
+    if name not in ("Watch", "pin"):
+        raise AttributeError(name)
+    return getattr(__import__("fencepost.transitional").transitional, name)

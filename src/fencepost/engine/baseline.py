@@ -18,12 +18,13 @@ from fencepost.engine.instance import Instance, Snapshot
 from fencepost.engine.normalize import plain, shared
 from fencepost.engine.process import Process, move_into
 from fencepost.errors import ConfigError
-from fencepost.failpoints import when_waiting
+from fencepost.failpoints import on_blocked
 from fencepost.model.base import Call, Ticket
 from fencepost.notices import post_internal_error
-from fencepost.storage.files import Files, ours, scratch_directory, sweep
+from fencepost.storage.scratch import scratch_directory, sweep
 from fencepost.target.functions import function_of
 from fencepost.target.loader import Target
+from fencepost.transitional import Files, ours
 
 SECOND_START_S = 40 * 86_400 + 1234.5
 CALL_TIMEOUT_S = 20
@@ -137,7 +138,7 @@ def _serve(system: Target, later_s: float, pipe: Connection) -> None:
                     signal.alarm(0)
                     asker, question = pipe.recv()
                     signal.alarm(CALL_TIMEOUT_S)
-                    with when_waiting(partial(_wait, pipe, asker, itertools.count())):
+                    with on_blocked(partial(_wait, pipe, asker, itertools.count())):
                         try:
                             answered(*question)
                         except Exception:  # noqa: BLE001 - a check may have killed the server of both: once more

@@ -9,21 +9,21 @@ import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing, nullcontext, suppress
+from contextlib import ExitStack, closing, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import takewhile
 from pathlib import Path
 from typing import Any, Self
 
-from fencepost.drivers.clock import START, Clock
-from fencepost.drivers.sql_time import Leading
-from fencepost.drivers.sqlite import let_threads_share, watch_connections
+from fencepost.drivers.clock import START
+from fencepost.drivers.polling import await_polling
+from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
 from fencepost.engine.loops import Loops
 from fencepost.engine.normalize import plain
 from fencepost.engine.stopwatch import under_way
 from fencepost.errors import ConfigError, DeadlineExceeded, Violation
-from fencepost.failpoints import OURS, here, looking, replaced, wait_for_others, watch_this_thread, watched
+from fencepost.failpoints import bind_listener, is_listening, replaced, report_blocked, watched
 from fencepost.guard.callers import raising_line
 from fencepost.guard.rules import guard
 from fencepost.model.base import INDETERMINATE, LOCKED, Call, Operation, Raised, Ticket, follow, one_by_one, steps
@@ -31,10 +31,11 @@ from fencepost.model.explore import Scenario, way
 from fencepost.program.tools import cancelled
 from fencepost.reproducer import render as story
 from fencepost.reproducer.literals import Example
-from fencepost.storage.files import fingerprint
+from fencepost.storage.sqlite_files import fingerprint
 from fencepost.target.functions import awaits, function_of
 from fencepost.target.loader import Target
 from fencepost.text import shorten
+from fencepost.transitional import instruments
 
 BUSY = re.compile(r"database (table |schema )?is locked|due to lock timeout|used memory > 'maxmemory'")
 """How SQLite, PostgreSQL and Redis say "not now", whatever error a library makes of it."""
@@ -61,7 +62,7 @@ class Instance:
 
     def __init__(self, system: Target, folder: Path) -> None:
         self.system, self.folder, self.temporary = system, folder / "storage", set[str]()
-        self.clock: Clock  # since the context began
+        self.clock, self.watching = instruments.clock, ExitStack()
         self.handles: dict[int, Any] = {}
         self.threads: dict[int, ThreadPoolExecutor] = {}  # of the further handles, if they have any
         self.loops = Loops()
@@ -86,8 +87,8 @@ class Instance:
 
     def __enter__(self) -> Self:
         self.system.begin()
-        watch_connections(patience_ms=0, sets_time=hasattr(self.system.model, "wait"))
-        self.clock = Clock()
+        self.watching.enter_context(instruments.watching(0, sql_follows_clock=hasattr(self.system.model, "wait")))
+        self.watching.enter_context(self.clock.frozen())
         try:
             self.load(Snapshot())
             self.handle()
@@ -104,8 +105,7 @@ class Instance:
             self._stop_watching()
 
     def _stop_watching(self) -> None:
-        self.clock.go_on()
-        watch_connections(None)
+        self.watching.close()
 
     @property
     def path(self) -> str:
@@ -119,7 +119,7 @@ class Instance:
         self.reused = bool(self.handles)
         self.clock.move_to(snapshot.time)  # first, as a server forgets what has ended by its clock
         waited = (step.call.arguments[0] for step in snapshot.made if step.call.function == "wait")
-        Leading.behind_s = sum(waited) if hasattr(self.system.subject, "wait") else 0
+        self.clock.storage_lag_s = sum(waited) if hasattr(self.system.subject, "wait") else 0
         self.system.storage.load(self.folder, snapshot.image, in_use=self.reused)
         self.clock.move_to(snapshot.time)  # a server whose clock was still running has taken ours along
         for file in filter(os.path.isfile, self._temporary() - self.temporary):
@@ -263,7 +263,7 @@ class Instance:
     def in_thread(self, number: int, function: Callable[..., Any], *arguments: object) -> Future[Any]:
         """Begin it in the thread of this further handle."""
         if number not in self.threads:
-            self.threads[number] = ThreadPoolExecutor(1, OURS, watch_this_thread)
+            self.threads[number] = ThreadPoolExecutor(1, ENGINE_THREAD_PREFIX, bind_listener)
         return self.threads[number].submit(function, *arguments)
 
     def _in_its_thread(self, number: int, function: Callable[..., Any], *arguments: object) -> Any:
@@ -283,12 +283,12 @@ class Instance:
     def call_here(self, call: Call, handle: int) -> object:
         """The same in the thread of the handle."""
         if not self.system.solution:
-            self.clock.wait(0.001)  # no two calls at the same instant: some libraries take the time for an order
+            self.clock.advance(0.001)  # no two calls at the same instant: some libraries take the time for an order
         if call.function == "wait":
-            self.clock.wait(*call.arguments)
+            self.clock.advance(*call.arguments)
             if hasattr(self.system.subject, "wait"):
                 self.loops.awaited(self.system.subject.wait(self.path, *call.arguments))
-                Leading.behind_s += call.arguments[0]
+                self.clock.storage_lag_s += call.arguments[0]
             return None
         if isinstance(call, story.Cancelled):
             count, cut = self.disturbed(cancelled, call.moments, Call(*call), (), call.patience_s, handle)
@@ -307,7 +307,7 @@ class Instance:
             with self.under_way(call):
                 if self.system.solution:  # it has no tickets, no coroutines and no clock
                     return getattr(self.system.subject, call.function)(opened, *call.arguments)
-                with self.clock.hurrying(self.longest_sleep_s):
+                with self.clock.skipping_sleeps(self.longest_sleep_s):
                     reply = self.loops.awaited(self._begun(call, opened))
         except (KeyboardInterrupt, SystemExit, DeadlineExceeded, ConfigError):  # ours, or one that no call may raise
             raise
@@ -333,11 +333,11 @@ class Instance:
             del made[1:]
             made.extend([Operation(each, await self._make(each, opened)) for each in others if self.can(each)])
 
-        if not here().reached:
-            let_threads_share()
+        if not is_listening():
+            instruments.untrace_shared_connections()
         with self.under_way(f"{tool.__name__}({call})"):
             options = {"other": other if others else None, "patience_s": patience_s, "scope": scope}
-            count = self.loops.awaited(looking(wait_for_others, tool(first, *moments, **options)))  # it may need a lock
+            count = self.loops.awaited(await_polling(tool(first, *moments, **options), report_blocked))
         self.making.remove(cut)
         return count, cut._replace(done=made[0], others=made[1:])
 

@@ -6,9 +6,9 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from fencepost.drivers.clock import hurry
+from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
 from fencepost.engine.stopwatch import under_way
-from fencepost.failpoints import OURS
+from fencepost.transitional import instruments
 
 
 class Loops(dict[int, asyncio.Runner]):
@@ -22,7 +22,7 @@ class Loops(dict[int, asyncio.Runner]):
         if not inspect.isawaitable(value):
             return value
         loop = self.setdefault(threading.get_ident(), asyncio.Runner()).get_loop()
-        hurry(loop, task := asyncio.ensure_future(value, loop=loop))
+        instruments.clock.skip_async_sleeps(loop, task := asyncio.ensure_future(value, loop=loop))
         return loop.run_until_complete(task)
 
     def end(self, storage: Any, folder: Path) -> None:
@@ -38,7 +38,7 @@ class Loops(dict[int, asyncio.Runner]):
 
     async def _still_at_work(self, storage: Any, folder: Path) -> set[str]:
         """What does not end within half a second, unless it never does."""
-        left, ours = set[str](), (OURS, "MainThread", "asyncio_", "AnyIO")
+        left, ours = set[str](), (ENGINE_THREAD_PREFIX, "MainThread", "asyncio_", "AnyIO")
         for _ in range(50):
             is_left = {
                 "a task is left": len(asyncio.all_tasks()) > 1,

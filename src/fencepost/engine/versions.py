@@ -11,8 +11,6 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from fencepost.drivers.clock import Clock
-from fencepost.drivers.sqlite import watch_connections
 from fencepost.engine.instance import Instance
 from fencepost.engine.process import Process
 from fencepost.errors import ConfigError
@@ -22,9 +20,9 @@ from fencepost.guard.rules import guard
 from fencepost.model.base import Call, Ticket
 from fencepost.program.tools import packages
 from fencepost.reproducer.render import with_versions
-from fencepost.storage.files import until_the_end
 from fencepost.storage.own_server import given as given_server
 from fencepost.target.loader import Target, load
+from fencepost.transitional import forever, instruments, until_the_end
 
 
 class Versions(Instance):
@@ -78,8 +76,8 @@ def _serve(pipe: Connection, file: str) -> None:
     kind = system.storage.kind
     system.storage = SimpleNamespace(path=lambda _folder: path, kind=kind)  # that of the process that asks
     instance = Instance(system, Path())
-    watch_connections(patience_ms=0, sets_time=True)
-    instance.clock = Clock()
+    forever.enter_context(instruments.watching(0, sql_follows_clock=True))
+    forever.enter_context(instance.clock.frozen())
     while True:
         function, arguments, given, now, path = pipe.recv()
         if kind and path:

@@ -5,7 +5,8 @@ import os
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
-from fencepost.drivers.sqlite import connect_unwatched, hurry, overwrite
+from fencepost.drivers.sqlite import connect_unwatched
+from fencepost.storage.sqlite_files import disable_durability, overwrite
 
 # ruff: noqa: S608 - the names of tables and columns are the system's own
 
@@ -72,7 +73,7 @@ class Rows(contextlib.AbstractContextManager["Rows"]):
         """Put the file into this state; the numbers of the rows begin at 1 again. It need not last."""
         if self.file < 0:
             self.file = os.open(os.fsencode(self.path), os.O_RDWR)  # to close it ends all our locks on the file
-            hurry(self.con)
+            disable_durability(self.con)
         if state is self.written and self.content[18:19] != WAL:
             overwrite(self.file, self.content)
         else:

@@ -21,11 +21,12 @@ from fencepost.guard.rules import guard
 from fencepost.model.base import Model
 from fencepost.program.effects import stub_effects
 from fencepost.reproducer import render as story
-from fencepost.storage.files import Files, scratch_directory, until_the_end
+from fencepost.storage.scratch import scratch_directory
 from fencepost.target import options
 from fencepost.target.functions import function_of, syntax_tree
 from fencepost.target.options import Options, PowerCut
 from fencepost.target.source import Source, module_at
+from fencepost.transitional import Files, until_the_end
 from fencepost.workers.target import Jobs
 
 EXERCISES = {"client": "open_store apply_event consume_line run_client", "worker": "open_queue enqueue claim finish"}

@@ -11,7 +11,7 @@ from fencepost.engine.trial import Trial
 from fencepost.model.base import INDETERMINATE, Operation, Raised, same
 from fencepost.model.explore import Scenario
 from fencepost.reproducer.render import Cut
-from fencepost.storage.files import fault
+from fencepost.transitional import fault
 
 NEW_FILE = "open"
 """The part of a technique where there is no file yet: the process has to make it, too."""

@@ -6,7 +6,7 @@ from threading import Event
 from typing import Any
 
 from fencepost.engine.instance import Instance
-from fencepost.failpoints import when_waiting
+from fencepost.failpoints import on_blocked
 
 PATIENCE_S = 1.0
 """So long, one of them waits at most to hear that the other has ended or waits: some locks are not seen."""
@@ -29,10 +29,10 @@ class Beside:
         self.waits.wait(PATIENCE_S)
 
     def _run(self, calls: Callable[[], object]) -> None:
-        with when_waiting(self.stop):
+        with on_blocked(self.stop):
             calls()
 
-    def stop(self, _place: str = "") -> None:
+    def stop(self, _place: object = "") -> None:
         """Called by what is done: stand still here until the first call is over, or has to wait itself."""
         self.stopped |= not self.may_go_on.is_set()
         self.waits.set()

@@ -12,12 +12,14 @@ from functools import partial
 from fencepost.engine.context import Work
 from fencepost.engine.instance import Instance
 from fencepost.engine.trial import Trial, look_ahead
-from fencepost.failpoints import at_failpoint, when_waiting
+from fencepost.failpoints import at_failpoint, on_blocked
 from fencepost.model.base import Operation
 from fencepost.model.explore import Scenario
 from fencepost.program.tools import while_read, while_written
 from fencepost.reproducer.render import Cut
+from fencepost.storage.base import LockUnavailable
 
+REFUSED = sqlite3.OperationalError, LockUnavailable
 SCENES, TRIES, READER = 25, 50, -1
 
 
@@ -29,7 +31,7 @@ def blocked(work: Work) -> None:
 
 def in_scene(work: Work, scene: Scenario) -> None:
     def is_free(_place: str) -> bool:  # or the call is writing itself
-        with suppress(sqlite3.OperationalError), instance.system.storage.locked(instance.folder, writes=True):
+        with suppress(*REFUSED), instance.system.storage.locked(instance.folder, writes=True):
             return True
         return False
 
@@ -47,14 +49,14 @@ def _beside(instance: Instance, scene: Scenario, number: int, handles: Sequence[
     trial, tries, other = Trial(instance, scene), itertools.count(1), ExitStack()
     opening = instance.open_two()
 
-    def begin(_place: str) -> None:
-        with suppress(sqlite3.OperationalError):  # this time, the call may be writing already
+    def begin(_place: object) -> None:
+        with suppress(*REFUSED):  # this time, the call may be writing already
             other.enter_context(instance.system.storage.locked(instance.folder, writes=True))
 
     instance.making.append(f"while another connection {'reads' if number == READER else 'writes'}:")
     if number == READER:
         other.enter_context(instance.system.storage.locked(instance.folder, writes=False))
-    with other, at_failpoint(number, begin), when_waiting(lambda: other.close() if next(tries) % TRIES == 0 else None):
+    with other, at_failpoint(number, begin), on_blocked(lambda: other.close() if next(tries) % TRIES == 0 else None):
         done = Operation(scene.call, instance.call(scene.call))  # if it does not give up, the other one does
     instance.making.clear()
     cut = Cut(while_read, 0, done) if number == READER else Cut(while_written, opening + number + 1, done)

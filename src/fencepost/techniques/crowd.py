@@ -14,8 +14,6 @@ from math import ceil
 from multiprocessing.connection import Connection
 from typing import Any
 
-from fencepost.drivers.sql_time import Leading
-from fencepost.drivers.sqlite import watch_connections
 from fencepost.engine.context import Work
 from fencepost.engine.instance import Instance, Snapshot
 from fencepost.engine.process import Process, send
@@ -25,6 +23,7 @@ from fencepost.failpoints import at_failpoint
 from fencepost.model.base import INDETERMINATE, Call, Model, Operation, Ticket, allowed, in_any_order, steps
 from fencepost.model.explore import Scenario
 from fencepost.reproducer.render import Cancelled
+from fencepost.transitional import forever, instruments
 
 HISTORIES, ROUNDS, PROCESSES = 12, 12, 3
 PLACES, PAUSE_S = 10, 0.001  # a process pauses at one of so many places, if its call has as many; and for how long
@@ -86,8 +85,8 @@ class Crowd:
         instance, chance, cancels = self.instance, self.work.chance, self.cancels
         self.members += [Process(partial(_serve, instance)) for _ in range(PROCESSES - len(self.members))]
         calls = [Cancelled(*it) if it.function == cancels and chance.random() < 0.5 else it for it in calls]
-        began_ns, asked = instance.clock.really_ns(), self.members[: len(calls)]
-        now = instance.clock.now(), began_ns, Leading.behind_s
+        began_ns, asked = instance.clock.real_ns(), self.members[: len(calls)]
+        now = instance.clock.now(), began_ns, instance.clock.storage_lag_s
         with instance.under_way(" or ".join(dict.fromkeys(map(str, calls)))):
             with instance.system.storage.together(instance.folder, len(calls)):
                 for member, call in zip(asked, calls, strict=True):
@@ -97,7 +96,7 @@ class Crowd:
         for member in filter(lambda member: member.has_ended, asked):
             member.kill()  # it is dying: once it is gone, its locks are too
             self.members.remove(member)
-        instance.clock.wait((instance.clock.really_ns() - began_ns) / 1e9 + STEP_S)
+        instance.clock.advance((instance.clock.real_ns() - began_ns) / 1e9 + STEP_S)
         instance.system.storage.settle(instance.folder)
         self.work.did.update({"calls at the same time": len(calls), "killed meanwhile": PROCESSES - len(self.members)})
         if len(calls) > 1:
@@ -136,15 +135,17 @@ def _call(work: Work, model: Model, states: set[Any], like: Sequence[Call]) -> C
 
 def _serve(instance: Instance, pipe: Connection) -> None:
     """In the process: make the calls that are asked for, and pause or die at a place. The clock runs meanwhile."""
-    watch_connections(LOCK_TIMEOUT_MS, sets_time=hasattr(instance.system.model, "wait"))
+    forever.enter_context(
+        instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=hasattr(instance.system.model, "wait"))
+    )
     vars(instance).update(longest_sleep_s=LOCK_TIMEOUT_MS / 1000, under_way=nullcontext)  # the round is watched as one
     while True:
         while not (order := pipe.recv()):  # the history is over
             instance.close()
             pipe.send("closed")
-        call, instance.tickets, (now, began_ns, Leading.behind_s), number, dies = order
+        call, instance.tickets, (now, began_ns, instance.clock.storage_lag_s), number, dies = order
         instance.clock.move_to(now)
-        instance.clock.go_on_since(began_ns)
+        instance.clock.run_since(began_ns)
         if isinstance(call, Cancelled):
             with suppress(Violation):  # it may be locked
                 instance.handle()

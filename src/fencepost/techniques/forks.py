@@ -10,7 +10,6 @@ import signal
 from collections.abc import Callable
 from multiprocessing.connection import Connection
 
-from fencepost.drivers.sqlite import let_threads_share
 from fencepost.engine.context import SHORT, Explored, Work, by_operation
 from fencepost.engine.instance import Instance
 from fencepost.engine.process import Process, send
@@ -22,6 +21,7 @@ from fencepost.program.tools import beside, beside_a_copy, copied_within, in_a_c
 from fencepost.reproducer.render import Cut
 from fencepost.techniques.moments import Moment, moments_of
 from fencepost.techniques.rivals import rivals_of
+from fencepost.transitional import instruments
 
 SCENES, KILL_PLACES = 10, 6
 AT_ONCE, IN_THE_MIDDLE = "at the same time", "in the middle"
@@ -86,7 +86,7 @@ def _both_call(instance: Instance, scene: Scenario, moment: Moment | None, rival
     """A copy of the process makes the call ``rival``: at this moment of the call, or else at the same time."""
     trial, processes, done = Trial(instance, scene), list[Process](), list[Operation]()
     instance.handle()
-    let_threads_share()
+    instruments.untrace_shared_connections()
 
     def make_call(pipe: Connection) -> None:
         while send(pipe, reply := instance.call(rival), instance.tickets) and reply == LOCKED:

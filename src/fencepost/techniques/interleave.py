@@ -14,7 +14,7 @@ from typing import Any
 from fencepost.engine.context import Work
 from fencepost.engine.instance import Instance
 from fencepost.engine.trial import Trial, look_ahead
-from fencepost.failpoints import at_failpoint, when_waiting
+from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
 from fencepost.model.base import LOCKED, Call, Operation
 from fencepost.model.explore import Scenario
 from fencepost.program.tools import before_statement, both_halfway, meanwhile
@@ -84,12 +84,12 @@ def _met(instance: Instance, scene: Scenario, number: int, stop: int | None, riv
             if made[-1].result == LOCKED:
                 break  # some wait long for a lock, and the next would find it too
 
-    def intrude(place: str) -> None:
-        trial.story.append(f"before {place.strip()}:")
+    def intrude(place: Failpoint) -> None:
+        trial.story.append(f"before {place.text.strip()}:")
         beside.begin(make_them)
 
     try:
-        with at_failpoint(number, intrude), when_waiting(beside.go_on):
+        with at_failpoint(number, intrude), on_blocked(beside.go_on):
             done = Operation(scene.call, instance.call(scene.call))
     finally:  # the time of the check may be up
         beside.end()

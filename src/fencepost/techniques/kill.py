@@ -72,7 +72,7 @@ def _kill(trial: Trial, call: Call, number: int) -> tuple[str, bool]:
             while True:  # stand still, here and now
                 signal.pause()
 
-        with at_failpoint(number, stop):
+        with at_failpoint(number, lambda failpoint: stop(failpoint.text)):
             trial.instance.call(call)
         stop(RETURNED)
 

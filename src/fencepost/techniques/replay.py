@@ -5,16 +5,17 @@ from collections.abc import Iterable, Mapping
 from itertools import chain
 from typing import Any
 
-from fencepost.drivers.sqlite import hurry, lock_in_memory
+from fencepost.drivers.sqlite_library import lock_in_memory
 from fencepost.engine.context import Work
 from fencepost.engine.instance import Instance
 from fencepost.engine.trial import Trial, difference, shortest, shown
 from fencepost.errors import Violation
 from fencepost.exercises.tables import Rows
-from fencepost.failpoints import here, watched
+from fencepost.failpoints import current_listener, watched
 from fencepost.model.base import Operation, Raised, same
 from fencepost.model.explore import Scenario, StateSpace
 from fencepost.reproducer import render as story
+from fencepost.storage.sqlite_files import disable_durability
 
 PARTS = [f"{number}-of-12" for number in range(1, 13)]
 
@@ -84,7 +85,7 @@ def _by_rows(work: Work, instance: Instance, space: StateSpace, states: Iterable
     ]
     lock_in_memory()
     instance.load(instance.snapshots[()])
-    hurry(instance.handle())
+    disable_durability(instance.handle())
     with instance.system.tables.at(instance.path) as rows, watched((stepper := Stepper(instance, rows)).watch):
         for scene, hooks, failing in tries:
             stepper.make(scene, hooks, failing)
@@ -145,7 +146,7 @@ class Stepper:
         return ""
 
     def _wrong(self, headline: str, *steps: story.Step) -> Violation:
-        here().reached = None  # other calls follow
+        current_listener().on_failpoint = None  # other calls follow
         if not self.failing and (wrong := _shortest(self.instance, self.scene)):
             return wrong
         (trial := Trial(self.instance, self.scene if steps else None)).story += steps

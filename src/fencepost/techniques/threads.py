@@ -9,7 +9,6 @@ within a function that is written in C: so at last, both run at full speed.
 from collections.abc import Sequence
 from functools import partial
 
-from fencepost.drivers.sqlite import let_threads_share
 from fencepost.engine.context import SHORT, Explored, Work, by_operation
 from fencepost.engine.instance import Instance
 from fencepost.engine.trial import Trial
@@ -20,6 +19,7 @@ from fencepost.program.tools import at_once, beside, in_two_threads
 from fencepost.reproducer.render import Cut
 from fencepost.techniques.moments import Moment, moments_of
 from fencepost.techniques.rivals import met, rivals_of
+from fencepost.transitional import instruments
 
 SCENES, RIVALS, TIMES = 8, 4, 40
 FULL_SPEED = "full speed"
@@ -58,7 +58,7 @@ def _met(
         done.append(Operation(scene.call, instance.call(scene.call)))
 
     instance.handle()
-    let_threads_share()
+    instruments.untrace_shared_connections()
     if moment:
         stops = [str(stop.number), repr(stop.function)] if stop else []
         beside(call, moment.now(), other, *([stop.now()] if stop else []))

@@ -1,0 +1,65 @@
+"""The clock and the interceptors that every target needs, whatever its storage is."""
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+
+from fencepost.drivers.base import Interceptor
+from fencepost.drivers.clock import VirtualClock
+from fencepost.drivers.file_locks import FileLockInterceptor
+from fencepost.drivers.file_opens import FileOpenInterceptor
+from fencepost.drivers.file_times import FileTimeInterceptor
+from fencepost.drivers.sqlite import SqliteInterceptor
+from fencepost.drivers.threads import ThreadInterceptor
+
+
+class Instruments:
+    """Fencepost's hold on the standard library. There is one for each loaded target, and it is passed explicitly.
+
+    The interceptors of a server's drivers come from ``Storage.interceptors``, and read their settings from here.
+    """
+
+    def __init__(self) -> None:
+        self.clock = VirtualClock()
+        self.file_times = FileTimeInterceptor(self.clock)
+        self.sqlite = SqliteInterceptor(self.clock)
+        self.counts_prepares = True
+        """Whether the failpoint of a prepared statement comes before it is prepared, or else before it is executed.
+
+        Preparing already takes locks, so other clients must get their turn earlier. A lost response, however, is of
+        interest only for the execution.
+        """
+
+    @contextmanager
+    def installed(self) -> Iterator[None]:
+        """Install all interceptors within the context. Enter it before the code under test is imported."""
+        interceptors: list[Interceptor] = [
+            self.clock,
+            self.file_times,
+            self.sqlite,
+            FileOpenInterceptor(),
+            FileLockInterceptor(),
+            ThreadInterceptor(before_concurrency=self.untrace_shared_connections),
+        ]
+        with ExitStack() as stack:
+            for interceptor in interceptors:
+                stack.enter_context(interceptor.installed())
+            yield
+
+    def watching(self, lock_timeout_ms: int | None, *, sql_follows_clock: bool) -> AbstractContextManager[None]:
+        """Take control of the connections that are opened within the context.
+
+        Their statements are failpoints, and they wait ``lock_timeout_ms`` for a lock, whatever the code under test asks
+        for. A longer wait would be useless if the holder of the lock is paused. None turns off both.
+
+        With ``sql_follows_clock``, SQLite's date and time functions read Python's clock.
+        """
+        return self.sqlite.watching(lock_timeout_ms, sql_follows_clock=sql_follows_clock)
+
+    @property
+    def lock_timeout_ms(self) -> int | None:
+        """How long a new connection waits for a lock; None if connections are not being watched."""
+        return self.sqlite.lock_timeout_ms
+
+    def untrace_shared_connections(self) -> None:
+        """Stop announcing the statements of SQLite connections that several threads may use, which would deadlock."""
+        self.sqlite.untrace_shared_connections()

@@ -1,0 +1,13 @@
+"""Tells the data files of a program from its code. Opening a data file is a failpoint."""
+
+import os
+
+DATABASE_NAME = "queue.db"
+"""The last component of the path that ``open`` receives. A target may also make it a directory or a prefix."""
+
+
+def is_data_file(path: str, directories: tuple[str, ...]) -> bool:
+    """Return whether ``path`` derives from ``DATABASE_NAME``, or lies in one of ``directories`` and is no module."""
+    if DATABASE_NAME in path:
+        return True
+    return os.path.abspath(path).startswith(directories) and not path.endswith((".py", ".pyc"))

@@ -1,0 +1,196 @@
+"""The interface between the engine and the place where a target keeps its state."""
+
+import re
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from enum import Enum, auto
+from pathlib import Path
+from random import Random
+from types import ModuleType
+from typing import Protocol, TypeVar, runtime_checkable
+
+from fencepost.drivers.base import Interceptor
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerKind
+
+SnapshotT = TypeVar("SnapshotT")
+
+MIB = 2**20
+# Hundreds of snapshots are kept in memory, and one is restored for each trial.
+MAX_STORAGE_BYTES = 32 * MIB
+
+_BUSY_MESSAGE = re.compile(
+    r"database (table |schema )?is locked"  # SQLite
+    r"|due to lock timeout"  # PostgreSQL
+    r"|used memory > 'maxmemory'"  # Redis
+)
+
+
+class LockUnavailable(Exception):
+    """``Storage.locked`` cannot take its lock, usually because the code under test holds a conflicting one."""
+
+
+@dataclass(frozen=True)
+class Dialect:
+    """What a reproducer needs to know about a storage."""
+
+    address: str
+    """The path or URL that the reproducer opens."""
+    tools: ModuleType
+    """The module of ``fencepost.program`` that injects faults into this storage's drivers."""
+    busy_error: str
+    """How a comment in the reproducer names the error of a call that found the storage busy."""
+    setup_lines: tuple[str, ...] = ()
+    """Statements that run after the handles are opened, to repeat the choices of ``Storage.randomize``."""
+
+
+class Storage(Protocol[SnapshotT]):
+    """Saves, restores and locks the state of a target from the outside.
+
+    One object serves all checks of a target. It is constructed from ``(instruments, resources)`` before the code under
+    test is imported, and each check inherits it through a fork. Most methods take the ``directory`` of one instance of
+    the target, which is a subdirectory of a scratch directory. Files live in it; a server derives a database from it.
+
+    An implementation must guarantee:
+
+    - Isolation: processes that pass different directories never see each other's data.
+    - Fidelity: after ``restore``, the code under test cannot tell the state from the one that ``snapshot`` has seen.
+    - Snapshots are values. They never change, and can be restored any number of times, in any order.
+    - Safety: it changes and deletes only what Fencepost has created.
+    - Its own use of the storage is never announced as a failpoint.
+    - Whatever it starts is released by ``remove`` or by the ``resources``, even if a check is killed.
+    """
+
+    @property
+    def kind(self) -> ServerKind | None:
+        """The kind of server that holds the state; None if it is in local files."""
+
+    @property
+    def drivers(self) -> Sequence[str]:
+        """The names of the drivers that the processes of a worker must intercept."""
+
+    def interceptors(self) -> Sequence[Interceptor]:
+        """Return what must be installed, besides the ``Instruments``, before the code under test is imported."""
+
+    def address(self, directory: Path) -> str:
+        """Return the path or URL that the code under test opens. It may be valid only after the first ``restore``."""
+
+    def dialect(self) -> Dialect:
+        """Return how reproducers address this storage, as it is currently randomized."""
+
+    # State
+
+    def snapshot(self, directory: Path) -> SnapshotT:
+        """Capture the committed state while all handles are closed. Raise ``ConfigError`` if it is too large."""
+
+    def restore(self, directory: Path, snapshot: SnapshotT | None, *, in_use: bool = False) -> None:
+        """Replace the state with a snapshot, or with the initial state if that is None.
+
+        With ``in_use``, idle connections stay open and must see the new state. Raise an exception if that is
+        impossible: the caller then closes them and tries again.
+        """
+
+    def logical_content(self, snapshot: SnapshotT) -> object:
+        """Return the data in a snapshot without timestamps and physical layout: equal data has an equal ``repr``."""
+
+    def with_shifted_ids(self, snapshot: SnapshotT) -> SnapshotT:
+        """Return the same data in a storage that will generate different ids, if it is allowed to skip some.
+
+        Comparing runs from both snapshots shows which parts of a result are generated ids.
+        """
+
+    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
+        """Return the committed rows as (table, text), without blocking clients. Omit what cannot be read just now."""
+
+    def keep_imported(self, directory: Path) -> None:
+        """Make whatever the import of the check file has stored the initial state of every check."""
+
+    def randomize(self, random: Random) -> None:
+        """Choose among the behaviors that the code under test must not rely on, such as query plans."""
+
+    def remove(self, directory: Path) -> None:
+        """Delete everything that was created for this directory outside of it."""
+
+    # Concurrency
+
+    def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
+        """Make new connections wait this long for a lock, until the next ``restore``."""
+
+    def locked(self, directory: Path, *, writes: bool) -> AbstractContextManager[None]:
+        """Hold the locks of a reader or a writer within the context. Raise ``LockUnavailable`` rather than wait."""
+
+    def barrier(self, directory: Path, count: int) -> AbstractContextManager[None]:
+        """Hold back the ``count`` calls that start within the context, and release them together. Best effort."""
+
+    def wait_until_idle(self, directory: Path) -> None:
+        """Wait until the storage has finished all work, including that of clients that were killed."""
+
+    def wait_until_available(self) -> None:
+        """Wait until the storage accepts connections again, as after a crash."""
+
+    def has_sessions(self, directory: Path) -> bool:
+        """Return whether a client still has a session on the server. False if the storage cannot tell."""
+
+    def is_driver_return(self, function: object) -> bool:
+        """Return whether the storage has just been used when this C function returns, as a profiler reports it."""
+
+    # Time
+
+    def shift_clock(self, seconds: float) -> bool:
+        """Let the storage's clock run this far ahead of the real time. Return False if it cannot be set."""
+
+
+class ConnectionFaultKind(Enum):
+    """What goes wrong with a connection to a server."""
+
+    REQUEST_LOST = auto()
+    """The connection breaks before the server receives the request."""
+    RESPONSE_LOST = auto()
+    """The server executes the request, but the connection breaks before the response arrives."""
+    SESSION_ENDED = auto()
+    """The server closes the connection."""
+
+
+@dataclass(frozen=True)
+class ConnectionFault:
+    """A fault of the connection that the code under test has used last."""
+
+    kind: ConnectionFaultKind
+    description: str
+    """The fault in the terms of this server, for reports: "the statement is lost"."""
+    inject: Callable[[], bool]
+    """Injects the fault, at a ``REQUEST`` failpoint or after the call. Returns False if the connection is gone."""
+
+
+@runtime_checkable
+class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
+    """A storage in another process, which can fail independently of the code under test."""
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether Fencepost has started the server. Only then may it be crashed or reconfigured."""
+
+    @property
+    def connection_faults(self) -> Sequence[ConnectionFault]:
+        """The faults that a connection can suffer, in the order in which they are tried."""
+
+    def crash(self) -> None:
+        """Kill the server, and let it recover from its log. Every acknowledged write must survive."""
+
+
+def is_busy_message(text: str) -> bool:
+    """Return whether an error message says that a storage is temporarily unavailable.
+
+    Libraries wrap the errors of their drivers in classes of their own, so only the message is left to go by.
+    """
+    return _BUSY_MESSAGE.search(text) is not None
+
+
+def require_small(size: int) -> None:
+    """Raise ``ConfigError`` if a storage of ``size`` bytes is too large for snapshots."""
+    if size > MAX_STORAGE_BYTES:
+        raise ConfigError(
+            f"the storage holds more than the limit of {MAX_STORAGE_BYTES // MIB} MiB. Fencepost restores it for"
+            " each of thousands of trials: seed only the few rows that the operations need"
+        )

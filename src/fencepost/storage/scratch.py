@@ -1,0 +1,75 @@
+"""Scratch directories, which are cleaned up even if the process that uses them is killed.
+
+A process holds a lock on each of its directories. The lock ends with the process, so ``sweep`` may delete any scratch
+directory that it can lock.
+"""
+
+import contextlib
+import fcntl
+import os
+import shutil
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from fencepost.guard.addresses import SCRATCH_PREFIX
+from fencepost.storage.directory import remove_tree
+
+RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent for `mkdtemp`
+LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
+# Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.
+MIN_FREE_BYTES = 512 * 2**20
+# Hides a new directory from `sweep` until it is locked.
+_UNLOCKED_PREFIX = "new-"
+
+
+@contextlib.contextmanager
+def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
+    """Create a private directory for the duration of the context, in memory if there is room.
+
+    With ``executable``, prefer a file system from which programs and shared libraries can be loaded.
+    """
+    parent = _choose_parent(executable=executable)
+    sweep(parent)
+    unlocked = Path(tempfile.mkdtemp(prefix=_UNLOCKED_PREFIX + SCRATCH_PREFIX, dir=parent))
+    directory = unlocked.with_name(unlocked.name.removeprefix(_UNLOCKED_PREFIX))
+    try:
+        with _locked(unlocked):
+            unlocked.rename(directory)
+            yield directory
+    finally:
+        remove_tree(directory)
+
+
+def sweep(parent: Path | None = None) -> None:
+    """Delete the scratch directories that killed processes have left in ``parent``, by default in the usual place."""
+    parent = parent or _choose_parent(executable=False)
+    for directory in parent.glob(f"{SCRATCH_PREFIX}*"):
+        with contextlib.suppress(OSError), _locked(directory):  # the directory is in use, or already gone
+            remove_tree(directory)
+
+
+def _choose_parent(*, executable: bool) -> Path:
+    candidates = [Path(tempfile.gettempdir()), LAST_RESORT]
+    if os.access(RAM_DISK, os.W_OK) and shutil.disk_usage(RAM_DISK).free > MIN_FREE_BYTES:
+        candidates.insert(0, RAM_DISK)
+    for candidate in candidates:
+        if os.access(candidate, os.W_OK) and not (executable and _is_noexec(candidate)):
+            return candidate
+    return candidates[0]
+
+
+def _is_noexec(directory: Path) -> bool:
+    """Return whether the file system is mounted ``noexec``, as some are by Docker and on hardened hosts."""
+    return bool(os.statvfs(directory).f_flag & os.ST_NOEXEC)
+
+
+@contextlib.contextmanager
+def _locked(directory: Path) -> Iterator[None]:
+    """Hold the lock of a directory within the context. Raise ``OSError`` if it is held already."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        yield
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,136 @@
+"""Inspects and rewrites SQLite database files from the outside.
+
+The offsets in the header are those of https://www.sqlite.org/fileformat.html#the_database_header
+"""
+
+import _sqlite3
+import contextlib
+import fcntl
+import os
+import re
+import sqlite3
+import struct
+from collections.abc import Iterator
+from io import FileIO
+from pathlib import Path
+
+from fencepost.drivers.sqlite import connect_unwatched
+
+MAGIC = b"SQLite format 3"
+FORMAT_VERSIONS = slice(18, 20)  # for writing and for reading; they tell a write-ahead log from a rollback journal
+CHANGE_COUNTER = slice(24, 28)  # a connection drops its page cache when this has changed
+VERSION_VALID_FOR = slice(92, 96)  # a copy of the change counter
+ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
+
+# A `struct flock` for a write lock. The zeros in the rest of its 32 bytes select the whole file.
+_WHOLE_FILE_WRITE_LOCK = struct.pack("hh28x", fcntl.F_WRLCK, os.SEEK_SET)
+_DUMPED_ROW = re.compile(r'^INSERT INTO "(.+?)" VALUES(.*)', re.MULTILINE)
+
+
+def is_database(path: str) -> bool:
+    """Return whether ``path`` is an SQLite database file."""
+    return os.path.isfile(path) and Path(path).read_bytes().startswith(MAGIC)
+
+
+@contextlib.contextmanager
+def open_exclusively(path: str) -> Iterator[FileIO]:
+    """Open a database file for reading and writing. Raise ``OSError`` if any connection has a lock on it."""
+    # A path in bytes is not noticed by `FileTimeInterceptor`, which would take this for a write of the target.
+    with FileIO(os.fsencode(path), "r+") as file:
+        # Unlike a classic POSIX lock, an open file description lock also conflicts with the locks of this process.
+        fcntl.fcntl(file, fcntl.F_OFD_SETLK, _WHOLE_FILE_WRITE_LOCK)
+        yield file
+
+
+def overwrite(descriptor: int, content: bytes) -> None:
+    """Replace the content of a database file so that its idle connections notice. This does not work in WAL mode."""
+    width = CHANGE_COUNTER.stop - CHANGE_COUNTER.start
+    counter = int.from_bytes(os.pread(descriptor, width, CHANGE_COUNTER.start))
+    data = bytearray(content)
+    data[CHANGE_COUNTER] = (counter + 1).to_bytes(width)
+    size = os.pwrite(descriptor, data, 0)
+    os.ftruncate(descriptor, size)
+
+
+def disable_durability(connection: object) -> None:
+    """Make an SQLite connection faster, for trials in which nothing crashes. Ignore any other kind of handle."""
+    if not isinstance(connection, _sqlite3.Connection):  # `sqlite3.Connection` may be the interceptor's subclass
+        return
+    for setting in ("journal_mode = MEMORY", "synchronous = OFF"):
+        with contextlib.suppress(sqlite3.OperationalError):  # WAL mode cannot be left while others are connected
+            connection.execute(f"PRAGMA {setting}")
+
+
+def fingerprint(path: str) -> int | None:
+    """Return a hash of a database file that ignores how often it has been changed.
+
+    Return None if the file does not tell the whole state: it is locked, is no database, or has other files beside it.
+    """
+    try:
+        if not _holds_whole_state(path):
+            return None
+        with open_exclusively(path) as file:
+            data = file.read()
+    except OSError:
+        return None
+    if not data.startswith(MAGIC):
+        return None
+    before_counters = data[: CHANGE_COUNTER.start]
+    between_counters = data[CHANGE_COUNTER.stop : VERSION_VALID_FOR.start]
+    after_counters = data[VERSION_VALID_FOR.stop :]
+    return hash((before_counters, between_counters, after_counters))
+
+
+def _holds_whole_state(path: str) -> bool:
+    """Return whether the file is alone in its directory, apart from a journal that SQLite would ignore."""
+    file_count = len(os.listdir(os.path.dirname(path)))
+    if file_count == 2:
+        # The journal modes TRUNCATE and PERSIST invalidate a journal by emptying it or by zeroing its header.
+        return Path(f"{path}-journal").read_bytes()[:1] in (b"", b"\0")
+    return file_count == 1
+
+
+def dump(content: bytes) -> list[str] | None:
+    """Return the SQL statements that recreate the database with this content; None if SQLite cannot read it."""
+    data = bytearray(content)
+    data[FORMAT_VERSIONS] = ROLLBACK_JOURNAL_VERSIONS  # a database in memory cannot be in WAL mode
+    with contextlib.closing(connect_unwatched(":memory:")) as connection:
+        try:
+            connection.deserialize(data)
+            return list(connection.iterdump())
+        except (sqlite3.DatabaseError, UnicodeDecodeError):
+            return None
+
+
+def read_rows(path: Path) -> set[tuple[str, str]]:
+    """Return the rows of a database file as (table, text); none if SQLite cannot read it."""
+    try:
+        with contextlib.closing(connect_unwatched(path)) as connection:
+            statements = "\n".join(connection.iterdump())
+    except sqlite3.DatabaseError:
+        return set()
+    return set(_DUMPED_ROW.findall(statements))
+
+
+class IntegrityChecker:
+    """Runs SQLite's integrity check, once for each content: thousands of trials end in the same few."""
+
+    def __init__(self) -> None:
+        self._intact_fingerprints: set[int] = set()
+
+    def find_error(self, path: str) -> str:
+        """Return the first error that SQLite finds in a file; an empty string if it is intact, or no database."""
+        content_hash = fingerprint(path)
+        if content_hash in self._intact_fingerprints or not is_database(path):
+            return ""
+        with contextlib.closing(connect_unwatched(path)) as connection:
+            try:
+                findings = connection.execute("PRAGMA integrity_check").fetchall()
+            except sqlite3.DatabaseError as error:
+                return str(error)
+        (first_finding,) = findings[0]
+        if first_finding != "ok":
+            return str(first_finding)
+        if content_hash is not None:
+            self._intact_fingerprints.add(content_hash)
+        return ""
