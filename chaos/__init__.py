@@ -1,1 +1,4 @@
-"""Techniques that need real processes, which die, stall and race. Begin with ``kill``."""
+"""Kill real processes at every fault hook of ``worker.py`` and ``client.py``, and check the result against the model.
+
+Run it with ``python -m chaos``. To read it, begin with ``experiments.py``.
+"""

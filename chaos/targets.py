@@ -1,0 +1,147 @@
+"""The two programs under test: how to call them, how to read their tables, and which calls to make at random."""
+
+import sqlite3
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+from types import ModuleType
+from typing import Any, ClassVar
+
+from model import client as client_model
+from model import worker as worker_model
+
+State = Any
+"""The ``State`` of either model."""
+
+Fault = Callable[[str], object]
+
+
+class Call:
+    """An operation of a model, with its arguments."""
+
+    def __init__(self, operation: str, *arguments: Any) -> None:
+        self.operation = operation
+        self.arguments = arguments
+
+    def __str__(self) -> str:
+        return f"{self.operation}({', '.join(map(repr, self.arguments))})"
+
+
+@dataclass(frozen=True)
+class Target(ABC):
+    """A file to test, and its reference model."""
+
+    file: Path
+    model: ClassVar[ModuleType]
+
+    def predict(self, state: State, call: Call) -> tuple[State, object]:
+        """Return the state after the call and its result, according to the model."""
+        after, result = getattr(self.model, call.operation)(state, *call.arguments)
+        return after, result
+
+    @abstractmethod
+    def open(self, module: ModuleType, database: Path) -> sqlite3.Connection:
+        """Open the database with the module under test."""
+
+    @abstractmethod
+    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
+        """Make the call on the module under test."""
+
+    @abstractmethod
+    def read(self, database: Path) -> State:
+        """Read the committed rows with plain SQL."""
+
+    @abstractmethod
+    def random_call(self, state: State, now_ms: int, random: Random) -> Call:
+        """Return a call that is likely to change this state."""
+
+    @abstractmethod
+    def next_write(self, state: State) -> Call:
+        """Return a call that is certain to change this state."""
+
+
+class Worker(Target):
+    """The lease queue."""
+
+    model: ClassVar[ModuleType] = worker_model
+
+    def open(self, module: ModuleType, database: Path) -> sqlite3.Connection:
+        con: sqlite3.Connection = module.open_queue(database)
+        return con
+
+    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
+        match call.operation, call.arguments:
+            case "enqueue", (job_id, qty, *rest):
+                return module.enqueue(con, {"id": job_id, "qty": qty}, *rest)
+            case "finish", (ticket, *rest):
+                return module.finish(con, ticket._asdict(), *rest, fault=fault)
+            case _:
+                return getattr(module, call.operation)(con, *call.arguments, fault=fault)
+
+    def read(self, database: Path) -> State:
+        # The rows are numbered from 1, because an implementation may leave gaps in an AUTOINCREMENT column.
+        jobs = enumerate(_query(database, "SELECT * FROM jobs ORDER BY seq"), start=1)
+        audits = enumerate(_query(database, "SELECT * FROM redrives ORDER BY seq"), start=1)
+        return worker_model.State(
+            jobs=tuple(worker_model.Job(seq, *row[1:]) for seq, row in jobs),
+            redrives=tuple(worker_model.Audit(seq, *row[1:]) for seq, row in audits),
+        )
+
+    def random_call(self, state: State, now_ms: int, random: Random) -> Call:
+        # Times are short, so that leases and deadlines run out within a few calls.
+        ttl_ms = random.randint(1, 30)
+        lease_ms = random.randint(1, 10)
+        delay_ms = random.randint(0, 5)
+        new_id = f"job{len(state.jobs) + 1}"
+        calls = [
+            Call("enqueue", new_id, random.randint(1, 1000), now_ms, ttl_ms, random.randint(1, 3)),
+            Call("claim", random.choice(["alice", "bob"]), now_ms, lease_ms),
+        ]
+        for job in state.jobs:
+            if job.status == "leased":
+                ticket = worker_model.Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
+                calls.append(Call("finish", ticket, random.choice(["ok", "retry", "permanent"]), now_ms, delay_ms))
+            elif job.status == "dead":
+                calls.append(Call("redrive", job.id, now_ms, ttl_ms, "chaos"))
+        return random.choice(calls)
+
+    def next_write(self, state: State) -> Call:
+        return Call("enqueue", f"job{len(state.jobs) + 1}", 1, 0, 1, 1)
+
+
+class Client(Target):
+    """The event receiver."""
+
+    model: ClassVar[ModuleType] = client_model
+
+    def open(self, module: ModuleType, database: Path) -> sqlite3.Connection:
+        con: sqlite3.Connection = module.open_store(database)
+        return con
+
+    def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
+        return getattr(module, call.operation)(con, *call.arguments, fault=fault)
+
+    def read(self, database: Path) -> State:
+        checkpoint = _query(database, "SELECT id, last, total FROM checkpoint")
+        ledger = _query(database, "SELECT seq, delta FROM ledger ORDER BY seq")
+        return client_model.State(
+            checkpoint=tuple(client_model.Checkpoint(*row) for row in checkpoint),
+            ledger=tuple(client_model.Entry(*row) for row in ledger),
+        )
+
+    def random_call(self, state: State, now_ms: int, random: Random) -> Call:  # noqa: ARG002 - events have no time
+        seq = len(state.ledger)
+        delta = random.randint(-client_model.MAX_DELTA, client_model.MAX_DELTA)
+        line = client_model.format_line(seq, delta)
+        return random.choice([Call("apply_event", seq, delta), Call("consume_line", line)])
+
+    def next_write(self, state: State) -> Call:
+        return Call("apply_event", len(state.ledger), 1)
+
+
+def _query(database: Path, sql: str) -> list[Any]:
+    with closing(sqlite3.connect(database)) as con:
+        return con.execute(sql).fetchall()

@@ -1,0 +1,81 @@
+"""One run of an experiment: a database, the state that the model predicts for it, and the comparison of the two."""
+
+import sqlite3
+import tempfile
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from enum import Enum
+from itertools import zip_longest
+from pathlib import Path
+
+from chaos.process import Failure, Process, Raised, Result, Returned, start_process, uninterrupted
+from chaos.targets import Call, State, Target
+from model.worker import Lease
+
+
+class Trial:
+    """A new database and its model. The ``check_`` methods raise ``Failure`` where the two disagree."""
+
+    def __init__(self, target: Target, database: Path) -> None:
+        self.target = target
+        self.database = database
+        self.state: State = target.model.State()
+        self.history: list[str] = []
+
+    def start_process(self) -> AbstractContextManager[Process]:
+        """Start a process that has the database open until the ``with`` block ends."""
+        return start_process(self.target, self.database)
+
+    def log(self, event: str) -> None:
+        """Add a line to the history that is printed if the trial fails."""
+        self.history.append(event)
+
+    def apply_to_model(self, call: Call) -> object:
+        """Advance the model by a call, and return the result that the call must have."""
+        self.state, result = self.target.predict(self.state, call)
+        return result
+
+    def check_call(self, process: Process, call: Call) -> None:
+        """Make a call in the process and in the model. Compare the results, and then the rows."""
+        self.log(str(call))
+        self.check_result(call, process.call(call))
+        self.check_rows()
+
+    def check_result(self, call: Call, actual: Result) -> None:
+        """Advance the model by a call that a process has made, and compare the results."""
+        expected = self.apply_to_model(call)
+        if isinstance(expected, Lease):
+            expected = expected._asdict()
+
+        if isinstance(expected, Enum):  # a member of the model's Error
+            if not isinstance(actual, Raised) or expected.value not in actual.classes:
+                raise Failure(f"{call.operation} {actual}, expected {expected.value}")
+        elif actual != Returned.of(expected):
+            raise Failure(f"{call.operation} {actual}, expected {Returned.of(expected).text}")
+
+    def check_rows(self) -> None:
+        """Compare the committed rows with the model's."""
+        try:
+            actual = self.target.read(self.database)
+        except (sqlite3.Error, TypeError) as error:  # TypeError: a table has the wrong number of columns
+            raise Failure(f"the tables cannot be read: {error}") from None
+        for table in self.state._fields:
+            for actual_row, expected_row in zip_longest(getattr(actual, table), getattr(self.state, table)):
+                if actual_row != expected_row:
+                    raise Failure(f"wrong row in {table}\nfound:    {actual_row}\nexpected: {expected_row}")
+
+
+@contextmanager
+def new_trial(target: Target) -> Iterator[Trial]:
+    """Run a trial in a temporary directory. If it fails, attach its history to the failure."""
+    with uninterrupted():
+        directory = tempfile.TemporaryDirectory(prefix="chaos-")
+    trial = Trial(target, Path(directory.name, "chaos.db"))
+    try:
+        yield trial
+    except Failure as failure:
+        failure.history = trial.history
+        raise
+    finally:
+        with uninterrupted():  # or Ctrl-C could leave half of the directory behind
+            directory.cleanup()
