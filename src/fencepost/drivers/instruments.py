@@ -31,7 +31,10 @@ class Instruments:
 
     @contextmanager
     def installed(self) -> Iterator[None]:
-        """Install all interceptors within the context. Enter it before the code under test is imported."""
+        """Install all interceptors within the context. Enter it before the code under test is imported.
+
+        Only one ``Instruments`` may be installed in a process at a time, or failpoints would be announced twice.
+        """
         interceptors: list[Interceptor] = [
             self.clock,
             self.file_times,

@@ -22,17 +22,17 @@ def override_time_functions(connection: sqlite3.Connection, clock: VirtualClock)
     """Replace the date and time functions of a connection with ones that take the current time from Python."""
     for name in _TIME_FUNCTIONS:
         function = functools.partial(_evaluate, clock, name)
-        # SQLite allows only deterministic functions in indexes and generated columns, as the built-in ones are there.
+        # SQLite allows only deterministic functions in indexes and generated columns, where the originals work.
         connection.create_function(name, _ANY_NUMBER_OF_ARGUMENTS, function, deterministic=True)
 
 
 def _evaluate(clock: VirtualClock, name: str, *arguments: object) -> Any:
     """Return the result of SQLite's own function, with an explicit time in place of "now"."""
     format_count = 1 if name == "strftime" else 0
-    values = list(arguments[:format_count])
+    time_arguments = arguments[format_count:] or ("now",)  # without a time value, the functions mean "now"
     now = _storage_time(clock)
-    for argument in arguments[format_count:] or ["now"]:  # without a time value, the functions mean "now"
-        values.append(now if str(argument).lower() == "now" else argument)  # noqa: PERF401 - too long for one line
+    values = list(arguments[:format_count])
+    values.extend(now if str(argument).lower() == "now" else argument for argument in time_arguments)
 
     function = _FUNCTION_BY_KEYWORD.get(name, name)
     placeholders = ", ".join("?" * len(values))

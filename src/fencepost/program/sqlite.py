@@ -1,66 +1,87 @@
 """Faults for a call on SQLite or on plain files."""
 
 import contextlib
+import itertools
 import os
 import sqlite3
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
+from fencepost.program.data_files import DATABASE_NAME, is_data_file
+from fencepost.program.sqlite_patch import connect_with_factory, patch_sqlite
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
-    """Make the call, which opens its connection itself; before its SQL statement of this number, make the other one.
+    """Make the call, and run ``other`` before its SQL statement with this number, counted from 1.
 
-    If it opens files in queue.db or beside it, each opening counts as a statement.
+    The call must open its own connection. Opening a data file counts as a statement.
     """
-    connect, original, places = sqlite3.connect, sqlite3.Connection, iter(range(1, number + 1))
+    numbers = itertools.count(1)
 
-    def passes(_statement: str) -> None:
-        if next(places, 0) == number:
+    def count(_statement: str) -> None:
+        if next(numbers) == number or number == 0:
             other()
 
-    def watched(*arguments: Any, **options: Any) -> Any:
-        (con := connect(*arguments, **options)).set_trace_callback(passes)
-        return con
-
-    class Connection(sqlite3.Connection):  # for whoever makes one without connect
-        def __init__(self, *arguments, **options):  # type: ignore[no-untyped-def]  # noqa: ANN002, ANN003, ANN204
-            super().__init__(*arguments, **options)
-            self.set_trace_callback(passes)
-
-    sqlite3.connect = sqlite3.dbapi2.connect = watched
-    sqlite3.Connection = sqlite3.dbapi2.Connection = Connection  # type: ignore[misc]
-    where = os.getcwd(), tempfile.gettempdir()
-    sys.addaudithook(lambda event, what: passes(event) if event == "open" and is_data(str(what[0]), where) else None)
-    try:
+    with tracing_statements(count), tracing_data_files(count):
         call()
+
+
+@contextlib.contextmanager
+def tracing_statements(callback: Callable[[str], None]) -> Iterator[None]:
+    """Call ``callback`` before each statement of the connections that are opened within the context."""
+    real_connect = sqlite3.connect
+
+    class Connection(sqlite3.Connection):
+        def __init__(self, *args: Any, **kwargs: Any) -> None:
+            super().__init__(*args, **kwargs)
+            self.set_trace_callback(callback)
+
+    def connect(*args: Any, **kwargs: Any) -> sqlite3.Connection:
+        connection = connect_with_factory(real_connect, Connection, *args, **kwargs)
+        connection.set_trace_callback(callback)  # the library may pass a factory that it has defined before the patch
+        return connection
+
+    with patch_sqlite(Connection, connect=connect):
+        yield
+
+
+@contextlib.contextmanager
+def tracing_data_files(callback: Callable[[str], None]) -> Iterator[None]:
+    """Call ``callback`` before each data file that Python code opens within the context."""
+    directories = (os.getcwd(), tempfile.gettempdir())
+    is_active = True
+
+    def on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
+        if is_active and event == "open" and is_data_file(str(arguments[0]), directories):
+            callback(str(arguments[0]))
+
+    sys.addaudithook(on_audit_event)
+    try:
+        yield
     finally:
-        sqlite3.connect = sqlite3.dbapi2.connect = connect
-        sqlite3.Connection = sqlite3.dbapi2.Connection = original  # type: ignore[misc]
-        list(places)  # an audit hook stays for ever: now this one does nothing any more
-
-
-def is_data(file: str, where: tuple[str, ...]) -> bool:
-    """Whether a program keeps its data there: in queue.db, or in these folders."""
-    return "queue.db" in file or (os.path.abspath(file).startswith(where) and not file.endswith((".py", ".pyc")))
+        is_active = False  # Python cannot remove an audit hook
 
 
 def while_read(call: Callable[[], object] = lambda: None) -> contextlib.closing[sqlite3.Connection]:
-    """Make the call while somebody else reads, who goes on until the end of the context that is returned."""
-    other = sqlite3.connect("queue.db", isolation_level=None)
-    other.execute("BEGIN")
-    other.execute("SELECT count(*) FROM sqlite_master").fetchall()
+    """Make the call while another connection holds a read lock. The returned context releases the lock at its end."""
+    reader = sqlite3.connect(DATABASE_NAME, isolation_level=None)
+    reader.execute("BEGIN")
+    reader.execute("SELECT count(*) FROM sqlite_master").fetchall()  # BEGIN takes no lock before the first read
     call()
-    return contextlib.closing(other)
+    return contextlib.closing(reader)
 
 
 def while_written(call: Callable[[], object], number: int) -> None:
-    """Make the call, which opens its connection itself; from its SQL statement of this number on, another writes."""
-    with contextlib.closing(sqlite3.connect("queue.db", timeout=0, check_same_thread=False)) as other:
-        before_statement(call, number, lambda: other.execute("BEGIN IMMEDIATE"))
+    """Make the call while another connection holds the write lock, from the SQL statement with this number on.
+
+    The call must open its own connection.
+    """
+    # The library may run its statements in a thread of its own.
+    with contextlib.closing(sqlite3.connect(DATABASE_NAME, timeout=0, check_same_thread=False)) as writer:
+        before_statement(call, number, lambda: writer.execute("BEGIN IMMEDIATE"))
 
 
 def killed(call: Callable[[], object], number: int = 0) -> None:

@@ -12,7 +12,6 @@ from fencepost.program.forks import in_a_copy as in_a_copy
 from fencepost.program.signals import interrupted as interrupted
 from fencepost.program.sqlite import before_statement as before_statement
 from fencepost.program.sqlite import both_halfway as both_halfway
-from fencepost.program.sqlite import is_data as is_data
 from fencepost.program.sqlite import killed as killed
 from fencepost.program.sqlite import while_read as while_read
 from fencepost.program.sqlite import while_written as while_written

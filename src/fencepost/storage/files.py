@@ -15,7 +15,7 @@ from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.model.base import LOCKED
-from fencepost.program import tools as sqlite_tools
+from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage import sqlite_files
 from fencepost.storage.base import Dialect, LockUnavailable, Storage
