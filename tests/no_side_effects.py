@@ -1,0 +1,94 @@
+"""Prints what Fencepost leaves patched. It runs as a script, because the test process has imported everything."""
+
+import contextlib
+import importlib
+import inspect
+import os
+import pkgutil
+import sys
+from collections.abc import Iterator
+
+PATCHED_MODULES = (
+    "asyncio",
+    "asyncpg.protocol",
+    "builtins",
+    "fcntl",
+    "os",
+    "psycopg",
+    "select",
+    "selectors",
+    "signal",
+    "socket",
+    "sqlite3",
+    "sqlite3.dbapi2",
+    "subprocess",
+    "threading",
+    "time",
+)
+"""The modules that Fencepost patches at some time, or that hold a class that it patches."""
+
+
+def attributes() -> dict[str, object]:
+    """Return all that a patch could replace in those modules and their classes, by qualified name."""
+    found: dict[str, object] = {}
+    for module_name in PATCHED_MODULES:
+        for name, value in vars(importlib.import_module(module_name)).items():
+            if callable(value):
+                found[f"{module_name}.{name}"] = value
+            if inspect.isclass(value):
+                for member_name, member in vars(value).items():
+                    if callable(member) or inspect.ismethoddescriptor(member):
+                        found[f"{module_name}.{name}.{member_name}"] = member
+    for name in ("supports_dir_fd", "supports_fd", "supports_follow_symlinks"):
+        for function in getattr(os, name):
+            found[f"os.{name}[{function!r}]"] = function
+    return found
+
+
+@contextlib.contextmanager
+def reporting_changes(label: str) -> Iterator[None]:
+    """Print each attribute that is different at the end of the context."""
+    before = attributes()
+    import_hooks = list(sys.meta_path)
+    yield
+    after = attributes()
+    for name in sorted(before.keys() | after.keys()):
+        if before.get(name) is not after.get(name):
+            print(f"{label} changes {name}")
+    if sys.meta_path != import_hooks:
+        print(f"{label} changes sys.meta_path")
+
+
+def import_every_module(excluded: list[str]) -> None:
+    """Import the whole package, one module at a time."""
+    importing = ""
+
+    def report_audit_hook(event: str, _arguments: tuple[object, ...]) -> None:
+        if event == "sys.addaudithook":
+            print(f"{importing} adds an audit hook")
+
+    sys.addaudithook(report_audit_hook)
+    with reporting_changes("fencepost"):
+        package = importlib.import_module("fencepost")
+    for module in pkgutil.walk_packages(package.__path__, "fencepost."):
+        importing = module.name
+        if not module.name.startswith(tuple(excluded)):  # TRANSITIONAL
+            with reporting_changes(module.name):
+                importlib.import_module(module.name)
+
+
+def use_instruments() -> None:
+    """Install the instruments, enter each of their contexts, and leave them again."""
+    with reporting_changes("Instruments"):
+        instruments = importlib.import_module("fencepost.drivers.instruments").Instruments()
+        with instruments.installed(), instruments.watching(0, sql_follows_clock=True), instruments.clock.frozen():
+            instruments.clock.advance(1)
+    if "pytest" in sys.modules:
+        print("Instruments leaves pytest in sys.modules")
+
+
+if __name__ == "__main__":
+    if sys.argv[1] == "imports":
+        import_every_module(sys.argv[2:])
+    else:
+        use_instruments()

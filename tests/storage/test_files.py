@@ -1,0 +1,105 @@
+"""The file storage restores, locks and reads a directory from the outside."""
+
+import os
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from fencepost.drivers.instruments import Instruments
+from fencepost.errors import ConfigError
+from fencepost.storage.base import MAX_STORAGE_BYTES, LockUnavailable, ServerStorage, is_busy_message
+from fencepost.storage.files import FileStorage
+from fencepost.storage.resources import Resources
+
+
+@pytest.fixture
+def storage():
+    with Resources() as resources:
+        yield FileStorage(Instruments(), resources)
+
+
+@pytest.fixture
+def connection(storage, tmp_path):
+    """A connection to a database with one empty table."""
+    with closing(sqlite3.connect(storage.address(tmp_path), isolation_level=None, timeout=0)) as connection:
+        connection.execute("CREATE TABLE jobs (name)")
+        yield connection
+
+
+def test_files_are_not_a_server(storage):
+    assert not isinstance(storage, ServerStorage)
+
+
+def test_a_restored_tree_has_its_links_permissions_and_times(storage, tmp_path):
+    (tmp_path / "folder").mkdir()
+    (tmp_path / "folder/file").write_text("content")
+    (tmp_path / "hard").hardlink_to(tmp_path / "folder/file")
+    (tmp_path / "soft").symlink_to("folder/file")
+    (tmp_path / "folder").chmod(0o500)
+    os.utime(tmp_path / "folder", (1, 1))
+    snapshot = storage.snapshot(tmp_path)
+    (tmp_path / "later").touch()
+
+    storage.restore(tmp_path, snapshot)
+
+    assert sorted(os.listdir(tmp_path)) == ["folder", "hard", "soft"]
+    assert (tmp_path / "soft").read_text() == "content"
+    assert (tmp_path / "soft").is_symlink()
+    assert (tmp_path / "hard").samefile(tmp_path / "folder/file")
+    assert (tmp_path / "folder").stat().st_mode & 0o777 == 0o500
+    assert (tmp_path / "folder").stat().st_mtime == 1
+
+
+def test_the_initial_state_is_an_empty_directory(storage, tmp_path):
+    (tmp_path / "file").touch()
+    storage.restore(tmp_path, None)
+    assert os.listdir(tmp_path) == []
+
+
+def test_a_storage_that_is_too_large_is_refused(storage, tmp_path):
+    with open(tmp_path / "sparse", "wb") as file:
+        file.truncate(MAX_STORAGE_BYTES + 1)
+    with pytest.raises(ConfigError, match="more than the limit of 32 MiB"):
+        storage.snapshot(tmp_path)
+
+
+@pytest.mark.parametrize("statement", ["BEGIN IMMEDIATE", "PRAGMA journal_mode = WAL"])
+def test_a_database_is_restored_under_an_idle_connection_only(statement, storage, connection, tmp_path):
+    empty = storage.snapshot(tmp_path)
+    connection.execute("INSERT INTO jobs VALUES ('a')")
+    storage.restore(tmp_path, empty, in_use=True)
+    connection.execute(statement)
+    assert connection.execute("SELECT * FROM jobs").fetchall() == []
+
+    with pytest.raises(OSError, match=r"unavailable|only files of SQLite"):
+        storage.restore(tmp_path, empty, in_use=True)
+
+
+def test_the_logical_content_ignores_changes_that_were_undone(storage, connection, tmp_path):
+    empty = storage.logical_content(storage.snapshot(tmp_path))
+    connection.execute("INSERT INTO jobs VALUES ('a')")
+    assert storage.logical_content(storage.snapshot(tmp_path)) != empty
+    connection.execute("DELETE FROM jobs")
+    assert storage.logical_content(storage.snapshot(tmp_path)) == empty
+
+
+def test_committed_rows_are_read_while_a_writer_holds_the_lock(storage, connection, tmp_path):
+    connection.execute("INSERT INTO jobs VALUES ('committed')")
+    connection.execute("BEGIN EXCLUSIVE")
+    connection.execute("INSERT INTO jobs VALUES ('pending')")
+    assert storage.committed_rows(tmp_path) == {("jobs", "('committed');")}
+
+
+@pytest.mark.parametrize("writes", [False, True])
+def test_a_lock_keeps_writers_out_until_its_context_ends(writes, storage, connection, tmp_path):
+    with storage.locked(tmp_path, writes=writes), pytest.raises(sqlite3.OperationalError) as raised:
+        connection.execute("INSERT INTO jobs VALUES ('a')")
+    assert is_busy_message(str(raised.value))
+    connection.execute("INSERT INTO jobs VALUES ('a')")
+
+
+def test_the_write_lock_is_unavailable_while_the_target_writes(storage, connection, tmp_path):
+    connection.execute("BEGIN IMMEDIATE")
+    with pytest.raises(LockUnavailable), storage.locked(tmp_path, writes=True):
+        pass

@@ -1,0 +1,43 @@
+"""Importing Fencepost patches nothing, and its patches end with their context."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+SCRIPT = Path(__file__).with_name("no_side_effects.py")
+
+# TRANSITIONAL: the prefixes of modules that still patch on import, or import one that does.
+NOT_CONVERTED = [
+    "fencepost.transitional",
+    "fencepost.__main__",
+    "fencepost.chaos",
+    "fencepost.cli.",
+    "fencepost.drivers.asyncpg",
+    "fencepost.drivers.redis",
+    "fencepost.engine.",
+    "fencepost.exercises.",
+    "fencepost.registry",
+    "fencepost.report.",
+    "fencepost.runner.",
+    "fencepost.storage.own_server",
+    "fencepost.storage.postgres",
+    "fencepost.storage.redis",
+    "fencepost.target.loader",
+    "fencepost.techniques.",
+    "fencepost.workers.",
+]
+
+
+def side_effects(*arguments):
+    # With -P, the directories of the tests do not hide modules of the same name.
+    process = subprocess.run([sys.executable, "-P", SCRIPT, *arguments], capture_output=True, text=True, check=False)  # noqa: S603 - our own script
+    assert process.returncode == 0, process.stderr
+    return process.stdout.splitlines()
+
+
+def test_importing_any_module_patches_nothing():
+    assert side_effects("imports", *NOT_CONVERTED) == []
+
+
+def test_uninstalling_the_instruments_restores_everything():
+    assert side_effects("instruments") == []
