@@ -18,6 +18,7 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
     """Make the call, and run ``other`` before its SQL statement with this number, counted from 1.
 
     The call must open its own connection. Opening a data file counts as a statement.
+    With the number 0, ``other`` runs before every statement.
     """
     numbers = itertools.count(1)
 
