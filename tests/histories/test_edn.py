@@ -19,17 +19,17 @@ TOKENS = ["{", "}", "[", "]", "(", ")", "#{", "#_", "#tag", '"', "\\", ";", "\n"
 FIELDS = [":process ", ":type ", ":invoke ", ":f ", ":time ", ":key "]
 
 
-def written(value):
+def to_edn(value):
     if isinstance(value, list):
-        return f"[{' '.join(map(written, value))}]"
+        return f"[{' '.join(map(to_edn, value))}]"
     if isinstance(value, dict):
-        return "{" + ", ".join(f"{written(key)} {written(item)}" for key, item in value.items()) + "}"
+        return "{" + ", ".join(f"{to_edn(key)} {to_edn(item)}" for key, item in value.items()) + "}"
     return "nil" if value is None else json.dumps(value, ensure_ascii=False)
 
 
 @given(VALUES)
 def test_a_value_is_read_back(value):
-    text = written(value)
+    text = to_edn(value)
     assert edn.read(f"{text} rest") == (value, len(text))
 
 
@@ -49,5 +49,5 @@ def test_no_line_with_a_map_is_skipped(text):
         (r'[\] #"\d+"]', ["]", r"\d+"]),
     ],
 )
-def test_clojure_syntax(text, value):
+def test_the_extra_syntax_of_clojure_is_read(text, value):
     assert edn.read(text) == (value, len(text))

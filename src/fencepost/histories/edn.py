@@ -11,10 +11,11 @@ from fractions import Fraction
 from typing import Any
 
 MAX_DEPTH = 100
+"""The deepest nesting that is accepted. It keeps the recursive reader well within Python's recursion limit."""
 
 _TOKEN = re.compile(
-    r"""(?:[\s,]|;[^\n]*)*+
-    (?: \#?(?P<string>"(?:[^"\\]|\\.)*+")
+    r"""(?:[\s,]|;[^\n]*)*+  # whitespace, commas and comments
+    (?: \#?(?P<string>"(?:[^"\\]|\\.)*+")  # with the prefix, a regular expression
       | (?P<open>[(\[{]|\#\{)
       | (?P<close>[)\]}])
       | (?P<discard>\#_)
@@ -26,6 +27,9 @@ _TOKEN = re.compile(
 )
 _CLOSING = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 _CONSTANTS = {"nil": None, "true": True, "false": False}
+_INTEGER = re.compile(r"[+-]?\d+N?")  # N marks arbitrary precision
+_DECIMAL = re.compile(r"[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?")  # M marks exact precision
+_RATIO = re.compile(r"[+-]?\d+/[1-9]\d*")
 
 
 class TooDeep(ValueError):
@@ -55,7 +59,7 @@ def read(text: str, position: int = 0) -> tuple[Any, int]:
     return reader.value(depth=0), reader.position
 
 
-def frozen(value: Any, depth: int = 0) -> Hashable:
+def frozen(value: object, depth: int = 0) -> Hashable:
     """Return a hashable equivalent of a value read from EDN or JSON."""
     if depth > MAX_DEPTH:
         raise TooDeep
@@ -63,11 +67,12 @@ def frozen(value: Any, depth: int = 0) -> Hashable:
         return tuple(frozen(item, depth + 1) for item in value)
     if isinstance(value, dict):
         return FrozenMap((key, frozen(item, depth + 1)) for key, item in value.items())
-    scalar: Hashable = value
-    return scalar
+    return value
 
 
 class _Reader:
+    """A recursive-descent parser. ``position`` is the index of the first character that it has not consumed."""
+
     def __init__(self, text: str, position: int) -> None:
         self.text = text
         self.position = position
@@ -93,7 +98,9 @@ class _Reader:
             return _Close(token["close"])
         if token["tag"]:
             return self.value(depth + 1)
-        return token["character"] or _atom(token["atom"])
+        if token["character"]:
+            return token["character"]
+        return _atom(token["atom"])
 
     def _next_token(self) -> re.Match[str]:
         token = _TOKEN.match(self.text, self.position)
@@ -102,7 +109,7 @@ class _Reader:
         self.position = token.end()
         return token
 
-    def _collection(self, opening: str, depth: int) -> Any:
+    def _collection(self, opening: str, depth: int) -> object:
         items = []
         while not isinstance(item := self._value_or_close(depth), _Close):
             items.append(item)
@@ -124,13 +131,14 @@ def _string(quoted: str) -> str:
         return quoted[1:-1]
 
 
-def _atom(word: str) -> Any:
+def _atom(word: str) -> object:
+    """Return the constant or number that the word spells, or else its name as a keyword or symbol."""
     if word in _CONSTANTS:
         return _CONSTANTS[word]
-    if re.fullmatch(r"[+-]?\d+N?", word):
+    if _INTEGER.fullmatch(word):
         return int(word.removesuffix("N"))
-    if re.fullmatch(r"[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?", word):
+    if _DECIMAL.fullmatch(word):
         return float(word.removesuffix("M"))
-    if re.fullmatch(r"[+-]?\d+/[1-9]\d*", word):
+    if _RATIO.fullmatch(word):
         return Fraction(word)
     return word.removeprefix(":")

@@ -12,16 +12,25 @@ from typing import Any
 from fencepost.histories import edn
 from fencepost.text import shorten
 
+MAX_QUOTED_WIDTH = 60
+"""How many characters of an unreadable line an error message shows."""
+
 _SPACE = re.compile(r"(?:[\s,]|;[^\n]*)*+")
+"""What EDN ignores: whitespace, commas and comments."""
 _VECTOR = re.compile(r"[\[(](?=\s*[{#;\])])")
+"""The start of a list of events, as opposed to a log line that starts with ``[INFO]``."""
 _JSON_OBJECT = re.compile(r'\{\s*"')
 _EDN_MAP = re.compile(r"(?:#[A-Za-z][\w./-]*\s*)?\{")
+"""The start of a map, which may have a tag such as ``#jepsen.history.Op``."""
 _LOG_LINE = re.compile(r"(?:^|\s)(?P<process>:?\w\S*)\s+:(?P<type>(?!nemesis)\w+)\s+:(?P<f>\S+)(?P<rest>.*)")
-"""As in ``INFO jepsen.util - 3 :invoke :write 4``. An error may follow the value."""
+"""An event in a log, such as ``INFO jepsen.util - 3 :invoke :write 4``. An error may follow the value."""
 _PART_OF_AN_EVENT = re.compile(r"""[{}]\s*$|["':]process\b|(?<!\S):(invoke|ok|fail|info)\b""")
+"""A sign that a line which cannot be read was meant to be an event."""
 
 
 class EventType(StrEnum):
+    """Jepsen's four types of event. All but ``INVOKE`` complete a call."""
+
     INVOKE = "invoke"
     OK = "ok"
     FAIL = "fail"  # the call had no effect
@@ -48,7 +57,9 @@ class Events:
 
     of_clients: list[Event] = field(default_factory=list)
     of_nemesis: int = 0
+    """The number of events of Jepsen's fault injector, which makes no calls."""
     skipped_lines: list[int] = field(default_factory=list)
+    """The numbers of the lines that hold no event."""
 
 
 def read_events(text: str) -> Events:
@@ -63,6 +74,8 @@ def read_events(text: str) -> Events:
 
 
 class _Scanner:
+    """Collects the events of a text, in which the formats may be mixed. ``line`` is the line of ``position``."""
+
     def __init__(self, text: str) -> None:
         self.text = text
         self.position = 0
@@ -70,6 +83,7 @@ class _Scanner:
         self.events = Events()
 
     def scan(self) -> None:
+        """Read the whole text into ``events``."""
         in_vector = False
         while self._skip_space():
             if not in_vector and _VECTOR.match(self.text, self.position):
@@ -79,9 +93,10 @@ class _Scanner:
                 in_vector = False
                 self._move_to(self.position + 1)
             elif _JSON_OBJECT.match(self.text, self.position):
-                self._add(*self._read_json())
+                self._read_json()
             elif _EDN_MAP.match(self.text, self.position):
-                self._add(*edn.read(self.text, self.position))
+                fields, end = edn.read(self.text, self.position)
+                self._add(fields, end)
             else:
                 self._read_line()
         if in_vector:
@@ -97,13 +112,13 @@ class _Scanner:
         self.line += self.text.count("\n", self.position, position)
         self.position = position
 
-    def _read_json(self) -> tuple[Any, int]:
+    def _read_json(self) -> None:
         try:
             fields, end = json.JSONDecoder().raw_decode(self.text, self.position)
         except RecursionError:
             raise edn.TooDeep from None
         edn.frozen(fields)  # applies the limit on nesting
-        return fields, end
+        self._add(fields, end)
 
     def _read_line(self) -> None:
         end = self.text.find("\n", self.position)
@@ -111,15 +126,16 @@ class _Scanner:
             end = len(self.text)
         line = self.text[self.position : end]
         logged = _LOG_LINE.search(line)
-        if logged and "{" not in line[: logged.start("type")]:
+        if logged and "{" not in line[: logged.start("type")]:  # after a brace, the keywords belong to a map
             self._add(_logged_fields(logged), end)
-        elif _PART_OF_AN_EVENT.search(line):  # to skip it could change the verdict
-            raise ValueError(f"cannot read this event: {shorten(line, 60)}")
+        elif _PART_OF_AN_EVENT.search(line):  # skipping it could change the verdict
+            raise ValueError(f"cannot read this event: {shorten(line, MAX_QUOTED_WIDTH)}")
         else:
             self.events.skipped_lines.append(self.line)
             self._move_to(end)
 
     def _add(self, fields: dict[Any, Any], end: int) -> None:
+        """Record the event that has these fields, and move to its end."""
         if fields.get("process") in ("nemesis", ":nemesis"):
             self.events.of_nemesis += 1
         else:
@@ -154,6 +170,7 @@ def _event(line: int, fields: dict[Any, Any]) -> Event:
 
 
 def _time(value: object) -> float | None:
+    """Return a time as a number. A timestamp without a time zone is taken to be in UTC."""
     if value is None or type(value) is int:  # nanoseconds would lose precision as a float
         return value
     if isinstance(value, float) and math.isfinite(value):

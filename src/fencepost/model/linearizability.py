@@ -146,6 +146,10 @@ class _Unfinished(NamedTuple):
     end: float
 
 
+_Effect = tuple[Any, _Unfinished | None]
+"""A new state, and the operation that is between two commits in that state, if there is one."""
+
+
 class _Configuration(NamedTuple):
     """A node of the search: which operations have taken effect, and the state that they lead to."""
 
@@ -244,6 +248,7 @@ class _Search:
     def _after_closed_operation(self, configuration: _Configuration) -> Iterator[_Configuration]:
         """Yield the configurations in which one more closed operation, or one more commit, has taken effect."""
         indices, _ = self._candidates(configuration)
+        # Intermediate states matter only if another operation can see them.
         interruptible = len(indices) > 1 or bool(self._open) or configuration.unfinished is not None
         # An inferred model names a state after the first calls that led to it. Trying operations in the order of the
         # history keeps those names independent of how the times were assigned.
@@ -279,7 +284,7 @@ class _Search:
                         state, configuration.first_pending, configuration.closed_mask, open_mask, unfinished
                     )
 
-    def _effects(self, configuration: _Configuration, operation: Operation, *, interruptible: bool) -> list["_Effect"]:
+    def _effects(self, configuration: _Configuration, operation: Operation, *, interruptible: bool) -> list[_Effect]:
         """Return the ways in which the operation can take effect next: completely, or up to one of its commits."""
         before = configuration.state
         after = _states_after(self._model, before, operation)
@@ -297,10 +302,6 @@ class _Search:
         if intermediate:
             return _continuations(_Unfinished(intermediate, frozenset(after), operation.end))
         return [(state, None) for state in after]
-
-
-_Effect = tuple[Any, _Unfinished | None]
-"""A new state, and the operation that is between two commits in that state, if there is one."""
 
 
 def _continuations(unfinished: _Unfinished) -> list[_Effect]:
