@@ -69,8 +69,10 @@ def is_linearizable(model: Model, history: Sequence[Operation], budget: Budget |
 
     Raises ``Undecided`` if the budget runs out, or if the only final state is ``ANYTHING``.
     """
+    # Trying the operations in the order of their starts tends to find a linearization with little backtracking.
+    by_start = sorted(history, key=lambda operation: operation.start)
     cannot_tell = False
-    for state in _Search(model, history, budget).final_states([model.empty]):
+    for state in _Search(model, by_start, budget).final_states([model.empty]):
         if state is not ANYTHING:
             return True
         cannot_tell = True
@@ -168,6 +170,9 @@ class _Search:
     """One search for the linearizations of a history.
 
     A *closed* operation has an end, and every linearization includes it. An *open* one (see ``_is_open``) is optional.
+
+    Overlapping operations are tried in the order in which the history lists them. That matters beyond speed: an
+    inferred model names each state after the first calls that led to it, and later random choices depend on the name.
     """
 
     def __init__(self, model: Model, history: Sequence[Operation], budget: Budget | None = None) -> None:
@@ -250,8 +255,6 @@ class _Search:
         indices, _ = self._candidates(configuration)
         # Intermediate states matter only if another operation can see them.
         interruptible = len(indices) > 1 or bool(self._open) or configuration.unfinished is not None
-        # An inferred model names a state after the first calls that led to it. Trying operations in the order of the
-        # history keeps those names independent of how the times were assigned.
         indices.sort(key=self._positions.__getitem__)
         for index in indices:
             first_pending = configuration.first_pending
