@@ -1,160 +1,233 @@
-"""Puts the body of a function in the place of its call, with the arguments put in."""
+"""Replace a call of a function in the check file by the function's body, with the arguments filled in."""
 
 import ast
-import contextlib
 import copy
 from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from fencepost.model.base import Ticket
-from fencepost.target.functions import CheckFunction, Definition
+from fencepost.reproducer.literals import is_literal
+from fencepost.target.functions import CheckFunction
+from fencepost.target.syntax import Definition, contains, names_in
+
+HOOK_FUNCTION = "reach"
+"""The function that an adapter passes to the code under test to observe its hooks. A reproducer does not have it."""
 
 
-class Name(str):
-    """A value that is known by its name only."""
+@dataclass(frozen=True)
+class Expression:
+    """Stands for a value that a reproducer computes when it runs, such as a handle. Its ``repr`` is its source."""
 
-    __slots__ = ()
-    __repr__ = str.__str__
+    source: str
+
+    def __repr__(self) -> str:
+        return self.source
 
 
-def called(function: CheckFunction, values: Sequence[object]) -> str:
-    """The call as it is."""
+def call_expression(function: CheckFunction, values: Sequence[object]) -> str:
+    """Write an ordinary call of the function, awaited if necessary."""
     arguments, options = function.bind(values)
-    words = [*map(repr, arguments), *(f"{name}={value!r}" for name, value in options.items())]
-    awaited = "await " if function.is_coroutine else ""
-    return f"{awaited}{function.name}({', '.join(words)})"
+    sources = [repr(argument) for argument in arguments]
+    sources += [f"{name}={value!r}" for name, value in options.items()]
+    call = f"{function.name}({', '.join(sources)})"
+    return f"await {call}" if function.is_coroutine else call
 
 
-def returns_nothing(function: CheckFunction) -> bool:
-    """Whether it is known to have no ``return`` with a value."""
-    if not function.definition:
-        return False
-    nodes = ast.walk(function.definition)
-    return not any(isinstance(node, ast.Lambda) or (isinstance(node, ast.Return) and node.value) for node in nodes)
-
-
-def inlined(
-    function: CheckFunction, given: Sequence[object], result: str = "", ticket: Ticket | None = None
+def inline(
+    function: CheckFunction, values: Sequence[object], *, assign_to: str | None = None, ticket: Ticket | None = None
 ) -> list[str]:
-    """The lines of the function's body. What it returns gets the name ``result``; the object in it, that of the ticket.
+    """Write the body of the function for these arguments, or an ordinary call if the body would be misleading.
 
-    If neither is wanted, the last expression is left out if it only makes a reply of what the line before got.
+    The return value is assigned to ``assign_to``. With a ``ticket``, the function returns a pair, and the second item
+    is assigned to the name of the ticket.
     """
-    defined = copy.deepcopy(function.definition)
-    name = f"t{ticket.number}" if ticket else result
-    has_all_values = len(given) == len(function.parameters)
-    if not (defined and function.is_plain and has_all_values and _can_be_inlined(defined, ticket)):
-        call = called(function, given)
-        return [f"_, {name} = {call}" if ticket else f"{name} = {call}" if name else call]
-    values = {parameter.name: value for parameter, value in zip(function.parameters, given, strict=True)}
-    local_names = _bound_in(defined.body)
-    body: list[Any] = defined.body[ast.get_docstring(defined) is not None :]
-    known = dict(values)
-    if isinstance(body[-1], ast.Return) and (value := body.pop().value) is not None:
-        if ticket:
-            value = _SecondOfPair().visit(value)
-        reads = names_in(value) & local_names
-        if name and isinstance(value, ast.Name) and value.id not in values:
-            known[value.id] = Name(name)
-        elif name and not isinstance(value, ast.Constant):
-            body.append(ast.Assign([ast.Name(name)], value, lineno=0))
-        elif not body or next(iter(values)) in names_in(value) or (isinstance(value, ast.Call) and not reads):
-            body.append(ast.Expr(value))
-        elif reads and not any(names_in(target) & reads for target in getattr(body[-1], "targets", ())):
-            return [called(function, given)]  # no line would show its reply
-    used = {name for node in body for name in names_in(node)} - local_names
-    module = function.function.__globals__
-    stay = {name: value for name, value in module.items() if name in used and isinstance(value, Hashable)}
-    put_in = PutIn({name: value for name, value in stay.items() if can_be_written(value)} | known)
-    return "\n".join(ast.unparse(put_in.visit(node)) for node in body).split("\n")
+    if ticket is not None:
+        assign_to = repr(ticket)
+    if function.definition and _can_inline(function, function.definition, values, returns_pair=ticket is not None):
+        parameter_names = [parameter.name for parameter in function.parameters]
+        body = _Body(function.definition, dict(zip(parameter_names, values, strict=True)))
+        if body.replace_return(assign_to, returns_pair=ticket is not None):
+            return body.lines(function.function.__globals__)
+        return [call_expression(function, values)]
+
+    call = call_expression(function, values)
+    if ticket is not None:
+        return [f"_, {assign_to} = {call}"]
+    if assign_to is not None:
+        return [f"{assign_to} = {call}"]
+    return [call]
+
+
+def _can_inline(
+    function: CheckFunction, definition: Definition, values: Sequence[object], *, returns_pair: bool
+) -> bool:
+    """Return whether the body is straight-line code that means the same outside of its function."""
+    if not function.is_plain or len(values) != len(function.parameters) or not _without_docstring(definition):
+        return False
+    if contains(definition, ast.If, ast.Try, ast.Global):
+        return False
+    parameter_names = {node.arg for node in ast.walk(definition.args) if isinstance(node, ast.arg)}
+    if parameter_names & _local_names(definition.body):
+        return False  # a value cannot take the place of a name that is assigned to
+
+    returns = [node for node in ast.walk(definition) if isinstance(node, ast.Return)]
+    if not returns:
+        return not returns_pair
+    if returns != [definition.body[-1]]:
+        return False
+    final_return = returns[0]
+    if isinstance(final_return.value, ast.Constant) and final_return.value.value is not None:
+        return False  # the comment with the result would end up on a line that does not produce it
+    return not returns_pair or contains(final_return, ast.Tuple)
+
+
+def _without_docstring(definition: Definition) -> list[ast.stmt]:
+    if ast.get_docstring(definition) is None:
+        return definition.body
+    return definition.body[1:]
+
+
+def _local_names(statements: Sequence[ast.stmt]) -> set[str]:
+    """Return the names that these statements assign or delete, and the parameters of their inner functions."""
+    names = set()
+    for statement in statements:
+        for node in ast.walk(statement):
+            if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
+                names.add(node.id)
+            elif isinstance(node, ast.arg):
+                names.add(node.arg)
+    return names
+
+
+class _Body:
+    """A copy of a function's body on its way to becoming part of a reproducer."""
+
+    def __init__(self, definition: Definition, arguments: Mapping[str, object]) -> None:
+        self._statements = copy.deepcopy(_without_docstring(definition))
+        self._locals = _local_names(definition.body)
+        self._arguments = arguments
+        self._renamed: dict[str, Expression] = {}
+
+    def replace_return(self, assign_to: str | None, *, returns_pair: bool) -> bool:
+        """Turn a final ``return`` into an assignment, an expression or nothing.
+
+        Return False if the last line would then have nothing to do with the result.
+        """
+        last = self._statements[-1]
+        if not isinstance(last, ast.Return):
+            return True
+        self._statements.pop()
+        if last.value is None:
+            return True
+        value = _SecondOfPair().visit(last.value) if returns_pair else last.value
+
+        if assign_to and isinstance(value, ast.Name) and value.id not in self._arguments:
+            self._renamed[value.id] = Expression(assign_to)  # "q = connect()" rather than "con = connect(); q = con"
+        elif assign_to and not isinstance(value, ast.Constant):
+            self._statements.append(ast.Assign([ast.Name(assign_to)], value, lineno=0))  # unparse needs a lineno
+        elif not self._statements or self._does_work(value):
+            self._statements.append(ast.Expr(value))
+        else:
+            return self._last_statement_produces(value)
+        return True
+
+    def _does_work(self, value: ast.expr) -> bool:
+        """Return whether a returned expression may use the storage, rather than just reformat an earlier result."""
+        handle_name = next(iter(self._arguments))
+        if handle_name in names_in(value):
+            return True
+        return isinstance(value, ast.Call) and not names_in(value) & self._locals
+
+    def _last_statement_produces(self, value: ast.expr) -> bool:
+        """Return whether the last statement assigns a local variable that the expression reads, if it reads any."""
+        locals_read = names_in(value) & self._locals
+        if not locals_read:
+            return True
+        targets = getattr(self._statements[-1], "targets", ())
+        return any(names_in(target) & locals_read for target in targets)
+
+    def lines(self, function_globals: Mapping[str, Any]) -> list[str]:
+        """Return the source, with the arguments and the constants of the check file filled in."""
+        constants = {}
+        for statement in self._statements:
+            for name in (names_in(statement) - self._locals) & function_globals.keys():
+                value = function_globals[name]
+                # A mutable global, such as a list, may be shared between calls: it has to keep its name.
+                if isinstance(value, Hashable) and is_literal(value):
+                    constants[name] = value
+        substitution = Substitution({**constants, **self._arguments, **self._renamed})
+        source = "\n".join(ast.unparse(substitution.visit(statement)) for statement in self._statements)
+        return source.split("\n")
 
 
 class _SecondOfPair(ast.NodeTransformer):
-    """``found and (found.text, found)`` is the reply and the ticket: what is left is the ticket, or ``found``."""
+    """Reduces an expression for ``(result, object)`` to one for the object.
+
+    ``found and (found.text, found)`` becomes ``found``.
+    """
 
     def visit_Tuple(self, node: ast.Tuple) -> ast.expr:
         return node.elts[1]
 
-    def visit_BoolOp(self, node: ast.BoolOp) -> ast.AST:
+    def visit_BoolOp(self, node: ast.BoolOp) -> ast.expr:
         self.generic_visit(node)
-        found, *_, ticket = node.values
-        found = found.value if isinstance(found, ast.NamedExpr) else found
-        return found if isinstance(ticket, ast.Constant) or ast.unparse(found) == ast.unparse(ticket) else node
-
-
-def _bound_in(body: Sequence[ast.stmt]) -> set[str]:
-    """The names that these statements assign or delete, or that an inner function has as parameters."""
-    nodes = [node for statement in body for node in ast.walk(statement)]
-    names = {node.id for node in nodes if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load)}
-    return names | {node.arg for node in nodes if isinstance(node, ast.arg)}
-
-
-def _can_be_inlined(function: Definition, ticket: Ticket | None) -> bool:
-    """Whether it has no branches, returns only at its end, and shows the pair with the ticket, if there is one."""
-    parameters = {node.arg for node in ast.walk(function.args) if isinstance(node, ast.arg)}
-    if parameters & _bound_in(function.body) or any(isinstance(node, ast.Global) for node in ast.walk(function)):
-        return False  # a value cannot take the place of a name that is assigned
-    returns = [node for node in ast.walk(function) if isinstance(node, ast.Return)]
-    if any(isinstance(each.value, ast.Constant) and each.value.value is not None for each in returns):
-        return False  # the last line would seem to return what the function returns
-    decides = any(isinstance(node, ast.Try | ast.If) for node in ast.walk(function))
-    pairs = [node for each in returns for node in ast.walk(each) if isinstance(node, ast.Tuple)]
-    return returns in ([], function.body[-1:]) and not decides and (bool(pairs) or not ticket)
-
-
-def can_be_written(value: object) -> bool:
-    try:
-        return bool(ast.literal_eval(repr(value)) == value)
-    except (ValueError, SyntaxError, TypeError):
-        return False
-
-
-def names_in(tree: ast.AST) -> set[str]:
-    return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
-
-
-class _WithoutHooks(ast.NodeTransformer):
-    """Calls as somebody makes them who has no ``reach``."""
-
-    def visit_Call(self, node: ast.Call) -> ast.AST:
-        node.keywords = [each for each in node.keywords if ast.unparse(each.value) != "reach"]
-        return self.generic_visit(node)
-
-
-class Untyped(_WithoutHooks):
-    """A function without its types: who reads a failure needs fewer imports, not more."""
-
-    def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef) -> ast.AST:
-        node.returns = None
-        return self.generic_visit(node)
-
-    visit_AsyncFunctionDef = visit_FunctionDef  # noqa: N815 - the name that ast calls
-
-    def visit_arg(self, node: ast.arg) -> ast.AST:
-        node.annotation = None
+        condition = node.values[0]
+        second = node.values[-1]
+        if isinstance(condition, ast.NamedExpr):
+            condition = condition.value
+        if isinstance(second, ast.Constant) or ast.unparse(condition) == ast.unparse(second):
+            return condition
         return node
 
 
-class PutIn(_WithoutHooks):
-    """Puts known values in the place of their names, and works out what is made of nothing else."""
+class WithoutHooks(ast.NodeTransformer):
+    """Removes the keyword arguments that pass Fencepost's hook function to the code under test."""
 
-    def __init__(self, known: Mapping[str, object]) -> None:
-        self.known = known
+    def visit_Call(self, node: ast.Call) -> ast.AST:
+        node.keywords = [keyword for keyword in node.keywords if ast.unparse(keyword.value) != HOOK_FUNCTION]
+        return self.generic_visit(node)
+
+
+class Substitution(WithoutHooks):
+    """Replaces names by their values, and evaluates the calls and f-strings that consist only of known values."""
+
+    def __init__(self, values: Mapping[str, object]) -> None:
+        self._values = values
 
     def visit_Name(self, node: ast.Name) -> ast.AST:
-        return _literal(self.known[node.id]) if node.id in self.known else node
+        if node.id in self._values:
+            return _node_for(self._values[node.id])
+        return node
 
     def visit_Call(self, node: ast.Call) -> ast.AST:
         names = names_in(node)
-        if names and all(name in self.known and not isinstance(self.known[name], Name) for name in names):
-            return _literal(eval(ast.unparse(node), {}, self.known))  # noqa: S307 - the adapter's own expression
+        if names and all(self._is_known(name) for name in names):  # such as job.encode()
+            return _node_for(eval(ast.unparse(node), {}, self._values))  # noqa: S307 - code from the check file
         return super().visit_Call(node)
 
     def visit_JoinedStr(self, node: ast.JoinedStr) -> ast.AST:
-        with contextlib.suppress(NameError):  # it names something that is not known yet, which may be called ``id``
-            return _literal(eval(ast.unparse(self.generic_visit(node)), {"__builtins__": {}}))  # noqa: S307 - its own
-        return node
+        self.generic_visit(node)
+        try:
+            # Without builtins, a local variable called "id" raises NameError instead of resolving to the function.
+            text = eval(ast.unparse(node), {"__builtins__": {}})  # noqa: S307 - code from the check file
+        except NameError:
+            return node
+        return _node_for(text)
+
+    def _is_known(self, name: str) -> bool:
+        return name in self._values and not isinstance(self._values[name], Expression)
 
 
-def _literal(value: object) -> ast.expr:
+def _node_for(value: object) -> ast.expr:
     return ast.parse(repr(value), mode="eval").body
+
+
+# TRANSITIONAL
+Name = Expression
+PutIn = Substitution
+can_be_written = is_literal
+
+
+def returns_nothing(function: CheckFunction) -> bool:  # TRANSITIONAL
+    return function.returns_nothing

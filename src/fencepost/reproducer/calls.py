@@ -1,0 +1,160 @@
+"""Write single calls of a check file, and the opening and closing of its handles."""
+
+import sys
+from collections.abc import Iterable, Sequence
+from types import ModuleType
+
+from fencepost.model.base import LOCKED, WAIT, Call, Raised, Ticket
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.reproducer.dependencies import needed_from_check_file
+from fencepost.reproducer.inliner import Expression, call_expression, inline
+from fencepost.reproducer.lines import COMMENT_SEPARATOR, awaits, define_function, indented, suppressing_errors
+from fencepost.reproducer.literals import ValueWriter, is_literal
+from fencepost.storage.base import Dialect
+from fencepost.target.functions import CloseStyle, function_of
+from fencepost.target.syntax import bindings
+from fencepost.timeline import CancelledCall, format_result
+
+ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
+"""Code that uses AnyIO shields its cleanup from cancel scopes, but cannot shield it from ``Task.cancel``."""
+
+
+def handle_name(client: int) -> str:
+    """Return the variable that holds this client's handle: ``q``, ``q2``, ``q3`` and so on."""
+    return "q" if client == 0 else f"q{client + 1}"
+
+
+def uses_anyio() -> bool:
+    """Return whether the code under test has imported AnyIO, and is therefore cancelled through a cancel scope."""
+    return "anyio" in sys.modules
+
+
+class CallWriter:
+    """Writes the calls of one check file on one storage. See ``ReproducerWriter`` for the arguments."""
+
+    def __init__(self, module: ModuleType, dialect: Dialect, *, inferred: bool, close_style: CloseStyle) -> None:
+        self.module = module
+        self.dialect = dialect
+        self._inferred = inferred
+        self._close_style = close_style
+        self._values = ValueWriter(module)
+
+    def dependencies(self, lines: Iterable[str]) -> list[str]:
+        """Return the imports and definitions that lines from this writer need."""
+        return needed_from_check_file(self.module, lines, self._values.imports)
+
+    # Handles
+
+    def open(self, client: int = 0) -> list[str]:
+        """Open the handle of a client."""
+        return inline(function_of(self.module, "open"), [self.dialect.address], assign_to=handle_name(client))
+
+    def close(self, client: int = 0) -> list[str]:
+        """Close the handle of a client. There are no lines if it cannot be closed."""
+        handle = handle_name(client)
+        if "close" in bindings(self.module):
+            return inline(function_of(self.module, "close"), [Expression(handle)])
+        match self._close_style:
+            case CloseStyle.NONE:
+                return []
+            case CloseStyle.PLAIN:
+                return [f"{handle}.close()"]
+            case CloseStyle.AWAITED:
+                return [f"await {handle}.close()"]
+
+    def discard(self) -> list[str]:
+        """Prepare for replacing the first handle.
+
+        An asynchronous handle must be closed, since it may keep the program from exiting. Any other is left to the
+        garbage collector, for brevity.
+        """
+        return self.close() if awaits(self.open()) else []
+
+    def reopen(self) -> list[str]:
+        """Replace the first handle by a new one.
+
+        A trial injects its fault into a call on a new handle. A used one may send fewer statements, or wait less often.
+        """
+        return [*self.discard(), *self.open()]
+
+    def closing_afterwards(self, opening: Sequence[str], body: Sequence[str], clients: Iterable[int]) -> list[str]:
+        """Join the lines that open handles and the lines that use them.
+
+        Asynchronous code also closes the handles, since some connections keep the program from exiting.
+        """
+        closing = [line for client in clients for line in self.close(client)]
+        if body and closing and awaits([*opening, *body]):
+            return [*opening, "try:", *indented(body), "finally:", *indented(closing)]
+        return [*opening, *body]
+
+    def function_with_own_handle(
+        self, name: str, body: Sequence[str], client: int, declarations: Sequence[str] = ()
+    ) -> list[str]:
+        """Define an ordinary function that opens the client's handle and runs the body, even if that is asynchronous.
+
+        ``declarations`` become the first lines of the function.
+        """
+        lines = [*declarations, *self.closing_afterwards(self.open(client), body, [client])]
+        definition = define_function(name, lines)
+        return ["@in_own_loop", *definition] if awaits(lines) else definition
+
+    # Calls
+
+    def step(self, operation: Operation, *, is_last: bool, client: int | None = None) -> list[str]:
+        """Make an operation as a step of a program, on the handle of its own client or of the given one.
+
+        An error ends the program only if this step ``is_last``.
+        """
+        if client is None:
+            client = operation.client
+        lines = self.call(operation.call, operation.result, client, is_last=is_last)
+        if isinstance(operation.result, Raised) and not is_last:
+            return suppressing_errors(lines)
+        return lines
+
+    def call(self, call: Call, result: object, client: int = 0, *, is_last: bool = False) -> list[str]:
+        """Make a call, with its result in a comment. ``is_last`` says that this result is the point of the program."""
+        if isinstance(call, CancelledCall) and result is INDETERMINATE:
+            return self._cancelled_call(call, client)
+        if call.function == "close":
+            return self.close()
+        if call.function == WAIT:
+            return [f"time.sleep({call.arguments[0]})"]
+
+        function = function_of(self.module, call.function)
+        values = [Expression(handle_name(client)), *map(self._argument, call.arguments)]
+        if result is None and function.returns_nothing:
+            if is_last:  # not inlined, because the last line of the body may well have a value
+                return [f"{call_expression(function, values)}{COMMENT_SEPARATOR}None"]
+            return inline(function, values)
+
+        if call.ticket is None or result is None:
+            lines = inline(function, values)
+        elif self._inferred:  # without a model, the ticket stands for the whole return value
+            lines = inline(function, values, assign_to=repr(call.ticket))
+        else:
+            lines = inline(function, values, ticket=call.ticket)
+        lines[-1] += COMMENT_SEPARATOR + self._comment(call, result)
+        return lines
+
+    def _cancelled_call(self, call: CancelledCall, client: int) -> list[str]:
+        task = define_function("task", suppressing_errors(self.call(call.plain, INDETERMINATE, client)))
+        arguments = [str(moment) for moment in call.cancellation.moments]
+        if uses_anyio():
+            arguments.append(ANYIO_SCOPE_OPTION)
+        return [*task, f"await cancelled(task, {', '.join(arguments)})"]
+
+    def _argument(self, value: object) -> object:
+        """Return a value whose ``repr`` is source code for this argument."""
+        if isinstance(value, Ticket):
+            return Expression(repr(value))
+        if is_literal(value):
+            return value
+        return Expression(self._values.expression(value))
+
+    def _comment(self, call: Call, result: object) -> str:
+        if result == LOCKED:
+            result = Raised(self.dialect.busy_error)
+        text = format_result(result)
+        # A line that assigns a ticket does not evaluate to the result.
+        return text if call.ticket is None else f"got {text}"

@@ -1,0 +1,76 @@
+"""Questions about the source code of a check file."""
+
+import ast
+import functools
+from collections.abc import Iterator
+from pathlib import Path
+from types import ModuleType
+
+Definition = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+@functools.cache
+def syntax_tree(module: ModuleType) -> ast.Module:
+    """Parse the file of this module. The tree is cached and shared, so copy it before changing it."""
+    return ast.parse(Path(module.__file__ or "").read_bytes())
+
+
+@functools.cache
+def bindings(module: ModuleType) -> dict[str, ast.stmt]:
+    """Map each name to the last module-level statement that binds it."""
+    statements: dict[str, ast.stmt] = {}
+    for statement in module_level(syntax_tree(module)):
+        for name in _bound_names(statement):
+            if name not in statements or _may_be_in_effect(module, statement):
+                statements[name] = statement
+    return statements
+
+
+def _bound_names(statement: ast.stmt) -> list[str]:
+    match statement:
+        case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name):
+            return [name]
+        case ast.Assign(targets=targets):
+            return [target.id for target in targets if isinstance(target, ast.Name)]
+        case ast.AnnAssign(target=ast.Name(id=name)) if statement.value:
+            return [name]
+        case ast.Import(names=aliases) | ast.ImportFrom(names=aliases):
+            return [alias.asname or alias.name for alias in aliases]
+    return []
+
+
+def _may_be_in_effect(module: ModuleType, statement: ast.stmt) -> bool:
+    """Return False for a ``def`` that is not the source of the module's function, as in a branch that did not run."""
+    if not isinstance(statement, Definition) or statement.decorator_list:
+        return True  # only an undecorated function reveals where it was defined
+    code = getattr(getattr(module, statement.name, None), "__code__", None)
+    return code is not None and code.co_firstlineno == statement.lineno
+
+
+def module_level(node: ast.AST) -> Iterator[ast.stmt]:
+    """Yield the statements that run at import time, including those within ``if``, ``try`` and ``with``."""
+    for child in ast.iter_child_nodes(node):
+        if isinstance(child, ast.stmt):
+            yield child
+        if not isinstance(child, Definition | ast.ClassDef | ast.expr):
+            yield from module_level(child)
+
+
+def is_type_checking(node: ast.AST) -> bool:
+    """Return whether this node is an ``if TYPE_CHECKING:`` statement."""
+    return isinstance(node, ast.If) and ast.unparse(node.test).endswith("TYPE_CHECKING")
+
+
+def names_in(tree: ast.AST) -> set[str]:
+    """Return the variables that this code reads, assigns or deletes."""
+    return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
+
+
+def names_read(tree: ast.AST) -> set[str]:
+    """Return the variables that this code reads."""
+    return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load)}
+
+
+def contains(tree: ast.AST, *node_types: type[ast.AST]) -> bool:
+    """Return whether this code has a node of one of these types, at any depth."""
+    return any(isinstance(node, node_types) for node in ast.walk(tree))

@@ -1,0 +1,147 @@
+"""The record of what happened in a trial, from which a reproducer is written.
+
+A timeline is a list of steps. All of them are immutable and can be pickled, so they can cross process boundaries.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import Enum
+from typing import Any, Protocol, Self
+
+from fencepost.model.base import Call, Raised
+from fencepost.model.history import Operation
+
+ERROR_PREFIX = "raises"
+"""The word with which ``format_result`` begins an error."""
+
+
+class Fault(Protocol):
+    """Something that a technique did to a call, described precisely enough to do it again.
+
+    An implementation is a frozen dataclass at module level, so that it can be pickled. The built-in ones are in
+    ``fencepost.reproducer.faults``.
+    """
+
+    def render(self, writer: Any, /) -> list[str]:
+        """Return the lines of a reproducer that make the call with this fault.
+
+        ``writer`` is a ``FaultWriter`` from ``fencepost.reproducer``, which this layer cannot import. The last line
+        should make sense by itself, since it also serves as the one-line description of the step.
+        """
+
+
+@dataclass(frozen=True)
+class FaultEvent:
+    """An operation of the first client, with the fault that was injected into it."""
+
+    fault: Fault
+    operation: Operation
+    rivals: tuple[Operation, ...] = ()
+    """The operations that were made in the middle of ``operation``."""
+
+    @property
+    def operations(self) -> tuple[Operation, ...]:
+        """The rivals, followed by the operation that suffered the fault."""
+        return (*self.rivals, self.operation)
+
+
+@dataclass(frozen=True)
+class Remark:
+    """An explanation for the reader, which becomes a comment."""
+
+    text: str
+
+
+@dataclass(frozen=True)
+class ProbesBegin:
+    """Marks that the operations after it are the model's probes, made on a new handle to read the final state."""
+
+    @property
+    def text(self) -> str:
+        return "and now:"
+
+
+class Leak(Enum):
+    """Something that is still running after all handles have been closed. It can only be the last step.
+
+    If several things have leaked, the first one in this order is reported.
+    """
+
+    SESSION = "a session is left on the server"
+    TASK = "a task is left"
+    THREAD = "a thread is left"
+
+    @property
+    def text(self) -> str:
+        return self.value
+
+
+@dataclass(frozen=True)
+class Cancellation:
+    """When to cancel the task that makes a call."""
+
+    moments: tuple[int, ...]
+    """As ``fencepost.program.tasks`` numbers them: 1 is the start of the first wait, 2 is its end, and so on."""
+    patience_s: float = 0.0
+    """How long the cancelled task gets to clean up."""
+
+
+class CancelledCall(Call):
+    """A call whose task is cancelled, in addition to any fault that a technique injects.
+
+    It compares and hashes equal to the plain call, so models and caches treat the two alike.
+    """
+
+    cancellation: Cancellation
+
+    def __new__(cls, call: Call, cancellation: Cancellation) -> Self:
+        """Copy the fields of ``call``. The cancellation is an attribute, not a field, so it is not compared."""
+        self = super().__new__(cls, *call)
+        self.cancellation = cancellation
+        return self
+
+    @property
+    def plain(self) -> Call:
+        """The same call without the cancellation."""
+        return Call(*self)
+
+    # The inherited ways to copy a named tuple know only its fields, and would lose the cancellation.
+
+    def _replace(self, /, **changes: Any) -> Self:
+        return type(self)(self.plain._replace(**changes), self.cancellation)
+
+    def __reduce__(self) -> tuple[type[Self], tuple[Call, Cancellation]]:
+        return type(self), (self.plain, self.cancellation)
+
+
+@dataclass(frozen=True)
+class PendingCancellation:
+    """A ``CancelledCall`` that has not returned. It occurs only in the timeline of a trial that hangs or exits."""
+
+    call: CancelledCall
+
+
+Annotation = Remark | ProbesBegin | Leak
+"""A step that makes no call. Each has a ``text``."""
+
+Step = Operation | FaultEvent | PendingCancellation | Annotation
+
+
+def operations_in(steps: Iterable[Step]) -> list[Operation]:
+    """Return all operations in these steps, including those within fault events."""
+    operations: list[Operation] = []
+    for step in steps:
+        if isinstance(step, FaultEvent):
+            operations += step.operations
+        elif isinstance(step, Operation):
+            operations.append(step)
+    return operations
+
+
+def format_result(result: object) -> str:
+    """Return the result of an operation as the comment after a call shows it."""
+    if not isinstance(result, Raised):
+        return repr(result)
+    if result.message:
+        return f"{ERROR_PREFIX} {result.error}: {result.message}"
+    return f"{ERROR_PREFIX} {result.error}"
