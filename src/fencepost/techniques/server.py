@@ -7,7 +7,6 @@ error, the call must have been made whole or not at all. One that was answered m
 import itertools
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import replace
 
 from fencepost.engine.context import Explored, Work, by_operation
 from fencepost.engine.instance import Instance
@@ -22,10 +21,8 @@ from fencepost.storage.own_server import Asked
 from fencepost.techniques import atomicity
 from fencepost.text import shorten
 
-SCENES, AFTER = 6, 99
-"""So many situations. In the first that changes something, the server dies as well; after the last, its standby takes
-over. No call has as many statements as ``AFTER``: what is to happen then happens after the call.
-"""
+SCENES = 6
+"""So many situations. In the first that changes something, the server dies as well."""
 
 
 def parts(explored: Explored) -> list[str]:
@@ -39,14 +36,6 @@ def server(work: Work) -> None:
         for scene in work.scenes(SCENES):
             changes += [scene] if storage.is_ours and scene.after != scene.before else []
             in_scene(work, scene, dies=changes == [scene])
-    if changes and getattr(storage, "pair", None):
-        with storage.pair() as take_over:
-            system = replace(work.explored.system, storage=type(storage)())
-            with Instance(system, work.folder) as instance:  # the standby has all that was answered
-                _happens(
-                    work, instance, changes[-1], AFTER, "the server is lost, and its standby takes over", take_over
-                )
-                work.did["servers replaced"] += 1
 
 
 def in_scene(work: Work, scene: Scenario, *, dies: bool = False) -> None:
