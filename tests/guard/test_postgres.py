@@ -10,8 +10,6 @@ from urllib.parse import urlsplit
 import psycopg
 import pytest
 
-from fencepost.errors import ConfigError
-from fencepost.storage import postgres
 from fencepost.storage.postgres_server import Server
 from tests.cli.test_gate import COMMAND, environment, gate
 
@@ -204,12 +202,6 @@ def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, mo
         monkeypatch.setenv(name, str(value))
     done = check(tmp_path, JOBS, "-k", "server and put")
     assert (done.returncode, "broken calls" in done.stdout) == (0, True)
-
-
-def test_a_connection_that_leads_elsewhere_is_not_emptied(shop):
-    """As behind a pooler that maps every name to one database."""
-    with psycopg.connect(shop.text) as con, pytest.raises(ConfigError, match="refusing to change database shop"):
-        postgres._require_ours(con, f"{postgres.APPLICATION_NAME}_check")
 
 
 def test_our_own_server_has_a_plain_url_and_needs_its_password(server):

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from fencepost.storage.redis_given import GivenServer
 
 from fencepost.drivers import redis as sockets
 from fencepost.engine.instance import Instance
@@ -18,7 +19,6 @@ from fencepost.runner import Check, Result, Runner
 from fencepost.storage import redis_given, redis_server
 from fencepost.storage.own_server import ServerClock
 from fencepost.storage.redis import _hurried
-from fencepost.storage.redis_given import GivenServer
 from fencepost.storage.redis_server import Refused, Server
 from fencepost.target.loader import Target, load
 

@@ -1,26 +1,33 @@
-"""Each statement that asyncpg sends is a place, too. Import this before the library under test."""
+"""Makes each statement that asyncpg sends a failpoint."""
 
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 
-from asyncpg.protocol import Protocol  # type: ignore[import-untyped]
-
-from fencepost.failpoints import looking
-from fencepost.program.postgres import ASYNCPG, counts, socket_of
-from fencepost.storage.own_server import Asked, clock
-from fencepost.storage.postgres import about_to_ask
-
-
-def _watched(ask: Callable[..., Any]) -> Callable[..., Any]:
-    async def asked(self: Any, *arguments: Any, **options: Any) -> Any:
-        process, query = self.get_server_pid(), (*arguments, *options.values())[ask.__name__ == "prepare"]
-        if counts(self, ask.__name__, early=Asked.early):
-            about_to_ask(socket_of(self), process, str(getattr(query, "query", query)))
-        with clock.asked(socket_of(self), process) as look:
-            return await looking(look, ask(self, *arguments, **options))
-
-    return asked
+from fencepost.drivers.instruments import Instruments
+from fencepost.drivers.polling import polling
+from fencepost.drivers.postgres import Session, StatementMonitor
+from fencepost.guard.imports import when_imported
+from fencepost.program.asyncpg_patch import AsyncpgRequest, asyncpg_socket, intercept_asyncpg
 
 
-for name in ASYNCPG:
-    setattr(Protocol, name, _watched(getattr(Protocol, name)))
+class AsyncpgInterceptor:
+    """Intercepts asyncpg once the code under test imports it. It is optional, and slow to import."""
+
+    def __init__(self, instruments: Instruments, monitor: StatementMonitor) -> None:
+        self._instruments = instruments
+        self._monitor = monitor
+
+    @contextmanager
+    def installed(self) -> Iterator[None]:
+        """Patch asyncpg from its import to the end of the context."""
+        with ExitStack() as patches:
+            when_imported("asyncpg", lambda _module: patches.enter_context(intercept_asyncpg(self._around_request)))
+            yield
+
+    @contextmanager
+    def _around_request(self, request: AsyncpgRequest) -> Iterator[None]:
+        session = Session(asyncpg_socket(request.protocol), request.protocol.get_server_pid())
+        if request.is_statement(at_prepare=self._instruments.counts_prepares):
+            self._monitor.announce(session, request.query)
+        with self._monitor.running(session) as poll, polling(poll):
+            yield

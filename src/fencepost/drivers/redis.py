@@ -1,76 +1,141 @@
-"""Watches what a client says to a server of our own, whatever library it is: at the sockets of Python."""
+"""Makes each packet of commands to Redis a failpoint. It works at Python's sockets, so with any client library."""
 
 import _socket
 import mmap
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
 from typing import Any
 
+from fencepost.drivers.redis_timeouts import with_short_timeouts
+from fencepost.failpoints import Failpoint, FailpointKind, announce
 from fencepost.guard.addresses import Endpoint
 from fencepost.guard.rules import guard
-from fencepost.program.network import hang_up, send_all, sending
+from fencepost.patching import patched
+from fencepost.program.resp import RedisCommand, data_commands
+from fencepost.program.socket_patch import Packet, discard_result, intercept_packets, send_all
 
-SENDS = socket.socket.send, socket.socket.sendall
+MAX_FAILPOINT_BYTES = 400  # values and scripts can be long, and a report shows only their beginning
 
 
-class Watch:
-    """``server``: where it listens. ``seen``: whether anything was sent to it by this process or a copy. ``sending``
-    gets each packet, and says what is sent in its place. ``latest``: the line on which the system has asked last.
-    ``loses``: whether the answer to that packet is not to arrive.
+@dataclass(frozen=True)
+class WatchedServer:
+    """The server that holds the storage, and what the storage does before the code under test uses it."""
+
+    endpoint: Endpoint
+    confine: Callable[[socket.socket, bytes], bytes]
+    """Gets each packet first. Returns what may be sent instead, or raises ``ConfigError``."""
+    sync_clock: Callable[[], None]
+    """Runs after each failpoint, just before the commands are sent."""
+
+
+class RedisInterceptor:
+    """Intercepts the packets to one server. Those to any other are left to the guard."""
+
+    def __init__(self) -> None:
+        self.server: WatchedServer | None = None
+        self.last_connection: socket.socket | None = None
+        """The connection that is about to send a packet, or has done so last. Connection faults strike here."""
+        self._discards_result = False  # of the packet that is about to be sent
+        self._last_packet_has_commands = False  # as opposed to a mere handshake
+        self._send_methods: tuple[object, ...] = ()
+        self._has_seen_traffic = mmap.mmap(-1, 1)  # one byte of memory that all forks share
+
+    @contextmanager
+    def installed(self) -> Iterator[None]:
+        """Patch Python's sockets within the context."""
+        original_connect = socket.socket.connect
+
+        def connect(connection: socket.socket, address: Any) -> None:
+            original_connect(connection, _redirected(address))
+
+        self._send_methods = (socket.socket.send, socket.socket.sendall)
+        with patched(socket.socket, "connect", connect), intercept_packets(self._on_packet):
+            yield
+
+    @property
+    def has_seen_traffic(self) -> bool:
+        """Whether this process or one of its forks has sent anything to the server since this was last reset."""
+        return bool(self._has_seen_traffic[0])
+
+    @has_seen_traffic.setter
+    def has_seen_traffic(self, value: bool) -> None:
+        self._has_seen_traffic[0] = value
+
+    def discard_next_result(self) -> None:
+        """At a failpoint, let the packet reach the server, but break the connection before its result is read."""
+        self._discards_result = True
+
+    def is_driver_return(self, function: Any) -> bool:
+        """Return whether the server has got commands, or the client their results, when this C function returns."""
+        if not self._last_packet_has_commands:
+            return False
+        if function.__name__ in ("recv", "recv_into"):
+            return self._server_of(getattr(function, "__self__", None)) is not None
+        return function in self._send_methods
+
+    def _server_of(self, connection: Any) -> WatchedServer | None:
+        """Return the watched server if this is a socket that is connected to it."""
+        try:
+            peer = connection.getpeername()
+        except (AttributeError, OSError):  # not a socket, or not connected
+            return None
+        if self.server is None or not isinstance(peer, tuple):
+            return None
+        host, port, *_ = peer
+        return self.server if self.server.endpoint.covers(Endpoint(host, port)) else None
+
+    def _on_packet(self, packet: Packet) -> bool:
+        server = self._server_of(packet.connection)
+        if server is None:
+            return False
+        self.last_connection = packet.connection
+        self.has_seen_traffic = True
+        self._discards_result = False
+
+        data = server.confine(packet.connection, packet.data)
+        commands = data_commands(data)
+        self._last_packet_has_commands = bool(commands)
+        if commands:
+            announce(Failpoint(FailpointKind.REQUEST, _describe(commands)))
+            server.sync_clock()
+            data = with_short_timeouts(data)
+
+        send_unintercepted(packet.connection, data)
+        if self._discards_result:
+            discard_result(packet.connection)
+        _report_to_profiler(packet)
+        return True
+
+
+def send_unintercepted(connection: socket.socket, data: bytes) -> None:
+    """Send all of the data, bypassing this interceptor and the guard."""
+    send_all(connection, data, _socket.socket.send)  # both patch `socket.socket`; this is its base class in C
+
+
+def _describe(commands: list[RedisCommand]) -> str:
+    words = [word[:MAX_FAILPOINT_BYTES] for command in commands for word in command]
+    return b" ".join(words)[:MAX_FAILPOINT_BYTES].decode(errors="replace")
+
+
+def _report_to_profiler(packet: Packet) -> None:
+    """Tell the profiler, if there is one, that the client's ``send`` or ``sendall`` has returned from C.
+
+    Signals and thread switches are injected at such returns. Without the patch, as in a reproducer, this is one.
     """
-
-    server: Endpoint | None = None
-    seen = mmap.mmap(-1, 1)
-    sending: Callable[[bytes], bytes]
-    latest: Any = None
-    loses = False
-    asked = False  # whether it has asked something, and not just greeted the server
+    profiler = sys.getprofile()
+    if callable(profiler):
+        profiler(packet.caller, "c_return", packet.method)
 
 
-def answers(function: Any) -> bool:
-    """Whether the server has a packet, or the client an answer, when this function returns."""
-    hears = function.__name__ in ("recv", "recv_into") and _is_watched(getattr(function, "__self__", None))
-    return Watch.asked and (hears or function in SENDS)
-
-
-def say(line: socket.socket, data: bytes) -> None:
-    """Send all of it, unseen by this module and by the guard."""
-    send_all(line, data, _socket.socket.send)
-
-
-def _is_watched(line: Any) -> bool:
-    try:
-        peer = line.getpeername()
-    except (AttributeError, OSError):  # it is no socket, or not connected
-        return False
-    return bool(Watch.server and isinstance(peer, tuple) and Watch.server.covers(Endpoint(*peer[:2])))
-
-
-def _instead(line: socket.socket, packet: bytes) -> bool:
-    """Whether it has sent this, or something else in its place. What goes to another server is left to the guard."""
-    if not _is_watched(line):
-        return False
-    Watch.latest, Watch.loses, Watch.seen[:1] = line, False, b"\1"
-    say(line, Watch.sending(packet))
-    if Watch.loses:
-        hang_up(line)
-    if callable(profiler := sys.getprofile()):  # to whoever looks for functions in C that return, this is one
-        sends = sys._getframe(1)  # noqa: SLF001 - there is no other way
-        profiler(sends.f_back, "c_return", sends.f_locals["really"])  # type: ignore[arg-type]  # it has a caller
-    return True
-
-
-def _connect(line: socket.socket, address: Any) -> None:
-    """A client that was given ``REDIS_URL`` during the import reaches the server of the current check."""
-    if guard.import_storage and isinstance(address, tuple):
-        storage = guard.redirection(Endpoint(*address[:2]), guard.import_storage.database)
-        if storage and storage.port != address[1]:
-            address = (address[0], storage.port, *address[2:])
-    _really_connect(line, address)
-
-
-_really_connect = socket.socket.connect
-socket.socket.connect = _connect  # type: ignore[method-assign, assignment]
-_always = sending(_instead)
-_always.__enter__()
+def _redirected(address: Any) -> Any:
+    """Send a client that has read ``REDIS_URL`` during the import to the server of the current check."""
+    if guard.import_storage is None or not isinstance(address, tuple):
+        return address
+    host, port, *ipv6_fields = address
+    storage = guard.redirection(Endpoint(host, port), guard.import_storage.database)
+    if storage is None:
+        return address
+    return (host, storage.port, *ipv6_fields)

@@ -129,8 +129,8 @@ def _serve(system: Target, later_s: float, pipe: Connection) -> None:
                 instance.handle()
                 instance.close()
             instance.snapshots[()] = begin = instance.save()
-            if later_s and (sequences := getattr(begin.image, "sequences", ())):  # a server may leave out numbers
-                image = begin.image._replace(sequences=dict.fromkeys(sequences, (1000, True)))
+            if later_s and system.storage.kind:  # a server may leave out numbers
+                image = system.storage.with_shifted_ids(begin.image)
                 instance.snapshots[()] = replace(begin, image=image)
             answered = cache(partial(_answer, instance))
             with contextlib.suppress(EOFError):  # nobody will ask any more

@@ -23,8 +23,8 @@ from collections.abc import Callable
 from typing import Any
 
 from fencepost.program.effects import stub_effects
-from fencepost.program.network import hang_up, sending
-from fencepost.program.resp import commands
+from fencepost.program.resp import data_commands
+from fencepost.program.socket_patch import discard_result, intercept_packets
 
 # ruff: noqa: PLC0415 - a worker pays only for the imports that it needs
 
@@ -199,9 +199,9 @@ def in_asyncpg() -> None:
 
 def in_redis() -> None:
     def statement(_line: socket.socket, data: Any) -> str:
-        found = commands(bytes(data))
+        found = data_commands(bytes(data))
         words = dict.fromkeys(words[0] for words in found) if found[1:] else [word for words in found for word in words]
         return named(b" ".join(words).decode("latin1"))
 
-    watch(socket.socket, "send", statement, hang_up)
-    patches.enter_context(sending(lambda _line, _packet: False))  # it passes whole commands on to ``send``
+    watch(socket.socket, "send", statement, discard_result)
+    patches.enter_context(intercept_packets(lambda _packet: False))  # it passes whole commands on to ``send``

@@ -1,141 +1,124 @@
-"""What happens to a call on Redis, or to a task that waits for a server. A program that shows it brings this along.
+"""Reproducer tools that inject faults into a call on Redis, or into a task that waits for any server.
 
-It happens at the sockets of Python, whatever the client. A pipeline, a transaction and a script are one command each:
-once it is sent, the kernel delivers all of it.
+They work at Python's sockets, whatever the client. A pipeline, a transaction and a script count as one command each:
+once it is sent, the kernel delivers all of it. Commands are numbered from 1.
 """
 
-import contextlib
 import itertools
 import select
 import socket
-import weakref
-from collections.abc import Callable, Iterator
-from functools import partialmethod
+from collections.abc import Callable
 from typing import Any
 
-from fencepost.program import tools
-from fencepost.program.resp import commands, split
-from fencepost.program.tools import Task, cancelled
+from fencepost.program.event_loops import AsyncCall
+from fencepost.program.resp import data_commands
+from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
+from fencepost.program.statements import kill_before_statement, pause_both_calls
+from fencepost.program.tasks import cancelled
 
-
-@contextlib.contextmanager
-def sending(instead: Callable[[socket.socket, bytes], object]) -> Iterator[None]:
-    """Within the context, ``instead(line, packet)`` is asked before each packet: whether it has sent it itself.
-
-    A client sends a large value in several pieces. They are held back until the packet ends with a whole command.
-    """
-    kind: Any = socket.socket
-    originals = send, sendall, sendmsg = kind.send, kind.sendall, kind.sendmsg
-    unfinished = weakref.WeakKeyDictionary[socket.socket, bytes]()
-
-    def sends(line: socket.socket, really: Callable[..., Any], data: Any, *flags: int) -> Any:
-        piece = bytes(data)
-        packet = unfinished.pop(line, b"") + piece
-        found, is_unfinished = split(packet)
-        if is_unfinished:
-            unfinished[line] = packet
-        elif not instead(line, packet):
-            if packet == piece and not found:  # not for Redis
-                return really(line, data, *flags)
-            send_all(line, packet, send)  # a partial send would leave a rest that begins inside a command
-        return len(piece)
-
-    kind.send, kind.sendall = partialmethod(sends, send), partialmethod(sends, sendall)
-    kind.sendmsg = lambda line, parts, *more: sendmsg(line, parts, *more) if more else line.send(b"".join(parts))
-    try:
-        yield
-    finally:
-        kind.send, kind.sendall, kind.sendmsg = originals
-
-
-def send_all(line: socket.socket, data: bytes, send: Callable[[socket.socket, bytes], int]) -> None:
-    """Send all of it, also on a socket that does not block."""
-    while data:
-        try:
-            data = data[send(line, data) :]
-        except BlockingIOError:
-            select.select([], [line], [])
+REDIS_ADDRESS = ("127.0.0.1", 6379)
+RESULT_DELAY_S = 0.05  # how long a task waits for a result to arrive, and how long that is then held back
+LATE_RESULT_DELAY_S = 1  # after the cancellation: long enough for the next call to have sent its command
 
 
 def at_command(call: Callable[[], object], number: int, instead: Callable[[socket.socket, bytes], object]) -> None:
-    """Make the call; ``instead`` is asked before its command of this number to Redis."""
+    """Make the call, and run ``instead(connection, data)`` before its command with this number.
+
+    The command is then sent as usual, unless ``instead`` returns a true value.
+    """
     numbers = itertools.count(1)
-    with sending(lambda line, packet: commands(packet) and next(numbers) == number and instead(line, packet)):
+
+    def hook(packet: Packet) -> bool:
+        if data_commands(packet.data) and next(numbers) == number:
+            return bool(instead(packet.connection, packet.data))
+        return False
+
+    with intercept_packets(hook):
         call()
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
-    """Make the call; before its command of this number to Redis, make the other one."""
-    at_command(call, number, lambda _line, _packet: other() and False)
+    """Make the call, and run ``other`` before its command with this number."""
+
+    def run_other(_connection: socket.socket, _data: bytes) -> None:
+        other()
+
+    at_command(call, number, run_other)
 
 
-killed, both_halfway = tools.using(before_statement)
+def killed(call: Callable[[], object], number: int = 0) -> None:
+    """Make the call in a child process that is killed before its command with this number, or with 0 after the call."""
+    kill_before_statement(before_statement, call, number)
+
+
+def both_halfway(call: Callable[[], object], number: int, other: Callable[[], object], other_number: int) -> None:
+    """Run ``call`` up to its command ``number``, then ``other`` up to ``other_number``, then the rest of each."""
+    pause_both_calls(before_statement, call, number, other, other_number)
 
 
 def without_memory(call: Callable[[], object], number: int) -> None:
-    """Make the call; from its command of this number on, the memory of Redis is full: it removes, but adds nothing."""
-    with socket.create_connection(("127.0.0.1", 6379)) as line:
+    """Make the call. From its command with this number on, Redis is out of memory: it removes, but adds nothing."""
+    with socket.create_connection(REDIS_ADDRESS) as admin:
 
-        def limit(size: int) -> None:
-            line.sendall(b"CONFIG SET maxmemory %d\r\n" % size)
-            line.recv(99)
+        def set_memory_limit(size: int) -> None:
+            admin.sendall(b"CONFIG SET maxmemory %d\r\n" % size)  # not RESP, so it does not count as a command
+            admin.recv(1024)
 
         try:
-            before_statement(call, number, lambda: limit(1))
+            before_statement(call, number, lambda: set_memory_limit(1))
         finally:
-            limit(0)
+            set_memory_limit(0)  # no limit
 
 
-while_written, while_read = without_memory, None  # no reader is in the way
+# Redis has no locks. A full memory is what makes writes fail, and a reader is never in the way.
+while_written = without_memory
+while_read = None
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:
-    """Make the call; before its command of this number, the connection to Redis breaks."""
-    at_command(call, number, lambda line, _packet: line.shutdown(socket.SHUT_RDWR))
+    """Make the call, and break the connection to Redis before its command with this number."""
+    at_command(call, number, lambda connection, _data: connection.shutdown(socket.SHUT_RDWR))
 
 
 def unanswered(call: Callable[[], object], number: int) -> None:
-    """Make the call; Redis gets its command of this number, but the connection breaks before the answer comes."""
+    """Make the call. Redis runs its command with this number, but the connection breaks before the result arrives."""
 
-    def sends(line: socket.socket, packet: bytes) -> bool:
-        line.sendall(packet)
-        hang_up(line)
+    def send_and_discard_result(connection: socket.socket, data: bytes) -> bool:
+        connection.sendall(data)
+        discard_result(connection)
         return True
 
-    at_command(call, number, sends)
+    at_command(call, number, send_and_discard_result)
 
 
-def hang_up(line: socket.socket) -> None:
-    """Once the answer has come, which nobody gets."""
-    if select.select([line], [], [], 5)[0]:  # a command may wait for ever
-        line.recv(2**20)
-    line.shutdown(socket.SHUT_RDWR)
+async def cancelled_unanswered(call: AsyncCall, *moments: int, **options: Any) -> int:
+    """Cancel the call at these moments, as ``cancelled`` does, and deliver the result that it was waiting for late."""
+    import asyncio  # noqa: PLC0415 - importing it is slow, and few reproducers need it
 
+    loop = asyncio.get_running_loop()
+    paused: list[asyncio.ReadTransport] = []
+    timers: list[asyncio.TimerHandle] = []
 
-async def cancelled_unanswered(call: Task, *moments: int, **options: Any) -> int:
-    """As ``cancelled``, but the answer for which the task waits comes late."""
-    import asyncio  # noqa: PLC0415 - it takes long, and few need it
+    def resume() -> None:
+        for transport in paused:
+            transport.resume_reading()
 
-    loop: Any = asyncio.get_running_loop()
-    lines, timers = list[Any](), list[Any]()
+    async def hold_back_results() -> None:
+        # asyncio has no public way to list the transports of a loop, and uvloop has none at all.
+        transports = dict(getattr(loop, "_transports", {}))
+        readable, _, _ = select.select(list(transports), [], [], RESULT_DELAY_S)
+        for descriptor in readable:
+            paused.append(transports[descriptor])
+            transports[descriptor].pause_reading()
+        timers.append(loop.call_later(RESULT_DELAY_S, resume))  # the call may survive, and still need its result
 
-    def go_on() -> None:
-        for line in lines:
-            line.resume_reading()
-
-    async def hold_back() -> None:
-        transports = dict(getattr(loop, "_transports", {}))  # that of uvloop has none
-        for number in select.select([*transports], [], [], 0.05)[0]:  # here it has come
-            lines.append(transports[number])
-            transports[number].pause_reading()
-        timers.append(loop.call_later(0.05, go_on))
-
-    async def made() -> None:
+    async def call_and_resume_late() -> None:
         try:
             await call()
         finally:
             for timer in timers:
                 timer.cancel()
-            loop.call_later(1, go_on)
+            loop.call_later(LATE_RESULT_DELAY_S, resume)
 
-    return await cancelled(made, *moments, **options | {"other": hold_back})
+    options["other"] = hold_back_results
+    return await cancelled(call_and_resume_late, *moments, **options)

@@ -1,114 +1,127 @@
-"""What happens to a call on PostgreSQL, with psycopg or asyncpg. A program that shows it brings this along."""
+"""Reproducer tools that inject faults into a call on PostgreSQL, with psycopg or asyncpg.
+
+Statements are numbered from 1.
+"""
 
 import contextlib
 import ctypes
-import functools
-import gc
 import itertools
 import os
 import socket
 import struct
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import psycopg
 
-from fencepost.program import tools
+from fencepost.program.asyncpg_patch import AsyncpgRequest, asyncpg_socket, intercept_asyncpg
+from fencepost.program.psycopg_patch import PsycopgRequest, intercept_psycopg
+from fencepost.program.statements import kill_before_statement, pause_both_calls
 
-URL = "postgresql:///queue"
-SO_ATTACH_FILTER = 26  # see socket(7)
-BPF_RETURN = 6  # the instruction that says how many bytes of a packet to keep
-ASYNCPG = "prepare", "query", "bind", "bind_execute", "bind_execute_many", "execute"
-"""The methods by which it sends a statement."""
-
-
-def counts(con: Any, method: str, *, early: bool) -> bool:
-    """A statement counts once: as it is run, or ``early``, as it is prepared, which takes its locks already."""
-    prepared, con.prepares = getattr(con, "prepares", False), method == "prepare"
-    return not (prepared if early else con.prepares)
+POSTGRES_URL = "postgresql:///queue"
+SERVER_FINISHES_S = 0.2  # the server may still be running a statement whose client has gone
+SO_ATTACH_FILTER = 26  # see socket(7); Python does not define it
+BPF_RETURN = 6  # the instruction of a socket filter that says how many bytes of a packet to keep
 
 
-def at_statement(call: Callable[[], object], number: int, action: Any, *, early: bool = False) -> None:
-    """Make the call; before its statement of this number, the action gets the connection."""
-    numbers, asyncpg = itertools.count(1), sys.modules.get("asyncpg.protocol")
-    methods = [(asyncpg.Protocol, name) for name in ASYNCPG if asyncpg]
+def at_statement(
+    call: Callable[[], object], number: int, action: Callable[[Any], object], *, early: bool = False
+) -> None:
+    """Make the call, and run ``action(connection)`` before its statement with this number.
 
-    def asks(con: Any, name: str, really: Any, /, *arguments: Any, **options: Any) -> Any:
-        if counts(con, name, early=early) and next(numbers) == number:
-            action(con)
-        return really(con, *arguments, **options)
+    The connection is anything with a ``fileno()``. With ``early``, the action runs before asyncpg prepares the
+    statement, not just before it runs it.
+    """
+    numbers = itertools.count(1)
+
+    @contextlib.contextmanager
+    def psycopg_hook(request: PsycopgRequest) -> Iterator[None]:
+        if next(numbers) == number:
+            action(request.connection)
+        yield
+
+    @contextlib.contextmanager
+    def asyncpg_hook(request: AsyncpgRequest) -> Iterator[None]:
+        if request.is_statement(at_prepare=early) and next(numbers) == number:
+            action(asyncpg_socket(request.protocol))
+        yield
 
     with contextlib.ExitStack() as stack:
-        for kind, name in (*methods, (psycopg.Connection, "wait"), (psycopg.AsyncConnection, "wait")):
-            stack.callback(setattr, kind, name, getattr(kind, name))
-            setattr(kind, name, functools.partialmethod(asks, name, getattr(kind, name)))
-        stack.callback(time.sleep, 0.2)  # the server may still be at work
+        stack.enter_context(intercept_psycopg(psycopg_hook))
+        if "asyncpg.protocol" in sys.modules:
+            stack.enter_context(intercept_asyncpg(asyncpg_hook))
+        stack.callback(time.sleep, SERVER_FINISHES_S)
         call()
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
-    """Make the call; before its statement of this number, make the other one."""
-    at_statement(call, number, lambda _con: other(), early=True)
+    """Make the call, and run ``other`` before its statement with this number."""
+    at_statement(call, number, lambda _connection: other(), early=True)
 
 
-killed, both_halfway = tools.using(before_statement)
+def killed(call: Callable[[], object], number: int = 0) -> None:
+    """Make the call in a child process that is killed before its statement with this number, or with 0 afterwards."""
+    kill_before_statement(before_statement, call, number)
+
+
+def both_halfway(call: Callable[[], object], number: int, other: Callable[[], object], other_number: int) -> None:
+    """Run ``call`` up to its statement ``number``, then ``other`` up to ``other_number``, then the rest of each."""
+    pause_both_calls(before_statement, call, number, other, other_number)
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:
-    """Make the call; before its statement of this number, the connection breaks."""
-    at_statement(call, number, shut)
+    """Make the call, and break the connection before its statement with this number."""
+    at_statement(call, number, break_connection)
 
 
 def unanswered(call: Callable[[], object], number: int) -> None:
-    """Make the call; the server gets its statement of this number, but the connection breaks before the answer."""
-    at_statement(call, number, deafen)
+    """Make the call. The server runs its statement with this number, but the result never arrives."""
+    at_statement(call, number, stop_receiving)
 
 
-def shut(con: Any) -> None:
-    with socket.socket(fileno=os.dup(socket_of(con).fileno())) as line:
-        line.shutdown(socket.SHUT_RDWR)
+def break_connection(connection: Any) -> None:
+    """Shut down the socket below a connection, without telling its driver."""
+    with socket.socket(fileno=os.dup(connection.fileno())) as duplicate:
+        duplicate.shutdown(socket.SHUT_RDWR)
 
 
-def deafen(con: Any) -> None:
-    """The connection can still send, but receives nothing more."""
-    with socket.socket(fileno=os.dup(socket_of(con).fileno())) as line:
-        if line.family != socket.AF_UNIX:  # TCP still delivers what arrives after the shutdown, so a filter drops it
-            drop_all = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))
-            line.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(drop_all)))
-        line.shutdown(socket.SHUT_RD)
-
-
-def socket_of(con: Any) -> Any:
-    """Something with a ``fileno``. asyncpg has no name for its transport."""
-    transports = (each for each in gc.get_referents(con) if hasattr(each, "get_extra_info"))
-    return next((each.get_extra_info("socket") for each in transports), con)
+def stop_receiving(connection: Any) -> None:
+    """Let the socket below a connection still send, but receive nothing more."""
+    with socket.socket(fileno=os.dup(connection.fileno())) as duplicate:
+        if duplicate.family != socket.AF_UNIX:
+            # TCP still delivers what arrives after the shutdown, so a filter of one instruction drops every packet.
+            keep_nothing = ctypes.create_string_buffer(struct.pack("HBBI", BPF_RETURN, 0, 0, 0))  # struct sock_filter
+            filter_program = struct.pack("HP", 1, ctypes.addressof(keep_nothing))  # struct sock_fprog
+            duplicate.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, filter_program)
+        duplicate.shutdown(socket.SHUT_RD)
 
 
 def while_read(mode: str = "ACCESS SHARE") -> psycopg.Connection[Any]:
-    """Somebody else has this lock on all tables, until the end of the context that is returned."""
-    lock(con := psycopg.connect(URL), f"{mode} MODE")
-    return con
+    """Let another client hold this lock on all tables, until the end of the context that is returned."""
+    connection = psycopg.connect(POSTGRES_URL)
+    lock_all_tables(connection, f"{mode} MODE")
+    return connection
 
 
 def while_written(call: Callable[[], object], number: int) -> None:
-    """Make the call; from its statement of this number on, somebody else has locked all tables."""
+    """Make the call. From its statement with this number on, another client holds a write lock on all tables."""
     with contextlib.ExitStack() as stack:
         before_statement(call, number, lambda: stack.enter_context(while_read("EXCLUSIVE")))
 
 
-def relations(con: psycopg.Connection[Any], kind: str) -> list[str]:
-    """The quoted names of all tables (``r``), sequences (``S``) or materialized views (``m``)."""
-    found = con.execute(
+def relation_names(connection: psycopg.Connection[Any], relkind: str) -> list[str]:
+    """Return the quoted names of the user's tables (``r``), sequences (``S``) or materialized views (``m``)."""
+    rows = connection.execute(  # PostgreSQL's own objects have OIDs below 16384
         """SELECT format('%%I.%%I', nspname, relname) FROM pg_class JOIN pg_namespace ON relnamespace = pg_namespace.oid
         WHERE pg_class.oid >= 16384 AND relkind = %s AND relpersistence <> 't' AND relispopulated ORDER BY 1""",
-        [kind],
+        [relkind],
     )
-    return [name for (name,) in found]
+    return [name for (name,) in rows]
 
 
-def lock(con: psycopg.Connection[Any], mode: str) -> None:
+def lock_all_tables(connection: psycopg.Connection[Any], mode: str) -> None:
     """Lock all tables until the transaction ends."""
-    if tables := relations(con, "r"):
-        con.execute(f"LOCK {', '.join(tables)} IN {mode}")
+    if tables := relation_names(connection, "r"):
+        connection.execute(f"LOCK {', '.join(tables)} IN {mode}")

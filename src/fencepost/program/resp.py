@@ -1,32 +1,35 @@
-"""Reads and writes the commands that a client sends to Redis (RESP). A reproducer brings this along."""
+"""Parses and encodes the commands that a client sends to Redis, in the RESP protocol."""
 
 import re
 from collections.abc import Sequence
 
-GREETINGS = (b"AUTH", b"CLIENT", b"COMMAND", b"HELLO", b"INFO", b"PING", b"SELECT")
-"""What a client says by itself: nobody can tell whether it was said."""
-ARRAY = re.compile(rb"\*([1-9]\d*)\r\n")
-BULK = re.compile(rb"\$(\d+)\r\n")
-PART_OF_A_HEADER = re.compile(rb"([*$]\d*\r?)?")
+HANDSHAKE_COMMANDS = (b"AUTH", b"CLIENT", b"COMMAND", b"HELLO", b"INFO", b"PING", b"SELECT")
+"""Clients send these on their own, and they change no data. They do not count as statements."""
+ARRAY_HEADER = re.compile(rb"\*([1-9]\d*)\r\n")
+BULK_HEADER = re.compile(rb"\$(\d+)\r\n")
+PARTIAL_HEADER = re.compile(rb"([*$]\d*\r?)?")
+
+RedisCommand = list[bytes]
+"""The name of a command, followed by its arguments."""
 
 
-def split(packet: bytes) -> tuple[list[list[bytes]], bool]:
-    """Return the commands of a packet, and whether it ends inside a further one. Anything but RESP holds no commands.
+def split_commands(packet: bytes) -> tuple[list[RedisCommand], bool]:
+    """Return the commands of a packet, and whether it ends inside a further one. Anything but RESP has no commands.
 
-    Only the lengths say where a word ends: a value may hold line breaks, or look like a command.
+    Only the lengths say where a word ends: a value may contain line breaks, or look like a command.
     """
-    found: list[list[bytes]] = []
+    found: list[RedisCommand] = []
     position = 0
     while position < len(packet):
-        array = ARRAY.match(packet, position)
+        array = ARRAY_HEADER.match(packet, position)
         if not array:
-            return _stopped_at(packet, position, found)
+            return _without_header_at(packet, position, found)
         words = []
         position = array.end()
         for _ in range(int(array[1])):
-            bulk = BULK.match(packet, position)
+            bulk = BULK_HEADER.match(packet, position)
             if not bulk:
-                return _stopped_at(packet, position, found)
+                return _without_header_at(packet, position, found)
             end = bulk.end() + int(bulk[1])
             words.append(packet[bulk.end() : end])
             position = end + len(b"\r\n")
@@ -36,18 +39,25 @@ def split(packet: bytes) -> tuple[list[list[bytes]], bool]:
     return found, False
 
 
-def _stopped_at(packet: bytes, position: int, found: list[list[bytes]]) -> tuple[list[list[bytes]], bool]:
-    if packet.startswith(b"*") and PART_OF_A_HEADER.fullmatch(packet, position):
+def _without_header_at(packet: bytes, position: int, found: list[RedisCommand]) -> tuple[list[RedisCommand], bool]:
+    """Finish ``split_commands`` where a header is missing: the packet is either cut off there, or not RESP at all."""
+    if packet.startswith(b"*") and PARTIAL_HEADER.fullmatch(packet, position):
         return found, True
     return [], False
 
 
-def commands(packet: bytes) -> list[list[bytes]]:
-    """Return the commands of a packet, without greetings."""
-    return [words for words in split(packet)[0] if words[0].upper() not in GREETINGS]
+def data_commands(packet: bytes) -> list[RedisCommand]:
+    """Return the commands of a packet, without those of the handshake."""
+    found, _ = split_commands(packet)
+    return [command for command in found if command[0].upper() not in HANDSHAKE_COMMANDS]
 
 
-def packed(command: Sequence[object]) -> bytes:
-    """A command as it is sent."""
-    words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+def encode_commands(*commands: Sequence[object]) -> bytes:
+    """Encode commands as one packet. A word that is not ``bytes`` is converted with ``str``."""
+    parts = []
+    for command in commands:
+        parts.append(b"*%d\r\n" % len(command))
+        for word in command:
+            encoded = word if isinstance(word, bytes) else str(word).encode()
+            parts.append(b"$%d\r\n%s\r\n" % (len(encoded), encoded))
+    return b"".join(parts)

@@ -16,7 +16,6 @@ from fencepost.exercises.contract import read
 from fencepost.guard import environment
 from fencepost.guard.addresses import ServerKind
 from fencepost.guard.callers import raising_line
-from fencepost.guard.imports import when_imported
 from fencepost.guard.rules import guard
 from fencepost.model.base import Model
 from fencepost.program.effects import stub_effects
@@ -109,14 +108,13 @@ def _exercise_of(source: Source) -> str:
 def _storage(kind: ServerKind | None) -> Any:
     """Each module patches its drivers as it is imported, so only the one that is needed is."""
     if kind is ServerKind.REDIS:
-        return import_module("fencepost.storage.redis").Redis()
+        return import_module("fencepost.storage.redis_server").old_storage()
     if kind is ServerKind.POSTGRES:
         try:
-            postgres = import_module("fencepost.storage.postgres")
+            postgres = import_module("fencepost.storage.postgres_server")
         except ImportError as error:
             raise ConfigError(f"PostgreSQL needs the extra: pip install 'fencepost[postgres]' ({error})") from None
-        when_imported("asyncpg", lambda _: import_module("fencepost.drivers.asyncpg"))
-        return postgres.Postgres()
+        return postgres.old_storage()
     return Files()
 
 

@@ -5,21 +5,22 @@ error, the call must have been made whole or not at all. One that was answered m
 """
 
 import itertools
-from collections.abc import Callable
 from contextlib import suppress
 
 from fencepost.engine.context import Explored, Work, by_operation
 from fencepost.engine.instance import Instance
 from fencepost.engine.trial import Trial
-from fencepost.failpoints import replaced, watched
+from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.model.base import Operation
 from fencepost.model.explore import Scenario
+from fencepost.patching import patched
 from fencepost.program.network import disconnected, unanswered
 from fencepost.reproducer.render import Cut
+from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
 from fencepost.storage.files import Files
-from fencepost.storage.own_server import Asked
 from fencepost.techniques import atomicity
 from fencepost.text import shorten
+from fencepost.transitional import instruments
 
 SCENES = 6
 """So many situations. In the first that changes something, the server dies as well."""
@@ -40,15 +41,21 @@ def server(work: Work) -> None:
 
 def in_scene(work: Work, scene: Scenario, *, dies: bool = False) -> None:
     storage = work.explored.system.storage
-    for what, event in (storage.faults | ({"the server dies": storage.die} if dies else {})).items():
+
+    def crash() -> bool:
+        storage.crash()
+        return True
+
+    faults = list(storage.connection_faults)
+    if dies:
+        faults.append(ConnectionFault(ConnectionFaultKind.SESSION_ENDED, "the server dies", crash))
+    for fault in faults:
         for number in itertools.count():
-            if not _happens(work, work.instance, scene, number, what, event):
+            if not _happens(work, work.instance, scene, number, fault):
                 break
 
 
-def _happens(
-    work: Work, instance: Instance, scene: Scenario, number: int, what: str, event: Callable[[], object]
-) -> bool:
+def _happens(work: Work, instance: Instance, scene: Scenario, number: int, fault: ConnectionFault) -> bool:
     """Let it happen before the call's statement of this number. If there are not so many: after the call, and False.
 
     It happens to the connection that the call has used last, which may be closed after the call.
@@ -56,20 +63,18 @@ def _happens(
     storage = instance.system.storage
     trial, places = Trial(instance, scene), list[str]()
     instance.handle()
-    may_be_closed = suppress(*storage.closed_errors if what in storage.faults else ())
 
     def inject() -> None:
-        with may_be_closed:
-            event()
+        if fault.inject():
             work.count(scene.call, "broken calls", inside=number < len(places))
 
-    def happen(place: str) -> None:
-        if isinstance(place, Asked):
-            places.append(place)
+    def happen(failpoint: Failpoint) -> None:
+        if failpoint.kind is FailpointKind.REQUEST:
+            places.append(failpoint.text)
             if len(places) == number + 1:
                 inject()
 
-    with watched(happen), replaced(Asked, "early", value=False):
+    with on_failpoint(happen), patched(instruments, "counts_prepares", value=False):
         reply = instance.call(scene.call)
     if len(places) <= number:
         inject()
@@ -79,8 +84,8 @@ def _happens(
     storage.recover()
     storage.settle(instance.folder)
     where = f"before {shorten(places[number], 60)}" if number < len(places) else "after this call"
-    tool = unanswered if "answer" in what else disconnected
+    tool = unanswered if fault.kind is ConnectionFaultKind.RESPONSE_LOST else disconnected
     cut = Cut(tool, number + 1, Operation(scene.call, reply)) if number < len(places) else None
-    atomicity.judge_disturbed(trial, scene, reply, f"{what} {where}:", cut)
+    atomicity.judge_disturbed(trial, scene, reply, f"{fault.description} {where}:", cut)
     trial.go_on(handles=(0,))
     return number < len(places)

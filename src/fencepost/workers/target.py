@@ -14,8 +14,8 @@ from fencepost.errors import ConfigError
 from fencepost.guard.environment import URL_VARIABLES
 from fencepost.guard.rules import guard
 from fencepost.model.base import Model
-from fencepost.program import deployment, effects, inside, network, resp
-from fencepost.reproducer.dependencies import brought
+from fencepost.program import deployment, effects, inside
+from fencepost.reproducer.standalone import runtime_source
 from fencepost.target.options import Options
 
 PROMISES = {"at least once": (1, math.inf), "at most once": (0, 1), "exactly once": (1, 1)}
@@ -119,5 +119,5 @@ class Jobs(Model):
         main = SCRIPT.format(name, words, *more, drivers=self.drivers, jobs=jobs, steps=lines).splitlines()
         server = f", and {URL_VARIABLES[self.storage.kind]} of an empty database" if self.storage.kind else ""
         head = [f"# Save this as a file. It needs the packages psutil and time-machine{server}.", "import tempfile"]
-        tools = brought([effects, resp, network, inside, deployment], [*main, "call, did"])
+        tools = runtime_source([effects, inside, deployment], [*main, "call, did"])
         return [*head, *tools, *f"FILE = {file}".splitlines(), *main]

@@ -1,4 +1,4 @@
--- What somebody has made in a database, a line each. PostgreSQL's own objects have numbers below 16384.
+-- Describes the objects that were created in a database, one line each. PostgreSQL's own have OIDs below 16384.
 SELECT coalesce(array_agg(line ORDER BY line COLLATE "C"), '{}') FROM (
     SELECT concat_ws(' ', 'schema', nspname) AS line FROM pg_namespace WHERE oid >= 16384
     UNION ALL SELECT concat_ws(' ', relkind, oid::regclass, relpersistence, CASE

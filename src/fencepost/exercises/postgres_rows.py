@@ -1,0 +1,79 @@
+"""Reads and writes the rows of an exercise's tables in PostgreSQL, behind the back of the solution."""
+
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any, Self
+
+import psycopg
+
+from fencepost.storage.postgres import Postgres
+from fencepost.storage.postgres.server import AdminConnection
+
+# ruff: noqa: S608 - the names of tables and columns come from the exercise
+
+Row = Sequence[object]
+
+
+class RowsUnavailable(Exception):
+    """The tables cannot be read or written: they are locked, or differ from those of the exercise."""
+
+
+class PostgresRows:
+    """A connection that stays open, to read and write many states with one round trip each.
+
+    ``columns`` has the names of the columns of each table. The first is a serial primary key.
+    """
+
+    def __init__(self, storage: Postgres, url: str, columns: Mapping[str, Sequence[str]]) -> None:
+        self._storage = storage
+        self._columns = columns
+        # Only with parameters that are bound by the client can one message hold several statements.
+        self._connection = AdminConnection.connect(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
+        self._select_all = "SELECT " + ", ".join(_rows_as_json(table, names) for table, names in columns.items())
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._connection.close()
+
+    def read(self) -> list[list[Row]]:
+        """Return the rows of each table, ordered by the primary key."""
+        (tables,) = self._execute(self._select_all).fetchall()
+        return [[tuple(row) for row in rows] for rows in tables]
+
+    def write(self, tables: Sequence[Sequence[Row]]) -> None:
+        """Replace the rows of each table, and let its sequence continue after the last of them."""
+        self._storage.databases.require_ours(self._connection, self._connection.info.dbname)
+        statements = ["BEGIN"]
+        parameters = []
+        for (table, names), rows in zip(self._columns.items(), tables, strict=True):
+            statements += _replace_rows(table, names)
+            parameters.append(json.dumps([dict(zip(names, row, strict=True)) for row in rows]))
+        statements.append("COMMIT")
+        self._execute("; ".join(statements), parameters)
+
+    def _execute(self, statement: str, parameters: Sequence[object] = ()) -> psycopg.Cursor[Any]:
+        try:
+            return self._connection.execute(statement, parameters)
+        except psycopg.Error as error:
+            raise RowsUnavailable(str(error)) from error
+
+
+def _rows_as_json(table: str, names: Sequence[str]) -> str:
+    """Return an SQL expression for the rows of a table as a JSON array of arrays."""
+    columns = ", ".join(names)
+    ordered_rows = f"SELECT {columns} FROM {table} ORDER BY 1"
+    return f"(SELECT coalesce(json_agg(json_build_array({columns})), '[]') FROM ({ordered_rows}) AS row)"
+
+
+def _replace_rows(table: str, names: Sequence[str]) -> list[str]:
+    """Return the statements that replace the rows of a table with those in one parameter, a JSON array of objects."""
+    columns = ", ".join(names)
+    key = names[0]
+    last_key = f"(SELECT coalesce(max({key}), 0) FROM {table})"
+    return [
+        f"DELETE FROM {table}",
+        f"INSERT INTO {table} ({columns}) SELECT {columns} FROM json_populate_recordset(NULL::{table}, %s)",
+        f"SELECT setval(pg_get_serial_sequence('{table}', '{key}'), {last_key} + 1, false)",
+    ]

@@ -1,0 +1,61 @@
+"""How Fencepost itself connects to a PostgreSQL server, whoever has started it."""
+
+import inspect
+import secrets
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+import psycopg
+
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerURL
+from fencepost.guard.rules import guard
+from fencepost.storage.server_process import connect_when_ready
+
+MAINTENANCE_DATABASE = "postgres"
+
+
+class AdminConnection(psycopg.Connection[Any]):
+    """A connection of Fencepost's own. Its statements are not failpoints, and do not move any clock."""
+
+    # The interceptor patches the base class, and may have done so already.
+    wait = inspect.unwrap(psycopg.Connection.wait)
+
+
+class PostgresServer:
+    """A server at ``url``. The database in that URL is never used."""
+
+    def __init__(self, url: ServerURL, connection_options: Mapping[str, str] | None = None) -> None:
+        self.url = url
+        self.run_name = f"fencepost_{secrets.token_hex(4)}"
+        """The application name of this run's own sessions, and the prefix of all databases that it creates."""
+        self._connection_options = connection_options or {}
+
+    def connect(self, database: str = MAINTENANCE_DATABASE) -> AdminConnection:
+        """Open a connection in autocommit mode."""
+        url = replace(self.url, database=database)
+        options: dict[str, Any] = {"autocommit": True, "application_name": self.run_name, **self._connection_options}
+        with guard.trusted():
+            return AdminConnection.connect(url.text, **options)
+
+    def connect_when_ready(self) -> AdminConnection:
+        """Open a connection as soon as the server accepts one. Raise ``ConfigError`` if it never will."""
+
+        def connect() -> AdminConnection:
+            try:
+                return self.connect()
+            except psycopg.Error as error:
+                if self._is_temporary(error):
+                    raise
+                raise ConfigError(f"cannot connect to PostgreSQL at {self.url.endpoint}: {error}") from None
+
+        return connect_when_ready(connect, (psycopg.OperationalError,))
+
+    def wait_until_available(self) -> None:
+        """Wait until the server accepts connections. Raise ``ConfigError`` if it never will."""
+        self.connect_when_ready().close()
+
+    def _is_temporary(self, error: psycopg.Error) -> bool:
+        """Return whether a connection that has failed with this error may succeed later."""
+        return isinstance(error, psycopg.OperationalError)

@@ -1,0 +1,91 @@
+"""Reads and writes the content of a PostgreSQL database."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import NamedTuple
+
+from fencepost.program.postgres import relation_names
+from fencepost.storage.base import require_small
+from fencepost.storage.postgres.server import AdminConnection
+
+# ruff: noqa: S608 - `relation_names` returns quoted names
+
+SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
+
+EXPECT_ONE_ROW = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
+"""Sets the planner's statistics as ANALYZE would if each of the user's tables had one row."""
+
+Schema = tuple[str, ...]
+"""A description of everything in a database except the rows of its tables and the positions of its sequences.
+
+It serves only for comparison. A schema is restored by copying a database that has it.
+"""
+
+
+class SequencePosition(NamedTuple):
+    """The arguments of ``setval``."""
+
+    last_value: int
+    is_called: bool
+
+
+@dataclass(frozen=True)
+class PostgresSnapshot:
+    """All that a database holds. The default is an empty database."""
+
+    schema: Schema = ()
+    tables: Mapping[str, bytes] = field(default_factory=dict)
+    """By the quoted name of a table, its rows in the text format of COPY."""
+    sequences: Mapping[str, SequencePosition] = field(default_factory=dict)
+
+
+def read_schema(connection: AdminConnection) -> Schema:
+    """Describe the objects in the database."""
+    ((lines,),) = connection.execute(SCHEMA_QUERY).fetchall()
+    # The rows of a materialized view (relkind "m") cannot be written directly, so they count as part of the schema.
+    if any(line.startswith("m ") for line in lines):
+        for view in relation_names(connection, "m"):
+            lines.append(str(connection.execute(f"TABLE {view}").fetchall()))
+    return tuple(lines)
+
+
+def read_snapshot(connection: AdminConnection, schema: Schema) -> PostgresSnapshot:
+    """Read the rows and sequences of a database that has this schema. Raise ``ConfigError`` if it is too large."""
+    tables = {}
+    for table in relation_names(connection, "r"):
+        with connection.cursor().copy(f"COPY {table} TO STDOUT") as copy:
+            tables[table] = b"".join(bytes(block) for block in copy)
+    require_small(sum(len(rows) for rows in tables.values()))
+
+    sequences = {}
+    for sequence in relation_names(connection, "S"):
+        (position,) = connection.execute(f"SELECT last_value, is_called FROM {sequence}").fetchall()
+        sequences[sequence] = SequencePosition(*position)
+    return PostgresSnapshot(schema, tables, sequences)
+
+
+def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, expect_one_row: bool) -> None:
+    """Replace the rows and sequences of a database that already has the snapshot's schema."""
+    with connection.transaction():
+        connection.execute("SET LOCAL session_replication_role = replica")  # disables triggers and foreign keys
+        for table, rows in snapshot.tables.items():
+            connection.execute(f"DELETE FROM ONLY {table}")
+            if rows:
+                with connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
+                    copy.write(rows)
+        if expect_one_row:
+            connection.execute(EXPECT_ONE_ROW)
+        for sequence, position in snapshot.sequences.items():
+            connection.execute("SELECT setval(%s::regclass, %s, %s)", (sequence, *position))
+
+
+def read_rows_as_text(connection: AdminConnection) -> set[tuple[str, str]]:
+    """Return every row as the name of its table and its text."""
+    rows = set()
+    for table in relation_names(connection, "r"):
+        for (text,) in connection.execute(
+            f"SELECT _::text FROM {table} _"
+        ):  # an alias that no column is likely to have
+            rows.add((table, text))
+    return rows

@@ -1,0 +1,293 @@
+"""The implementation of ``ServerStorage`` for PostgreSQL."""
+
+import contextlib
+import os
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import psycopg
+from psycopg import sql
+
+from fencepost.drivers.asyncpg import AsyncpgInterceptor
+from fencepost.drivers.base import Interceptor
+from fencepost.drivers.instruments import Instruments
+from fencepost.drivers.postgres import StatementMonitor
+from fencepost.drivers.psycopg import PsycopgInterceptor
+from fencepost.drivers.server_clock import ServerClock
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerKind, ServerURL
+from fencepost.guard.rules import guard
+from fencepost.model.base import LOCKED
+from fencepost.program import postgres as reproducer_tools
+from fencepost.program.moments import PSYCOPG_WAIT
+from fencepost.program.postgres import POSTGRES_URL, lock_all_tables, relation_names
+from fencepost.storage.base import Dialect, LockUnavailable
+from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
+from fencepost.storage.postgres.external_server import ExternalPostgresServer
+from fencepost.storage.postgres.faults import connection_faults
+from fencepost.storage.postgres.own_server import OwnPostgresServer
+from fencepost.storage.postgres.server import AdminConnection, PostgresServer
+from fencepost.storage.postgres.snapshots import (
+    EXPECT_ONE_ROW,
+    PostgresSnapshot,
+    Schema,
+    SequencePosition,
+    read_rows_as_text,
+    read_schema,
+    read_snapshot,
+    write_snapshot,
+)
+from fencepost.storage.resources import Resources
+from fencepost.storage.scratch import scratch_directory
+
+NO_LOCK_TIMEOUT = 0
+SHORTEST_LOCK_TIMEOUT_MS = 5  # stands in for "do not wait", which `lock_timeout` cannot express
+BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first statement
+POLL_INTERVAL_S = 0.001
+SHIFTED_SEQUENCE = SequencePosition(1000, is_called=True)  # beyond the ids that any scenario generates
+
+# The sessions of all other clients in the database that is given as a parameter.
+_OTHER_SESSIONS = (
+    "FROM pg_stat_activity WHERE datname = %s AND pid <> pg_backend_pid() AND backend_type = 'client backend'"
+)
+_BUSY_SESSIONS = f"{_OTHER_SESSIONS} AND state <> 'idle'"
+
+
+class Postgres:
+    """Keeps the state in a database on the server at ``url``, or on a temporary server if that is None.
+
+    See ``Storage`` and ``ServerStorage`` for the contract of each method.
+    """
+
+    kind = ServerKind.POSTGRES
+    drivers = ("psycopg", "asyncpg")
+
+    def __init__(self, instruments: Instruments, resources: Resources, url: ServerURL | None) -> None:
+        self._instruments = instruments
+        self._own_server: OwnPostgresServer | None = None
+        self._server: PostgresServer
+        self._clock: ServerClock | None = None
+        if url is None:
+            self._own_server = _start_server(instruments, resources)
+            self._server = self._own_server
+            self._clock = self._own_server.clock
+        else:
+            self._server = ExternalPostgresServer(url)
+        self.databases = Databases(self._server)
+        if not self.is_ours:
+            resources.callback(self.databases.drop_all)
+        resources.callback(self._disconnect)
+
+        self._monitor = StatementMonitor(instruments.clock, self._clock)
+        self.connection_faults = connection_faults(self._monitor, self._server)
+        self._initial_state = PostgresSnapshot()
+        self._templates: dict[Schema, str] = {}  # for each schema that a snapshot has, a database to copy it from
+        self._expects_one_row = False  # whether the planner expects one row in each table, or many
+        self._lock_timeout_ms = NO_LOCK_TIMEOUT  # the setting of the current database
+        self._connections: dict[int, AdminConnection] = {}  # by process id, as a fork cannot share its parent's
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether Fencepost has started the server."""
+        return self._own_server is not None
+
+    def interceptors(self) -> Sequence[Interceptor]:
+        """Return the interceptors of psycopg and asyncpg."""
+        return [PsycopgInterceptor(self._monitor), AsyncpgInterceptor(self._instruments, self._monitor)]
+
+    def address(self, directory: Path) -> str:
+        """Return the URL of the directory's database."""
+        return self._url(directory).text
+
+    def dialect(self) -> Dialect:
+        """Return the dialect, with a line that repeats the planner's statistics if they were changed."""
+        setup_lines: tuple[str, ...] = ()
+        if self._expects_one_row:
+            setup_lines = (f"psycopg.connect({POSTGRES_URL!r}, autocommit=True).execute({EXPECT_ONE_ROW!r})",)
+        return Dialect(POSTGRES_URL, reproducer_tools, LOCKED.error, setup_lines)
+
+    # State
+
+    def snapshot(self, directory: Path) -> PostgresSnapshot:
+        """Read the database. If its schema is new, also keep a copy of it as a template."""
+        self.wait_until_idle(directory)
+        schema = read_schema(self._connection(directory))
+        if schema not in self._templates:
+            self._disconnect()  # a database cannot be copied while it has sessions
+            name = self.databases.name_for(directory)
+            self._templates[schema] = f"{name}_{len(self._templates)}"
+            self.databases.create(self._templates[schema], template=name)
+        return read_snapshot(self._connection(directory), schema)
+
+    def restore(self, directory: Path, snapshot: PostgresSnapshot | None, *, in_use: bool = False) -> None:
+        """Rewrite the rows. Only if the schema differs, recreate the database first, which takes much longer."""
+        snapshot = snapshot or self._initial_state
+        name = self.databases.name_for(directory)
+        if not self._is_connected_to(name, snapshot.schema):
+            self._disconnect()
+            self.databases.create(name, template=self._templates.get(snapshot.schema, EMPTY_TEMPLATE))
+            self._lock_timeout_ms = NO_LOCK_TIMEOUT
+        connection = self._connection(directory)
+        self.databases.require_ours(connection, name)
+
+        timeout_ms = self._instruments.lock_timeout_ms
+        if timeout_ms is None:
+            self.set_lock_timeout(directory, NO_LOCK_TIMEOUT)
+        else:
+            self.set_lock_timeout(directory, max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS))
+
+        leftovers = _BUSY_SESSIONS if in_use else _OTHER_SESSIONS  # such as the transaction of a cancelled task
+        connection.execute(f"SELECT pg_terminate_backend(pid) {leftovers}", [name])
+        self.wait_until_idle(directory)
+        write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
+
+    def logical_content(self, snapshot: PostgresSnapshot) -> object:
+        """Return the snapshot itself, which has nothing physical in it."""
+        return snapshot
+
+    def with_shifted_ids(self, snapshot: PostgresSnapshot) -> PostgresSnapshot:
+        """Advance all sequences. PostgreSQL never promises that they have no gaps."""
+        if not snapshot.sequences:
+            return snapshot
+        return replace(snapshot, sequences=dict.fromkeys(snapshot.sequences, SHIFTED_SEQUENCE))
+
+    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
+        """Return all rows, or none if a table is being altered."""
+        try:
+            connection = self._connection(directory)
+            with connection.transaction():
+                lock_all_tables(connection, "ACCESS SHARE MODE NOWAIT")  # a paused worker would hold its lock forever
+                return read_rows_as_text(connection)
+        except psycopg.DatabaseError:
+            return set()
+
+    def keep_imported(self, directory: Path) -> None:
+        """Keep what the import has stored. Raise ``ConfigError`` if it has left a connection open."""
+        deadline = time.monotonic() + SESSION_END_TIMEOUT_S
+        while self.has_sessions(directory):
+            if time.monotonic() > deadline:
+                raise ConfigError(
+                    "its import leaves a connection to PostgreSQL open, which the forks of Fencepost cannot share:"
+                    " close it at the end of the file, as with engine.dispose() or connection.close()"
+                )
+            time.sleep(POLL_INTERVAL_S)
+        if read_schema(self._connection(directory)):
+            self._initial_state = self.snapshot(directory)
+        self._disconnect()
+
+    def randomize(self, random: Random) -> None:
+        """Choose whether the planner expects one row in each table. It may then run a statement in another way."""
+        self._expects_one_row = random.random() < 0.5
+
+    def remove(self, directory: Path) -> None:
+        """Drop the directory's database and its templates."""
+        self._server.wait_until_available()  # the check may have ended while the server was recovering from a crash
+        self.databases.drop_with_prefix(self.databases.name_for(directory))
+
+    # Concurrency
+
+    def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
+        """Set ``lock_timeout`` on the database. Unlike an option in the URL, that reaches every driver."""
+        if timeout_ms == self._lock_timeout_ms:
+            return
+        name = sql.Identifier(self.databases.name_for(directory))
+        self._connection(directory).execute(sql.SQL("ALTER DATABASE {} SET lock_timeout = {}").format(name, timeout_ms))
+        self._lock_timeout_ms = timeout_ms
+
+    @contextlib.contextmanager
+    def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
+        """Lock all tables from a session of its own."""
+        name = self.databases.name_for(directory)
+        with self._server.connect(name) as connection, connection.transaction():
+            self.databases.require_ours(connection, name)
+            try:
+                lock_all_tables(connection, "EXCLUSIVE MODE NOWAIT" if writes else "ACCESS SHARE MODE NOWAIT")
+            except psycopg.Error as error:
+                raise LockUnavailable(str(error)) from error
+            yield
+
+    @contextlib.contextmanager
+    def barrier(self, directory: Path, count: int) -> Iterator[None]:
+        """Lock all tables until ``count`` calls are waiting for them."""
+        connection = self._connection(directory)
+        if not relation_names(connection, "r"):  # the calls are about to create the tables
+            yield
+            return
+        with connection.transaction():
+            lock_all_tables(connection, "EXCLUSIVE MODE")
+            yield
+            deadline = time.monotonic() + BARRIER_TIMEOUT_S
+            while time.monotonic() < deadline:
+                ((waiting,),) = connection.execute("SELECT count(*) FROM pg_locks WHERE NOT granted").fetchall()
+                if waiting == count:
+                    break
+
+    def wait_until_idle(self, directory: Path) -> None:
+        """Wait until no other session is active or in a transaction. That of a killed client lingers for a moment."""
+        guard.use(self._url(directory), owns_server=self.is_ours)  # this may be the first use of the database
+        while self._any_session(directory, _BUSY_SESSIONS):
+            time.sleep(POLL_INTERVAL_S)
+        self._monitor.freeze_clock()
+
+    def wait_until_available(self) -> None:
+        """Wait until the server has recovered."""
+        self._disconnect()
+        self._server.wait_until_available()
+
+    def has_sessions(self, directory: Path) -> bool:
+        """Return whether any other client is connected to the database."""
+        return self._any_session(directory, _OTHER_SESSIONS)
+
+    def is_driver_return(self, function: object) -> bool:
+        """Return whether psycopg has just received a result."""
+        return function is PSYCOPG_WAIT
+
+    # The server
+
+    def shift_clock(self, seconds: float) -> bool:
+        """Shift the server's clock, if it runs under libfaketime."""
+        if self._clock is None:
+            return False
+        self._clock.shift(seconds)
+        return True
+
+    def crash(self) -> None:
+        """Crash Fencepost's own server. It recovers by itself."""
+        if self._own_server is None:
+            raise ConfigError("refusing to kill PostgreSQL: Fencepost has not started it")
+        self._own_server.crash()
+
+    def _url(self, directory: Path) -> ServerURL:
+        return replace(self._server.url, database=self.databases.name_for(directory))
+
+    def _any_session(self, directory: Path, sessions: str) -> bool:
+        name = self.databases.name_for(directory)
+        return self._connection(directory).execute(f"SELECT 1 {sessions}", [name]).fetchone() is not None
+
+    def _connection(self, directory: Path) -> AdminConnection:
+        """Return this process's connection. It stays open, since connecting takes longer than a whole restore."""
+        pid = os.getpid()
+        if pid not in self._connections:
+            self._connections[pid] = self._server.connect(self.databases.name_for(directory))
+            self._connections[pid].execute("SET lock_timeout = 0")  # the database's is for the code under test
+        return self._connections[pid]
+
+    def _is_connected_to(self, name: str, schema: Schema) -> bool:
+        connection = self._connections.get(os.getpid())
+        return connection is not None and connection.info.dbname == name and read_schema(connection) == schema
+
+    def _disconnect(self) -> None:
+        if connection := self._connections.pop(os.getpid(), None):
+            connection.close()
+
+
+def _start_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
+    library = provide_libfaketime(resources)
+    if library is None:
+        return OwnPostgresServer(resources)
+    directory = resources.enter_context(scratch_directory())  # the server's own is private, and owned by its user
+    return OwnPostgresServer(resources, Faketime(library, directory, instruments.clock))

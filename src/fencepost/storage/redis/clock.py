@@ -1,0 +1,61 @@
+"""Keeps the clock of a Redis server in step with Python's, so that keys expire when the code under test expects it."""
+
+import re
+import time
+
+from fencepost.drivers.clock import VirtualClock
+from fencepost.drivers.server_clock import ServerClock
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerURL
+from fencepost.storage.redis.connection import AdminConnection
+
+JUMP_S = 2  # more than the real time between two commands, plus the rounding of TIME to whole seconds
+CATCH_UP_TIMEOUT_S = 10
+
+
+class ClockSync:
+    """Follows Python's clock with that of the server at ``url``. ``server_clock`` is None if it cannot be set."""
+
+    def __init__(self, url: ServerURL, python_clock: VirtualClock, server_clock: ServerClock | None) -> None:
+        self._url = url
+        self._python_clock = python_clock
+        self._server_clock = server_clock
+        self._offset_s = 0.0  # of Python's time from the real time, when this process has last looked
+
+    def sync(self) -> None:
+        """Let the server's clock run from Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
+        if self._server_clock is None:
+            if self._has_jumped():
+                self._require_no_expiring_keys()
+        elif self._python_clock.is_frozen:
+            self._server_clock.run_since(self._python_clock.real_ns())
+            if self._has_jumped():  # each process waits for itself, even if another one has just set the clock
+                self._wait_until_caught_up(self._server_clock)
+
+    def _has_jumped(self) -> bool:
+        """Return whether Python's clock has jumped since the last call in this process."""
+        previous_s = self._offset_s
+        self._offset_s = self._python_clock.now() - self._python_clock.real_ns() / 1e9
+        return abs(self._offset_s - previous_s) > JUMP_S
+
+    # These two open a connection each time: they also run in forks and threads, which cannot share one.
+
+    def _require_no_expiring_keys(self) -> None:
+        with AdminConnection(self._url) as connection:
+            keyspace = connection.execute("INFO", "keyspace").decode()
+        if re.search(rf"db{self._url.database}:keys=\d+,expires=[1-9]", keyspace):
+            raise ConfigError("a key ends after some time, and the clock of this server cannot be set")
+
+    def _wait_until_caught_up(self, server_clock: ServerClock) -> None:
+        """Wait until the server has refreshed the time that it caches."""
+        deadline = time.monotonic() + CATCH_UP_TIMEOUT_S
+        with AdminConnection(self._url) as connection:
+            while True:
+                seconds, _microseconds = connection.execute("TIME")
+                if abs(int(seconds) - self._python_clock.now()) <= JUMP_S:
+                    return
+                if time.monotonic() > deadline:
+                    raise ConfigError(
+                        "the Redis server of Fencepost does not follow its clock: libfaketime has no effect"
+                    )
+                server_clock.run_since(self._python_clock.real_ns())  # another process may have set it meanwhile

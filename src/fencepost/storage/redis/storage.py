@@ -1,0 +1,272 @@
+"""The implementation of ``ServerStorage`` for Redis."""
+
+import contextlib
+import re
+import socket
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from random import Random
+
+from fencepost.drivers.base import Interceptor
+from fencepost.drivers.instruments import Instruments
+from fencepost.drivers.redis import RedisInterceptor, WatchedServer
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.guard.rules import guard
+from fencepost.program import network as reproducer_tools
+from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable
+from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.redis.clock import ClockSync
+from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
+from fencepost.storage.redis.own_server import OwnRedisServer
+from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, read_snapshot, restore_commands
+from fencepost.storage.redis.traffic import TrafficMeter
+from fencepost.storage.resources import Resources
+
+# ruff: noqa: ARG002 - the parameters are those of `Storage`
+
+REPRODUCER_URL = "redis://127.0.0.1:6379/0"
+OUT_OF_MEMORY_ERROR = "OOM command not allowed when used memory > 'maxmemory'"
+BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first write
+MAX_PAUSE_MS = 1000  # the server resumes by itself if the barrier is left with an exception
+
+
+class Redis:
+    """Keeps the state in a borrowed database of the server at ``url``, or on temporary servers if that is None.
+
+    See ``Storage`` and ``ServerStorage`` for the contract of each method. The directory matters only to the first
+    ``restore`` of a process, which starts a server or borrows a database for that process and its forks.
+    """
+
+    kind = ServerKind.REDIS
+    drivers = ("redis",)
+
+    def __init__(self, instruments: Instruments, resources: Resources, url: ServerURL | None) -> None:
+        self._instruments = instruments
+        self._resources = resources
+        self._external_server: ExternalRedisServer | None = None
+        self._libfaketime: Path | None = None
+        if url is None:
+            self._libfaketime = provide_libfaketime(resources)
+        else:
+            self._external_server = ExternalRedisServer(url)
+            resources.callback(self._external_server.close)
+
+        self._interceptor = RedisInterceptor()
+        self._traffic = TrafficMeter(self._interceptor, is_own_server=self.is_ours)
+        self._acquired: OwnRedisServer | BorrowedDatabase | None = None
+        self._clock_sync: ClockSync  # set together with `_acquired`
+        self._initial_state: RedisSnapshot = {}
+        # Whether `restore` also empties the script cache, as a restart would. A worker is never randomized, and starts
+        # with an empty cache so that it sends the same commands in each run.
+        self._forgets_scripts = self.is_ours
+        self.connection_faults = [
+            ConnectionFault(ConnectionFaultKind.REQUEST_LOST, "the command is lost", self._lose_request),
+            ConnectionFault(ConnectionFaultKind.RESPONSE_LOST, "the answer is lost", self._lose_response),
+            ConnectionFault(ConnectionFaultKind.SESSION_ENDED, "the server closes the connection", self._end_session),
+        ]
+
+    @property
+    def is_ours(self) -> bool:
+        """Whether Fencepost starts the servers."""
+        return self._external_server is None
+
+    def interceptors(self) -> Sequence[Interceptor]:
+        """Return the interceptor of Python's sockets."""
+        return [self._interceptor]
+
+    def address(self, directory: Path) -> str:
+        """Return the URL, including the number of the database."""
+        return self._server.url.text
+
+    def dialect(self) -> Dialect:
+        """Return the dialect, in which a full memory takes the place of a lock."""
+        return Dialect(REPRODUCER_URL, reproducer_tools, OUT_OF_MEMORY_ERROR)
+
+    # State
+
+    def snapshot(self, directory: Path) -> RedisSnapshot:
+        """Dump the keys of the borrowed database, or of all databases of Fencepost's own server."""
+        server = self._server
+        self._clock_sync.sync()
+        other_databases = []
+        if self.is_ours:
+            keyspace = server.admin.execute("INFO", "keyspace")
+            other_databases = [int(number) for number in re.findall(rb"db([1-9]\d*):", keyspace)]
+        return read_snapshot(server.admin, int(server.url.database), other_databases)
+
+    def restore(self, directory: Path, snapshot: RedisSnapshot | None, *, in_use: bool = False) -> None:
+        """Flush the keys, and write those of the snapshot. Open connections are no obstacle."""
+        if self._acquired is None:
+            self._acquire(directory)
+        server = self._server
+        self._clock_sync.sync()  # first, or keys would expire as they are written
+        server.flush()
+        commands = restore_commands(snapshot or self._initial_state, int(server.url.database))
+        if self._forgets_scripts:
+            commands.insert(0, ["SCRIPT", "FLUSH"])
+        self._traffic.execute_and_reset(server.admin, commands)
+
+    def logical_content(self, snapshot: RedisSnapshot) -> object:
+        """Return the keys in sorted order: the server lists them in that of its hash table."""
+        return {number: sorted(keys) for number, keys in snapshot.items()}
+
+    def with_shifted_ids(self, snapshot: RedisSnapshot) -> RedisSnapshot:
+        """Return the snapshot unchanged: a counter in Redis is ordinary data."""
+        return snapshot
+
+    def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
+        """Return each key as a table with one row."""
+        rows = set()
+        for keys in self.snapshot(directory).values():
+            for key in keys:
+                # The checks of workers look for words that are stored only while a job is unfinished. A key that
+                # expires is never such a leftover, so it gets no word. The digit keeps the dump from being one.
+                word = "data" if key.expires_at_ms == NEVER else ""
+                rows.add((key.name.decode("latin1"), f"{word} 0{key.dump.hex()}"))
+        return rows
+
+    def keep_imported(self, directory: Path) -> None:
+        """Keep what the import has stored, and let each check acquire a server or a database of its own.
+
+        The import's own server keeps running. The code under test may remember its port, so no other may take it.
+        """
+        self._initial_state = self.snapshot(directory)
+        self._forgets_scripts = False
+        if isinstance(self._server, BorrowedDatabase):
+            self._server.give_back()
+        self._acquired = None
+        self._interceptor.server = None
+
+    def randomize(self, random: Random) -> None:
+        """Choose whether Fencepost's own server forgets its scripts before each trial."""
+        if self.is_ours:
+            self._forgets_scripts = random.random() < 0.5
+
+    def remove(self, directory: Path) -> None:
+        """Give back the databases of checks that have ended. Fencepost's own servers end with their checks."""
+        if self._external_server is not None:
+            self._external_server.give_back_unused()
+
+    # Concurrency
+
+    def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
+        """Do nothing: Redis has no locks."""
+
+    @contextlib.contextmanager
+    def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
+        """Make the memory full in place of a writer's lock. A reader is never in the way."""
+        admin = self._server.admin
+        with contextlib.ExitStack() as stack:
+            if writes:
+                if not self.is_ours:
+                    raise LockUnavailable("the memory limit of the user's server must not be changed")
+                admin.execute("CONFIG", "SET", "maxmemory", 1)
+                stack.callback(admin.execute, "CONFIG", "SET", "maxmemory", 0)  # no limit
+            yield
+        self._traffic.require_visible_client(admin)
+
+    @contextlib.contextmanager
+    def barrier(self, directory: Path, count: int) -> Iterator[None]:
+        """Pause all writes until ``count`` clients are waiting. The user's server is never paused."""
+        if not self.is_ours:
+            yield
+            return
+        admin = self._server.admin
+        admin.execute("CLIENT", "PAUSE", MAX_PAUSE_MS, "WRITE")
+        yield
+        deadline = time.monotonic() + BARRIER_TIMEOUT_S
+        while time.monotonic() < deadline:
+            if b"blocked_clients:%d" % count in admin.execute("INFO", "clients"):
+                break
+        admin.execute("CLIENT", "UNPAUSE")
+        self._traffic.invalidate()  # all clients may have been killed before they sent anything
+
+    def wait_until_idle(self, directory: Path) -> None:
+        """Wait for the server's event loop. Raise ``Unsupported`` if a client has bypassed the interceptor."""
+        admin = self._server.admin
+        self._traffic.require_visible_client(admin)
+        # The first may be served in the same round of the loop as a dead client's last command, and before it.
+        admin.execute("PING")
+        admin.execute("PING")
+
+    def wait_until_available(self) -> None:
+        """Do nothing: ``crash`` has waited for the restart."""
+
+    def has_sessions(self, directory: Path) -> bool:
+        """Return False: an idle connection to Redis holds nothing."""
+        return False
+
+    def is_driver_return(self, function: object) -> bool:
+        """Return whether a client has just sent commands, or received their results."""
+        return self._interceptor.is_driver_return(function)
+
+    # The server
+
+    def shift_clock(self, seconds: float) -> bool:
+        """Shift the server's clock, if it runs under libfaketime."""
+        if not self.is_ours or self._server.clock is None:
+            return False
+        self._server.clock.shift(seconds)
+        return True
+
+    def crash(self) -> None:
+        """Kill Fencepost's own server, and restart it."""
+        if not isinstance(self._server, OwnRedisServer):
+            raise ConfigError("refusing to kill Redis: Fencepost has not started it")
+        self._server.restart()
+
+    @property
+    def _server(self) -> OwnRedisServer | BorrowedDatabase:
+        if self._acquired is None:
+            raise RuntimeError("the storage has no server before its first restore")
+        return self._acquired
+
+    def _acquire(self, directory: Path) -> None:
+        server: OwnRedisServer | BorrowedDatabase
+        if self._external_server is None:
+            server = self._start_server(directory.parent / "server")
+        else:
+            server = BorrowedDatabase(self._external_server)
+        self._acquired = server
+        self._clock_sync = ClockSync(server.url, self._instruments.clock, server.clock)
+        self._interceptor.server = WatchedServer(server.url.endpoint, server.confine, self._clock_sync.sync)
+        guard.use(server.url, owns_server=self.is_ours)
+
+    def _start_server(self, directory: Path) -> OwnRedisServer:
+        if self._libfaketime is None:
+            return OwnRedisServer(directory, self._resources)
+        directory.mkdir(exist_ok=True)
+        faketime = Faketime(self._libfaketime, directory, self._instruments.clock)
+        return OwnRedisServer(directory, self._resources, faketime)
+
+    # Connection faults
+
+    def _lose_request(self) -> bool:
+        connection = self._interceptor.last_connection
+        if connection is None:
+            return False
+        try:
+            connection.shutdown(socket.SHUT_RDWR)
+        except OSError:
+            return False
+        return True
+
+    def _lose_response(self) -> bool:
+        self._interceptor.discard_next_result()
+        return True
+
+    def _end_session(self) -> bool:
+        connection = self._interceptor.last_connection
+        if connection is None:
+            return False
+        try:
+            host, port, *_ = connection.getsockname()
+            self._traffic.invalidate()
+            if self._server.admin.execute("CLIENT", "KILL", "ADDR", Endpoint(host, port)):
+                return True
+            # Behind a forwarded port, the server sees other addresses than its clients have.
+            return isinstance(self._server, BorrowedDatabase) and self._server.disconnect_clients()
+        except OSError:
+            return False
