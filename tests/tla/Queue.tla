@@ -1,19 +1,19 @@
 ---- MODULE Queue ----
-(* The lease queue, written from its contract and not from model/queue.py. There is no clock: an operation may come at any
+(* The lease queue, written from its contract and not from model/worker.py. There is no clock: an operation may come at any
    time at which a row changes its meaning, or one millisecond before or after it. *)
 EXTENDS Integers, Sequences, FiniteSets
 CONSTANTS NJobs, Owners, Budgets, Ttls, Leases, NRedrives
-VARIABLES jobs,      \* the rows, in the order in which they came
-          redrives,  \* the audit
-          said       \* the latest operation, and what it answered
-vars == <<jobs, redrives, said>>
+VARIABLES jobs,      \* the rows of jobs, in the order of seq
+          redrives,  \* the audit rows
+          last_call  \* the latest operation and its result; for a ticket, the job, token and attempt
+vars == <<jobs, redrives, last_call>>
 
 Start == 1000
-None == 0            \* nobody, and no time
+None == 0            \* NULL, as an owner or a time
 Rows == DOMAIN jobs
 Min(S) == CHOOSE x \in S : \A y \in S : x <= y
 Max(S) == CHOOSE x \in S : \A y \in S : x >= y
-Says(operation, answer) == said' = <<operation, answer, 0, 0, 0>>
+Returns(operation, result) == last_call' = <<operation, result, 0, 0, 0>>
 
 Live(job) == job.status \in {"pending", "leased"}
 Instants == UNION {{jobs[k].deadline, IF jobs[k].status = "leased" THEN jobs[k].until ELSE jobs[k].available}
@@ -29,28 +29,28 @@ Enqueue(now, ttl, budget) ==
   /\ Len(jobs) < NJobs
   /\ jobs' = Append(jobs, [status |-> "pending", attempts |-> 0, budget |-> budget, token |-> 0, available |-> now,
                            deadline |-> now + ttl, owner |-> None, until |-> None, reason |-> ""])
-  /\ Says("enqueue", "True")
+  /\ Returns("enqueue", "True")
   /\ UNCHANGED redrives
 
 EnqueueAgain ==
   /\ Rows # {}
-  /\ Says("enqueue", "False") \/ Says("enqueue", "Conflict")
+  /\ Returns("enqueue", "False") \/ Returns("enqueue", "Conflict")
   /\ UNCHANGED <<jobs, redrives>>
 
-Buried(now) == [k \in Rows |-> LET job == jobs[k] IN
+Quarantined(now) == [k \in Rows |-> LET job == jobs[k] IN
                   IF ~Free(job, now) THEN job
                   ELSE IF job.deadline <= now THEN Dead(job, "deadline")
                   ELSE IF job.attempts >= job.budget THEN Dead(job, "exhausted") ELSE job]
 
 Claim(owner, now, lease) ==
-  LET rows == Buried(now)
+  LET rows == Quarantined(now)
       due == {k \in Rows : Free(rows[k], now) /\ (rows[k].status = "leased" \/ rows[k].available <= now)}
       first == Min(due)
-  IN /\ IF due = {} THEN jobs' = rows /\ Says("claim", "None")
+  IN /\ IF due = {} THEN jobs' = rows /\ Returns("claim", "None")
         ELSE /\ jobs' = [rows EXCEPT ![first] = [@ EXCEPT
                   !.status = "leased", !.attempts = @ + 1, !.token = @ + 1, !.owner = owner,
                   !.until = Min({now + lease, rows[first].deadline}), !.reason = ""]]
-             /\ said' = <<"claim", "ticket", first, rows[first].token + 1, rows[first].attempts + 1>>
+             /\ last_call' = <<"claim", "ticket", first, rows[first].token + 1, rows[first].attempts + 1>>
      /\ UNCHANGED redrives
 
 Finish(k, outcome, now, delay) ==   \* with the latest ticket
@@ -63,12 +63,12 @@ Finish(k, outcome, now, delay) ==   \* with the latest ticket
                  [] OTHER -> [free EXCEPT !.status = "pending", !.available = now + delay, !.reason = "retry"]
   IN /\ job.status = "leased" /\ now < job.until /\ now < job.deadline
      /\ jobs' = [jobs EXCEPT ![k] = after]
-     /\ Says("finish", after.status)
+     /\ Returns("finish", after.status)
      /\ UNCHANGED redrives
 
 FinishLate ==                        \* with any other ticket, or too late
   /\ Rows # {}
-  /\ Says("finish", "False")
+  /\ Returns("finish", "False")
   /\ UNCHANGED <<jobs, redrives>>
 
 Redrive(k, now, ttl) ==
@@ -76,11 +76,11 @@ Redrive(k, now, ttl) ==
   /\ redrives' = Append(redrives, [job |-> k, token |-> jobs[k].token, at |-> now])
   /\ jobs' = [jobs EXCEPT ![k] = [@ EXCEPT !.status = "pending", !.attempts = 0, !.available = now,
                                            !.deadline = now + ttl, !.reason = ""]]
-  /\ Says("redrive", "True")
+  /\ Returns("redrive", "True")
 
 RedriveAlive ==
   /\ \E k \in Rows : jobs[k].status # "dead"
-  /\ Says("redrive", "ValueError")
+  /\ Returns("redrive", "ValueError")
   /\ UNCHANGED <<jobs, redrives>>
 
 Claims == \E owner \in 1..Owners, now \in Times, lease \in Leases : Claim(owner, now, lease)
@@ -92,11 +92,11 @@ Others ==
   \/ \E k \in Rows, now \in Times, ttl \in Ttls : Redrive(k, now, ttl)
   \/ EnqueueAgain \/ FinishLate \/ RedriveAlive
 
-Init == jobs = <<>> /\ redrives = <<>> /\ said = <<"", "", 0, 0, 0>>
+Init == jobs = <<>> /\ redrives = <<>> /\ last_call = <<"", "", 0, 0, 0>>
 Next == Claims \/ Others
 Spec == Init /\ [][Next]_vars
 
-(* States that differ by a shift of all times, or by other names of the owners, are one. *)
+(* States that differ by a shift of all times, or by renaming the owners, are equivalent. *)
 States ==
   LET times == {jobs[k].available : k \in Rows} \cup {redrives[k].at : k \in DOMAIN redrives}
       by == IF times = {} THEN 0 ELSE Start - Min(times)
@@ -106,9 +106,9 @@ States ==
                                        !.until = IF @ = None THEN None ELSE @ + by,
                                        !.owner = IF @ = None THEN None ELSE name(@)]],
        [k \in DOMAIN redrives |-> [redrives[k] EXCEPT !.at = @ + by]]>>
-Canonical == <<States, said>>
+Canonical == <<States, last_call>>
 
-(* If somebody goes on asking for jobs, each job ends as done or dead: workers may die, and nobody has to finish. *)
-Polled == Spec /\ WF_<<jobs, redrives>>(Claims)   \* those that find something to change
+(* If workers keep claiming, every job ends as done or dead, even if no worker ever finishes one. *)
+Polled == Spec /\ WF_<<jobs, redrives>>(Claims)   \* fairness only for claims that change a row
 Ends == \A k \in 1..NJobs : (k \in Rows) ~> (k \in Rows /\ jobs[k].status \in {"done", "dead"})
 ====
