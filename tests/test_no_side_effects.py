@@ -19,7 +19,7 @@ NOT_CONVERTED = [
     "fencepost.runner.",
     "fencepost.target.loader",
     "fencepost.techniques.",
-    "fencepost.workers.",
+    "fencepost.workers.checks",
 ]
 
 

@@ -1,148 +1,199 @@
-"""The clocks of workers jump while they only wait; and no right worker is called wrong for that."""
+"""The clocks of workers jump while they only wait, and no correct worker fails because of that."""
 
-from __future__ import annotations
-
+import contextlib
 import os
+import selectors
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import suppress
-from functools import partial
-from pathlib import Path
+import threading
+import time
+from typing import NamedTuple
 
 import pytest
 
-from fencepost.runner import Check, Runner
-from fencepost.workers.time_warp import LOOK_S, Waits
+from fencepost.runner import Check
+from fencepost.workers.time_warp import FAST_POLL_S, TimeWarp
+from fencepost.workers.warped_waits import follow_time_warp
+from tests.workers.check_files import REDIS_QUEUE, runner_for
 
-WAITER = """
-import asyncio, os, pickle, queue, select, signal, socket, subprocess, sys, threading, time
+WAITING_PROCESS = """
+import asyncio, os, pathlib, pickle, queue, select, signal, socket, subprocess, sys, threading, time
 from contextlib import suppress
-from fencepost.workers.time_warp import Waits, follow
-follow(waits := Waits("."))
-def line(port):
+from fencepost.program.worker_startup import hold_until_exit
+from fencepost.workers.time_warp import TimeWarp
+from fencepost.workers.warped_waits import follow_time_warp
+
+SECONDS = {seconds}
+REDIS = {redis_port}
+OTHER_SERVER = {other_port}
+hold_until_exit(follow_time_warp(TimeWarp(pathlib.Path())))
+
+def connect(port):
     return socket.create_connection(("127.0.0.1", port), timeout=SECONDS)
+
 async def read(port):
     reader, _writer = await asyncio.open_connection("127.0.0.1", port)
     await asyncio.wait_for(reader.read(), SECONDS)
-def beside(function, *arguments):
-    (thread := threading.Thread(target=function, args=arguments, daemon=True)).start()
+
+def in_thread(function, *arguments):
+    thread = threading.Thread(target=function, args=arguments, daemon=True)
+    thread.start()
     return thread
-def in_a_copy(function, *arguments):
-    if not os.fork():
+
+def in_fork(function, *arguments):
+    if os.fork() == 0:
         function(*arguments)
         os._exit(0)
+
 class Holder:
-    now, sleep = pickle.loads(pickle.dumps(time.monotonic)), time.sleep
-SECONDS, REDIS, STRANGER = {seconds}, {redis}, {stranger}
-began = time.monotonic(), time.perf_counter_ns()
+    now = pickle.loads(pickle.dumps(time.monotonic))
+    sleep = time.sleep
+
+started = time.monotonic()
+started_ns = time.perf_counter_ns()
 with suppress(TimeoutError, queue.Empty):
-    {way}
-print(time.monotonic() - began[0], (time.perf_counter_ns() - began[1]) / 1e9)
+    {wait}
+print(min(time.monotonic() - started, (time.perf_counter_ns() - started_ns) / 1e9))
 """
-KNOWN = [
+WARPED_WAITS = [
     "time.sleep(SECONDS)",
     "Holder().now(); Holder().sleep(SECONDS)",
     "threading.Event().wait(SECONDS)",
     "queue.Queue().get(timeout=SECONDS)",
-    "beside(time.sleep, SECONDS).join()",
+    "in_thread(time.sleep, SECONDS).join()",
     "asyncio.run(asyncio.sleep(SECONDS))",
     "asyncio.run(read(REDIS))",
-    "line(REDIS).recv(1)",
-    "line(REDIS).recv_into(bytearray(1))",
-    "in_a_copy(time.sleep, SECONDS + 1); time.sleep(SECONDS)",
+    "connect(REDIS).recv(1)",
+    "connect(REDIS).recv_into(bytearray(1))",
+    "in_fork(time.sleep, SECONDS + 1); time.sleep(SECONDS)",
 ]
-NOT_KNOWN = [
+OTHER_WAITS = [
     "select.select([], [], [], SECONDS)",
-    "line(STRANGER).recv(1)",
-    "asyncio.run(read(STRANGER))",
-    "beside(select.select, [], [], []); time.sleep(SECONDS)",
+    "connect(OTHER_SERVER).recv(1)",
+    "asyncio.run(read(OTHER_SERVER))",
+    "in_thread(select.select, [], [], []); time.sleep(SECONDS)",
     "child = subprocess.Popen(['cat'], stdin=subprocess.PIPE); time.sleep(SECONDS)",
     "signal.alarm(999); time.sleep(SECONDS)",
     "sys.modules['gevent'] = sys; time.sleep(SECONDS)",
 ]
 
-
-@pytest.fixture
-def ports() -> Iterator[tuple[int, int]]:
-    """Of two servers that never answer."""
-    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
-        yield one.getsockname()[1], other.getsockname()[1]
-
-
-def waited(folder: Path, way: str, seconds: float, ports: tuple[int, int], *servers: int) -> tuple[float, float]:
-    """Let a process wait in this way. How long that was by its own clocks, and how much of it was skipped."""
-    waits, text = Waits(str(folder)), WAITER.format(way=way, seconds=seconds, redis=ports[0], stranger=ports[1])
-    names = os.environ | {"REDIS_URL": f"redis://127.0.0.1:{ports[0]}/0"}
-    with subprocess.Popen([sys.executable, "-c", text], cwd=folder, env=names, stdout=subprocess.PIPE) as process:  # noqa: S603
-        while process.returncode is None:
-            waits.jump([process.pid], servers)
-            with suppress(subprocess.TimeoutExpired):
-                process.wait(LOOK_S)
-        return min(map(float, process.communicate()[0].split())), waits.ends[0] / 1e9
-
-
-@pytest.mark.parametrize("way", KNOWN)
-def test_a_wait_is_skipped_and_ends_when_its_time_has_come(way: str, ports: tuple[int, int], tmp_path: Path) -> None:
-    seconds, skipped = waited(tmp_path, way, 3, ports)
-    assert seconds >= 3
-    assert 0 < skipped < 3.2
-
-
-@pytest.mark.parametrize("way", NOT_KNOWN)
-def test_no_time_is_skipped_for_other_waits(way: str, ports: tuple[int, int], tmp_path: Path) -> None:
-    seconds, skipped = waited(tmp_path, way, 0.3, ports)
-    assert (seconds >= 0.3, skipped) == (True, 0)
-
-
-def test_no_time_is_skipped_while_the_server_works(ports: tuple[int, int], tmp_path: Path) -> None:
-    assert waited(tmp_path, "line(REDIS).recv(1)", 0.3, ports, os.getpid())[1] == 0  # we work whenever we look
-
-
-def test_the_clock_never_jumps_over_the_end_of_a_wait(tmp_path: Path) -> None:
-    waits, reader = Waits(str(tmp_path)), partial(subprocess.Popen, "cat", stdin=subprocess.PIPE)
-    with reader() as one, reader() as other:
-        waits.really_ns = lambda: 0
-        waits.ends[one.pid], waits.ends[other.pid] = 5, 3
-        assert waits.jump([one.pid, other.pid], ()) == 3
-        waits.ends[other.pid] = 9
-        assert waits.jump([one.pid, other.pid], ()) == 0, "the first one may have woken up"
-
-
-RESCUER = """
-import os, select, time, psutil, redis
-from fencepost import did
-
-def opened(): return redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True)
-def put(job): opened().rpush("jobs", job)
+RECOVERING_WORKER = """
 def worker():
-    q, mine = opened(), f"of {{os.getpid()}}"
+    queue = connect()
+    mine = f"of {{os.getpid()}}"
     while True:
-        while job := q.lmove("jobs", mine):
+        while job := queue.lmove("jobs", mine):
             did(job)
-            q.rpop(mine)
+            queue.rpop(mine)
         {pause}
-        for key in q.keys("of *"):  # it looks for lost jobs only now
-            psutil.pid_exists(int(key[3:])) or q.lmove(key, "jobs")
+        for key in queue.keys("of *"):  # only now does it look for the jobs of dead workers
+            if not psutil.pid_exists(int(key[3:])):
+                queue.lmove(key, "jobs")
 """
 
 
+class Timing(NamedTuple):
+    waited_s: float  # by the clocks of the waiting process
+    skipped_s: float
+
+
+@pytest.fixture
+def time_a_wait(tmp_path):
+    """A function that lets a process wait under a time warp. It can connect to two servers that never respond."""
+
+    def time_a_wait(wait, seconds, server_pids=()):
+        redis_port = redis.getsockname()[1]
+        other_port = other_server.getsockname()[1]
+        source = WAITING_PROCESS.format(wait=wait, seconds=seconds, redis_port=redis_port, other_port=other_port)
+        environment = os.environ | {"REDIS_URL": f"redis://127.0.0.1:{redis_port}/0"}
+        warp = TimeWarp(tmp_path)
+        command = [sys.executable, "-c", source]
+        with subprocess.Popen(command, cwd=tmp_path, env=environment, stdout=subprocess.PIPE) as process:  # noqa: S603
+            while process.returncode is None:
+                warp.jump([process.pid], server_pids)
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.wait(FAST_POLL_S)
+            output, _ = process.communicate()
+        return Timing(float(output), warp.skipped_s)
+
+    with socket.create_server(("127.0.0.1", 0)) as redis, socket.create_server(("127.0.0.1", 0)) as other_server:
+        yield time_a_wait
+
+
+@pytest.mark.parametrize("wait", WARPED_WAITS)
+def test_a_wait_is_skipped_but_does_not_end_early(wait, time_a_wait):
+    timing = time_a_wait(wait, 3)
+    assert timing.waited_s >= 3
+    assert 0 < timing.skipped_s < 3.2
+
+
+@pytest.mark.parametrize("wait", OTHER_WAITS)
+def test_no_time_is_skipped_during_other_waits(wait, time_a_wait):
+    timing = time_a_wait(wait, 0.3)
+    assert timing.waited_s >= 0.3
+    assert timing.skipped_s == 0
+
+
+def test_no_time_is_skipped_while_the_server_is_busy(time_a_wait):
+    busy_server = os.getpid()  # this process is running whenever it reads its own state
+    assert time_a_wait("connect(REDIS).recv(1)", 0.3, [busy_server]).skipped_s == 0
+
+
+def test_the_clock_never_jumps_past_the_end_of_a_wait(tmp_path):
+    warp = TimeWarp(tmp_path, real_clock_ns=lambda: 0)
+    with (
+        subprocess.Popen("cat", stdin=subprocess.PIPE) as first,  # noqa: S607
+        subprocess.Popen("cat", stdin=subprocess.PIPE) as second,  # noqa: S607
+    ):
+        warp.announce_wait(first.pid, end_ns=5)
+        warp.announce_wait(second.pid, end_ns=3)
+        assert warp.jump([first.pid, second.pid], ()) == 3
+        warp.announce_wait(second.pid, end_ns=9)
+        assert warp.jump([first.pid, second.pid], ()) == 0, "the first one may have woken up"
+
+
+def test_the_patches_are_undone_at_the_end_of_the_context(tmp_path):
+    def patchable():
+        return [
+            time.monotonic,
+            time.perf_counter_ns,
+            time.sleep,
+            threading._time,
+            threading._allocate_lock,
+            threading.Thread.join,
+            selectors.DefaultSelector.select,
+            socket.socket.recv,
+        ]
+
+    originals = patchable()
+    with follow_time_warp(TimeWarp(tmp_path)):
+        assert all(now is not original for now, original in zip(patchable(), originals, strict=True))
+    assert patchable() == originals
+
+
 @pytest.mark.parametrize(
-    ("pause", "verdict"),
+    ("pause", "status"),
     [
-        ("for _ in range(600): time.sleep(0.01)", "right"),
-        ("until = time.time() + 6\n        while time.time() < until: time.sleep(0.05)", "right"),
-        ("for _ in range(2): q.blpop('nothing', timeout=3)", "right"),
-        ("for _ in range(55): q.blpop('nothing', timeout=0.1)", "right"),
-        ("select.select([], [], [], 6)", "right"),
-        ("while time.monotonic() < time.clock_gettime(time.CLOCK_MONOTONIC) + 1: time.sleep(0.1)", "right"),
-        ("time.sleep(600)", "wrong"),
+        pytest.param("for _ in range(600): time.sleep(0.01)", "right", id="counted sleeps"),
+        pytest.param(
+            "until = time.time() + 6\n        while time.time() < until: time.sleep(0.05)",
+            "right",
+            id="time of day",
+        ),
+        pytest.param("for _ in range(2): queue.blpop('nothing', timeout=3)", "right", id="long server timers"),
+        pytest.param("for _ in range(55): queue.blpop('nothing', timeout=0.1)", "right", id="short server timers"),
+        pytest.param("select.select([], [], [], 6)", "right", id="not warped"),
+        pytest.param(
+            "while time.monotonic() < time.clock_gettime(time.CLOCK_MONOTONIC) + 1: time.sleep(0.1)",
+            "right",
+            id="only after a jump",
+        ),
+        pytest.param("time.sleep(600)", "wrong", id="too late"),
     ],
-    ids=["counts", "time of day", "the server's timer", "many of these", "not known", "after a jump", "too late"],
 )
-def test_a_worker_may_look_for_lost_jobs_every_few_seconds(pause: str, verdict: str, tmp_path: Path) -> None:
-    (tmp_path / "mine.py").write_text(RESCUER.format(pause=pause))
-    with Runner(tmp_path / "mine.py") as runner:
+def test_a_worker_may_take_a_few_seconds_to_recover_a_job(pause, status, tmp_path):
+    with runner_for(tmp_path, REDIS_QUEUE + RECOVERING_WORKER.format(pause=pause)) as runner:
         result = runner.run(Check("stopped", "the start of job a #1"))
-    assert (result.verdict, result.did) == (verdict, {"workers disturbed": 1}), result
+    assert result.verdict == status, result
+    assert result.did == {"workers disturbed": 1}

@@ -1,165 +1,196 @@
-"""Starts real workers, and does something to the first one at a place. A program that shows it brings this along."""
+"""Runs real workers, answers their failpoint reports, and pauses the first worker at a chosen failpoint."""
 
 import contextlib
-import json
-import os
 import select
-import signal
 import socket
-import subprocess
-import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import NamedTuple, Self
 
 import psutil
 
-from fencepost.program.inside import FOLDER, board
+from fencepost.program.launcher import Launcher
+from fencepost.program.processes import signal_process_tree
+from fencepost.program.worker_protocol import (
+    DEPLOYMENT_SOCKET,
+    MAX_DATAGRAM_BYTES,
+    Board,
+    FailpointReply,
+    FailpointReport,
+    WorkerFailpointKind,
+)
 
-GRACE_S = 10  # so long, a worker may take to stop: Docker kills it then, Kubernetes after 30 s
+STARTUP_TIMEOUT_S = 20  # enough to import a large framework on a busy machine
+DEFAULT_SETTLE_S = 6  # a correct worker may look for abandoned jobs only every few seconds
+DEPLOYMENT_POLL_S = 0.05
+JOB_DURATION_S = 0.3  # a real job takes time, during which the worker's other threads and processes continue
 
 
-class Deployment(contextlib.ExitStack):
-    """Workers of the module ``name``, in this folder. ``count``: how often they came to each place, as to "did a"."""
+class ReachedFailpoint(NamedTuple):
+    """A failpoint at which a thread of a worker is waiting."""
 
-    now: Callable[[], float] = staticmethod(time.monotonic)
-    look_s = 0.05
+    report: FailpointReport
+    occurrence: int  # how often its label has been reached, by any thread of any worker
+    reply_address: bytes
 
-    def __init__(self, folder: Path, name: str, command: Sequence[str], lease_s: float, stop: int) -> None:
-        super().__init__()
-        self.folder, self.name, self.command, self.lease_s, self.stop = folder, name, command, lease_s, stop
-        self.count, self.processes, self.story = Counter[str](), list[psutil.Popen](), list[str]()
-        self.wanted, self.there, self.ends = "", list[Any](), True
-        self.line = self.enter_context(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
-        self.line.bind(str(folder / "places"))
-        (folder / "board").write_bytes(bytes(16))
-        self.board = board(str(folder))
+    @property
+    def name(self) -> str:
+        """The name by which a check refers to it, such as "COMMIT #2"."""
+        return f"{self.report.label} #{self.occurrence}"
 
-    def start(self, *calls: Sequence[str]) -> psutil.Popen:
-        """A worker; or a process that calls these functions of the module."""
-        text = f"import sitecustomize\nfor each in {calls or [['worker']]}: sitecustomize.call({self.name!r}, *each)"
-        python = [sys.executable, "-c", text + "\nimport os; os._exit(0)" * bool(calls)]
-        path = f"{self.folder}:{os.environ.get('PYTHONPATH', '')}"
-        signal.signal(signal.SIGINT, signal.default_int_handler)  # if we ignore it, so does the worker
-        with open(self.folder / f"log {len(self.processes)}", "w") as log:
-            options: Any = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, "start_new_session": True}
-            options["env"] = os.environ | {FOLDER: str(self.folder), "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}
-            self.processes.append(process := psutil.Popen(python if calls else self.command or python, **options))
-        self.callback(send, signal.SIGKILL, process)
-        return process
 
-    def put(self, jobs: str) -> bool:
-        """Whether these jobs could be put in."""
-        process = self.start(["make"], *(["put", job] for job in jobs))
-        self.wait(20, lambda: process.poll() is not None)
-        self.count.clear()
-        return bool(process.poll() == 0)
+class PausedWorker(NamedTuple):
+    """A worker, one of whose threads waits at a failpoint until it is resumed."""
 
-    def start_until(self, place: str, seconds: float = 20) -> bool:
-        """Start the first worker. Whether it comes to this place: there, it stands still."""
-        self.wanted, self.board[1] = place, True
-        self.first = self.start()
-        self.wait(seconds, lambda: self.there or self.first.poll() is not None)
-        self.wait(0.3 * place.startswith("the start of"))  # a job takes time, and the rest of the worker goes on
-        return bool(self.there)
+    process: psutil.Popen
+    failpoint: ReachedFailpoint
 
-    def wait(self, seconds: float, until: Callable[[], object] = lambda: False) -> bool:
-        """Let the workers run until the condition is true. False if the seconds are over first."""
-        end = self.now() + seconds
-        while not (over := until()) and self.now() < end:
-            look = time.monotonic() + self.look_s
-            while (left := look - time.monotonic()) > 0 and select.select([self.line], [], [], left)[0]:
-                told, address = self.line.recvfrom(9999)
-                name, *more = json.loads(told)
-                self.count[name] += 1
-                self.came(f"{name} #{self.count[name]}", address, *more)
-        return bool(over)
 
-    def came(self, place: str, address: bytes, _asked: float, process: int, thread: int, limit: int) -> None:
-        if place == self.wanted:
-            self.there, self.board[1] = [address, process, thread, limit], False
-        else:
-            self.go_on(address=address)
+class DeploymentClock:
+    """Measures the timeouts of a deployment in real time, and moves the workers' time of day."""
 
-    def go_on(self, word: bytes = b"go on", address: bytes = b"") -> None:
-        with contextlib.suppress(ConnectionError):  # it is dead, or a handler of a signal has raised
-            self.line.sendto(word, address or self.there[0])
+    def __init__(self, directory: Path) -> None:
+        self.board = Board.open(directory)
 
-    def signal(self, number: int, process: int) -> None:
-        """Send the signal. The main thread handles it, so another thread waits a moment before it goes on."""
-        os.kill(process, number)
-        self.wait(0.4 * (self.there[2] != process), lambda: self.first.poll() is not None)
-        self.go_on()
+    def now(self) -> float:
+        """Return the time in seconds, from an arbitrary origin."""
+        return time.monotonic()
 
-    def another(self, seconds: float) -> None:
-        """Move the clock of all workers ahead by these seconds, and start the next worker."""
-        self.story.append(f"the next one, {f'{seconds:g} s later' if seconds else 'at once'}")
-        self.board[0] += round(seconds * 1e9)
-        self.start()
+    def poll_interval_s(self) -> float:
+        """Return how long the deployment may wait before it calls ``now`` again."""
+        return DEPLOYMENT_POLL_S
+
+    def advance(self, seconds: float) -> None:
+        """Move the time of day of all workers ahead."""
+        self.board.clock_offset_ns += round(seconds * 1e9)
+
+
+class Deployment:
+    """The workers of one check. It is a context manager, which kills them at its end.
+
+    Workers pass their failpoints only while ``wait`` is running. ``settle`` gives them ``settle_s`` seconds, or less if
+    ``is_settled`` says that waiting longer cannot change the outcome.
+    """
+
+    def __init__(
+        self,
+        launcher: Launcher,
+        *,
+        clock: DeploymentClock | None = None,
+        settle_s: float = DEFAULT_SETTLE_S,
+        is_settled: Callable[[], bool] | None = None,
+    ) -> None:
+        self.launcher = launcher
+        self.clock = clock or DeploymentClock(launcher.directory)
+        self.board = Board.open(launcher.directory)
+        self.times_done: Counter[str] = Counter()  # by job
+        self.successor_delays_s: list[float] = []  # how far the clock was moved before each worker after the first
+        self._settle_s = settle_s
+        self._is_settled = is_settled
+        self._times_reached: Counter[str] = Counter()  # by label
+        self._pause_at: str | None = None
+        self._paused_at: ReachedFailpoint | None = None
+        self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._socket.bind(str(launcher.directory / DEPLOYMENT_SOCKET))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.launcher.kill_all()
+        self._socket.close()
+
+    def put(self, jobs: Sequence[str]) -> psutil.Popen:
+        """Put these jobs in. Return the producer, whose ``returncode`` is 0 if it has succeeded."""
+        producer = self.launcher.spawn_producer(jobs)
+        self.wait_for_exit(producer, STARTUP_TIMEOUT_S)
+        self._times_reached.clear()  # only what workers do counts
+        self.times_done.clear()
+        return producer
+
+    def start_paused(self, failpoint: str, timeout_s: float = STARTUP_TIMEOUT_S) -> PausedWorker | None:
+        """Start the first worker and let it run to the failpoint of this name. Return None if it does not get there."""
+        self._pause_at = failpoint
+        self.board.reports_statements = True
+        worker = self.launcher.start_worker()
+        self.wait(timeout_s, lambda: self._paused_at is not None or worker.poll() is not None)
+        if self._paused_at is None:
+            return None
+        if self._paused_at.report.kind is WorkerFailpointKind.JOB_START:
+            self.wait(JOB_DURATION_S)
+        return PausedWorker(worker, self._paused_at)
+
+    def start_successor(self, delay_s: float) -> None:
+        """Move the clock of all workers ahead, start another worker, and let things settle."""
+        self.successor_delays_s.append(delay_s)
+        self.clock.advance(delay_s)
+        self.launcher.start_worker()
         self.settle()
 
+    def resume(self, failpoint: ReachedFailpoint, reply: FailpointReply = FailpointReply.RESUME) -> None:
+        """Let the thread that waits at this failpoint continue."""
+        with contextlib.suppress(ConnectionError):  # it is dead, or a signal handler has raised in it
+            self._socket.sendto(reply.value, failpoint.reply_address)
+
     def settle(self) -> None:
-        """Until the workers have done what they can."""
-        self.wait(6)
+        """Let the workers run until they have done what they can."""
+        self.wait(self._settle_s, self._is_settled)
+
+    def wait_for_exit(self, process: psutil.Popen, timeout_s: float) -> bool:
+        """Let the workers run until this process exits. Return whether it did so in time."""
+        return self.wait(timeout_s, lambda: process.poll() is not None)
+
+    def wait(
+        self,
+        timeout_s: float,
+        until: Callable[[], bool] | None = None,
+        observer: Callable[[ReachedFailpoint], None] | None = None,
+    ) -> bool:
+        """Let the workers run until the condition holds. Return False if the time is up first.
+
+        ``observer`` is called at each failpoint, while the thread that has reached it is still waiting.
+        """
+        deadline = self.clock.now() + timeout_s
+        while until is None or not until():
+            if self.clock.now() >= deadline:
+                return False
+            self._serve(self.clock.poll_interval_s(), observer)
+        return True
+
+    def _serve(self, seconds: float, observer: Callable[[ReachedFailpoint], None] | None) -> None:
+        """Answer failpoint reports for so many real seconds."""
+        deadline = time.monotonic() + seconds
+        while failpoint := self._receive(deadline - time.monotonic()):
+            if observer:
+                observer(failpoint)
+            if failpoint.name == self._pause_at:
+                self._paused_at = failpoint
+                self.board.reports_statements = False  # no later statement is of interest
+            else:
+                self.resume(failpoint)
+
+    def _receive(self, timeout_s: float) -> ReachedFailpoint | None:
+        """Receive and count the next report. Return None if the time is up first."""
+        if timeout_s <= 0:
+            return None
+        readable, _, _ = select.select([self._socket], [], [], timeout_s)
+        if not readable:
+            return None
+        datagram, address = self._socket.recvfrom(MAX_DATAGRAM_BYTES)
+        report = FailpointReport.decode(datagram)
+        self._times_reached[report.label] += 1
+        if report.kind is WorkerFailpointKind.JOB_DONE and report.job:
+            self.times_done[report.job] += 1
+        return ReachedFailpoint(report, self._times_reached[report.label], address)
 
 
-def send(number: int, process: psutil.Process, children: Sequence[psutil.Process] = ()) -> list[psutil.Process]:
-    """Send a signal to all processes of a worker, also to those with a group of their own; these are returned."""
-    with contextlib.suppress(psutil.NoSuchProcess):
-        children = [*children, *process.children(recursive=True)]
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, number)
-    for child in children:
-        with contextlib.suppress(psutil.NoSuchProcess):
-            child.send_signal(number)
-    return [*children]
+send = signal_process_tree  # TRANSITIONAL
 
 
-def killed(run: Deployment) -> str:
-    """A worker is killed, with all its processes; the next one begins when the lease is over."""
-    send(signal.SIGKILL, run.first)
-    run.first.wait()  # until then, others find its number in use
-    run.another(run.lease_s)
-    return "killed after"
-
-
-def stopped(run: Deployment) -> str:
-    """A worker is told to stop, and the next one begins at once: a job must be finished, or given back."""
-    children = send(0, run.first)
-    run.signal(run.stop, run.first.pid)
-    run.ends = run.wait(GRACE_S, lambda: run.first.poll() is not None)
-    send(signal.SIGKILL, run.first, children)  # as at the end of a container
-    run.another(0)
-    return f"gets {signal.Signals(run.stop).name} after"
-
-
-def limited(run: Deployment) -> str:
-    """The time limit of a job is over: the signal comes for which the worker has a handler."""
-    _, process, _, limit = run.there
-    run.signal(limit, process)
-    run.settle()
-    run.another(run.lease_s)
-    return f"gets {signal.Signals(limit).name}, its time limit, after"
-
-
-def held_up(run: Deployment) -> str:
-    """A worker stands still for longer than its lease, while the next one works; then it goes on."""
-    send(signal.SIGSTOP, run.first)
-    run.another(run.lease_s)
-    send(signal.SIGCONT, run.first)
-    run.go_on()
-    run.settle()
-    return "stands still while the next one works, after"
-
-
-def unanswered(run: Deployment) -> str:
-    """The server has done what a worker asked, but the connection breaks: the driver raises its own error."""
-    run.go_on(b"lost")
-    run.settle()
-    run.another(run.lease_s)
-    return "does not get the answer to"
-
-
-EVENTS = {each.__name__: each for each in (killed, stopped, limited, held_up, unanswered)}
+def __getattr__(name: str) -> dict[str, object]:  # TRANSITIONAL: EVENTS
+    if name != "EVENTS":
+        raise AttributeError(name)
+    summaries = __import__("fencepost.workers.messages", fromlist=["SUMMARIES"]).SUMMARIES
+    return {event.value: type("Event", (), {"__doc__": summary}) for event, summary in summaries.items()}

@@ -1,111 +1,127 @@
-"""While all threads of all workers only wait, their clocks jump to the end of the first wait.
+"""Skips the time in which all threads of all workers only wait: their clocks jump to the end of the first wait.
 
-A thread that waits in a way that is not known here counts as busy. Then the time goes on as usual.
+A waiting thread announces in shared memory when its wait will end, and the deployment moves the clocks. A thread that
+waits in a way that ``warped_waits`` does not know announces nothing, so it counts as busy and time passes as usual.
 """
 
-import contextlib
+import ctypes
 import os
-import select
-import selectors
 import signal
-import socket
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterable
-from functools import partial, partialmethod, wraps
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
+from typing import TypeVar
 
 from fencepost.engine.stopwatch import family
-from fencepost.program.inside import board
+from fencepost.program.worker_protocol import map_shared_file
 
-LOOK_S = 0.005  # a thread counts as idle after it has waited this long
-JUMP_NS, SERVER_NS = 10**8, 15 * 10**6  # the longest jump; the time that a server needs to notice one
-FOR_EVER_S, THREADS = 1e9, 2**22  # Linux gives no thread a higher number
-SKIPPED, LAST_JUMP = 0, 1  # no worker has these thread numbers, so ``ends`` keeps these two times there
+ResultT = TypeVar("ResultT")
 
-
-class Waits:
-    """Memory that all processes of a deployment share. ``ends[thread]`` is the time until which that thread waits."""
-
-    def __init__(self, folder: str) -> None:
-        with open(f"{folder}/waits", "ab") as file:
-            file.truncate(8 * THREADS)
-        self.ends, self.really_ns = board(folder, "waits"), time.monotonic_ns
-
-    def now_ns(self) -> int:
-        return self.really_ns() + self.ends[SKIPPED]
-
-    def look_s(self) -> float:
-        """The pause between two looks at the clock: short while it jumps, else long, to save CPU time."""
-        return LOOK_S if self.really_ns() - self.ends[LAST_JUMP] < JUMP_NS else 10 * LOOK_S
-
-    def jump(self, workers: Iterable[int], servers: Iterable[int]) -> int:
-        """Move the clock ahead if all workers and servers are idle. Returns the nanoseconds that were skipped."""
-        with contextlib.suppress(OSError):  # one of them has just ended
-            os.stat("/proc/thread-self/children")  # it is missing if this Linux does not list child processes
-            threads = [int(it) for one in workers for each in family(one) for it in os.listdir(f"/proc/{each}/task")]
-            ahead = min(JUMP_NS, min((self.ends[each] for each in threads), default=0) - self.now_ns())
-            noticed = self.really_ns() - self.ends[LAST_JUMP] > SERVER_NS
-            if ahead > 0 and all(noticed and ") S " in Path(f"/proc/{each}/stat").read_text() for each in servers):
-                for each in threads:  # it may have woken up, so it must report its wait again
-                    self.ends[each] = 0
-                self.ends[SKIPPED], self.ends[LAST_JUMP] = self.ends[SKIPPED] + ahead, self.really_ns()
-                return ahead
-        return 0
-
-    def until(self, look: Callable[[float], Any], seconds: float | None) -> Any:
-        """Do what ``look(seconds)`` does, in short steps: so the wait can end early when the clock has jumped."""
-        seconds = FOR_EVER_S if seconds is None else min(seconds, FOR_EVER_S)
-        end, step = time.monotonic() + seconds, min(LOOK_S, seconds)
-        while not (found := look(step)) and (step := min(self.look_s(), end - time.monotonic())) > 0:
-            # The clock stops one step before the end, so that the thread does not wake up too late.
-            other_timers = signal.getitimer(signal.ITIMER_REAL)[0] or sys.modules.keys() & {"gevent", "eventlet"}
-            self.ends[threading.get_native_id()] = 0 if other_timers else round((end - LOOK_S) * 1e9)
-        return found
+FAST_POLL_S = 0.005  # while the clock is jumping; also how long a thread waits before it counts as idle
+SLOW_POLL_S = 0.05  # at other times, to save CPU time
+FAST_POLLING_NS = 100_000_000  # how long after a jump the next one is expected
+MAX_JUMP_NS = 100_000_000  # a server's timers cannot be announced, so a jump must not overshoot them by much
+SERVER_REACTION_NS = 15_000_000  # the time that a server needs to notice a jump
+FOREVER_S = 1e9  # a wait without a timeout, in a form that fits into 64 bits of nanoseconds
+THREAD_ID_LIMIT = 2**22  # PID_MAX_LIMIT of Linux; the file is sparse, so unused ids cost nothing
+BUSY = 0
+"""In place of the end of a wait: the thread may be working. It is in the past, so it forbids any jump."""
+GREENLET_LIBRARIES = ("gevent", "eventlet")
 
 
-def follow(waits: Waits) -> None:
-    """In a process of a worker: let Python's clocks and its common ways to wait follow the jumps."""
-
-    def waiter() -> Any:  # the lock with which a Condition waits, and so an Event or a Queue
-        lock, caller = threading.Lock(), sys._getframe(1).f_code.co_name  # noqa: SLF001 - there is no other way
-        take = partial(waits.until, lambda seconds: lock.acquire(timeout=seconds))
-        ours = SimpleNamespace(acquire=lambda blocks=True, wait=None: take(wait if blocks else 0), release=lock.release)
-        return ours if caller == "wait" else lock
-
-    def join(thread: threading.Thread, really: Any, timeout: float | None = None) -> None:
-        waits.until(lambda seconds: really(thread, seconds) or not thread.is_alive(), timeout)
-
-    def choose(selector: Any, really: Any, timeout: float | None = None) -> Any:
-        known = timeout != 0 and all(map(_is_known, [*selector.get_map()]))
-        return waits.until(partial(really, selector), timeout) if known else really(selector, timeout)
-
-    def receive(line: socket.socket, really: Any, *arguments: Any, **options: Any) -> Any:
-        if len(arguments) == 1 and line.gettimeout() != 0 and _is_known(line):
-            (poll := select.poll()).register(line, select.POLLIN)
-            if not waits.until(lambda seconds: poll.poll(seconds * 1000), line.gettimeout()):
-                raise TimeoutError("timed out")
-        return really(line, *arguments, **options)
-
-    methods = [(threading.Thread, "join", join), (selectors.DefaultSelector, "select", choose)]
-    for kind, name, instead in [*methods, (socket.socket, "recv", receive), (socket.socket, "recv_into", receive)]:
-        setattr(kind, name, partialmethod(instead, getattr(kind, name)))
-    vars(threading).update(_allocate_lock=waiter)
-    time.sleep = lambda *given, really=time.sleep: waits.until(really, given[-1])  # in a class, it also gets self
-    new: Any = {id(it): wraps(it)(lambda *_: waits.now_ns() / 1e9) for it in (time.monotonic, time.perf_counter)}
-    new |= {id(it): wraps(it)(lambda *_: waits.now_ns()) for it in (time.monotonic_ns, time.perf_counter_ns)}
-    for names in [getattr(module, "__dict__", {}) for module in sys.modules.values()]:  # some have imported a clock
-        for name in [name for name, value in names.items() if id(value) in new]:
-            names[name] = new[id(names[name])]
+class _SharedTimes(ctypes.Structure):
+    _fields_ = (  # type: ignore[mutable-override]  # ctypes reads it only once
+        ("skipped_ns", ctypes.c_int64),
+        ("last_jump_ns", ctypes.c_int64),
+        ("wait_ends_ns", ctypes.c_int64 * THREAD_ID_LIMIT),
+    )
+    skipped_ns: int  # the sum of all jumps
+    last_jump_ns: int  # by the real clock
+    wait_ends_ns: "ctypes.Array[ctypes.c_int64]"  # by thread id, on the warped clock
 
 
-def _is_known(line: Any) -> bool:
-    """Whether this socket leads to a worker or to our Redis. The clock of any other server does not jump."""
-    with contextlib.suppress(OSError), contextlib.ExitStack() as end:  # it is no socket, or not connected
-        if isinstance(line, int):
-            end.callback((line := socket.socket(fileno=line)).detach)
-        return not (peer := line.getpeername()) or f":{peer[1]}/" in os.environ.get("REDIS_URL", "")
-    return False
+class TimeWarp:
+    """The warped monotonic clock that all processes of the deployment in ``directory`` share."""
+
+    def __init__(self, directory: Path, real_clock_ns: Callable[[], int] = time.monotonic_ns) -> None:
+        memory = map_shared_file(str(directory / "time warp"), ctypes.sizeof(_SharedTimes))
+        self._shared = _SharedTimes.from_buffer(memory)
+        self._real_clock_ns = real_clock_ns
+
+    @property
+    def skipped_s(self) -> float:
+        """The sum of all jumps so far."""
+        return self._shared.skipped_ns / 1e9
+
+    def monotonic_ns(self) -> int:
+        """Return the warped time in nanoseconds."""
+        return self._real_clock_ns() + self._shared.skipped_ns
+
+    def monotonic(self) -> float:
+        """Return the warped time in seconds."""
+        return self.monotonic_ns() / 1e9
+
+    def poll_interval_s(self) -> float:
+        """Return how long to wait, in real time, before reading the clock again."""
+        return FAST_POLL_S if self._since_last_jump_ns() < FAST_POLLING_NS else SLOW_POLL_S
+
+    def jump(self, worker_pids: Iterable[int], server_pids: Iterable[int]) -> int:
+        """Move the clock ahead if all workers and servers are idle. Return the nanoseconds that were skipped."""
+        try:
+            threads = _threads_of(worker_pids)
+            first_end_ns = min((self._shared.wait_ends_ns[thread] for thread in threads), default=BUSY)
+            distance_ns = min(MAX_JUMP_NS, first_end_ns - self.monotonic_ns())
+            if distance_ns <= 0 or not all(self._is_server_idle(pid) for pid in server_pids):
+                return 0
+        except OSError:  # a process has just exited, or its threads cannot be listed
+            return 0
+        for thread in threads:  # it may have woken up in the meantime, so it must announce its wait again
+            self.announce_wait(thread, BUSY)
+        self._shared.skipped_ns += distance_ns
+        self._shared.last_jump_ns = self._real_clock_ns()
+        return distance_ns
+
+    def announce_wait(self, thread_id: int, end_ns: int) -> None:
+        """Permit jumps up to this time, as far as this thread is concerned."""
+        self._shared.wait_ends_ns[thread_id] = end_ns
+
+    def wait(self, poll: Callable[[float], ResultT], timeout_s: float | None) -> ResultT:
+        """Call ``poll(seconds)`` in short steps, until it returns a true value or the warped timeout is over."""
+        timeout_s = FOREVER_S if timeout_s is None else min(timeout_s, FOREVER_S)
+        deadline = self.monotonic() + timeout_s
+        result = poll(min(FAST_POLL_S, timeout_s))
+        while not result:
+            step_s = min(self.poll_interval_s(), deadline - self.monotonic())
+            if step_s <= 0:
+                break
+            # Jumps stop one step before the deadline, so that the thread does not wake up too late.
+            end_ns = BUSY if _has_unwarped_timers() else round((deadline - FAST_POLL_S) * 1e9)
+            self.announce_wait(threading.get_native_id(), end_ns)
+            result = poll(step_s)
+        return result
+
+    def _since_last_jump_ns(self) -> int:
+        return self._real_clock_ns() - self._shared.last_jump_ns
+
+    def _is_server_idle(self, pid: int) -> bool:
+        if self._since_last_jump_ns() <= SERVER_REACTION_NS:
+            return False
+        return ") S " in Path(f"/proc/{pid}/stat").read_text()  # the state "sleeping" follows the command's name
+
+
+def _threads_of(pids: Iterable[int]) -> list[int]:
+    """Return the threads of these processes and their descendants. Raise ``OSError`` rather than miss any."""
+    os.stat("/proc/thread-self/children")  # without CONFIG_PROC_CHILDREN, descendants would be overlooked
+    threads: list[int] = []
+    for root in pids:
+        for pid in family(root):
+            threads.extend(int(name) for name in os.listdir(f"/proc/{pid}/task"))
+    return threads
+
+
+def _has_unwarped_timers() -> bool:
+    """Return whether this process may have a timer that would not follow a jump: an alarm, or that of a greenlet."""
+    seconds_until_alarm, _interval = signal.getitimer(signal.ITIMER_REAL)
+    return seconds_until_alarm > 0 or any(library in sys.modules for library in GREENLET_LIBRARIES)

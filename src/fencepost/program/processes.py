@@ -1,0 +1,28 @@
+"""Sends signals to whole process trees."""
+
+import contextlib
+import os
+from collections.abc import Iterable
+
+import psutil
+
+
+def descendants_of(process: psutil.Process) -> list[psutil.Process]:
+    """Return all processes below this one; none if it has exited."""
+    try:
+        return process.children(recursive=True)
+    except psutil.NoSuchProcess:
+        return []
+
+
+def signal_process_tree(number: int, process: psutil.Process, others: Iterable[psutil.Process] = ()) -> None:
+    """Send a signal to the process group that ``process`` leads, to its descendants, and to ``others``.
+
+    The group includes processes whose parent has exited. The descendants include those that have left the group.
+    """
+    individually = [*others, *descendants_of(process)]  # first: a killed process has no descendants
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, number)
+    for member in individually:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            member.send_signal(number)

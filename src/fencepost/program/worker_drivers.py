@@ -1,0 +1,206 @@
+"""Puts a failpoint after each statement that a worker process sends to its storage.
+
+The failpoint comes after the result, not before the statement: a worker that dies there has changed the storage, but
+has not acted on the change. A statement that raises has no failpoint.
+"""
+
+import contextlib
+import importlib
+import select
+import sqlite3
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
+from typing import Any
+
+from fencepost.program.asyncpg_patch import AsyncpgRequest, intercept_asyncpg
+from fencepost.program.inside import report_failpoint
+from fencepost.program.psycopg_patch import PsycopgRequest, intercept_psycopg
+from fencepost.program.resp import data_commands
+from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
+from fencepost.program.sqlite_patch import patch_sqlite
+from fencepost.program.statement_labels import TransactionLabels, statement_label
+from fencepost.program.worker_protocol import Board, FailpointReply, WorkerFailpointKind
+
+ASYNCPG_EXECUTING_METHODS = ("query", "bind_execute", "bind_execute_many")
+"""The methods of asyncpg's ``Protocol`` that run a whole statement. The others prepare one, or serve a cursor."""
+REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
+
+
+@contextlib.contextmanager
+def failpoint_after(board: Board, label: str, lose_result: Callable[[], None] | None = None) -> Iterator[None]:
+    """Report a failpoint after the statement that is run within the context, unless its label is empty.
+
+    ``lose_result`` breaks the connection, and raises what the driver would.
+    """
+    sent_at = time.monotonic()
+    yield
+    if label and board.reports_statements:
+        reply = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at)
+        if reply is FailpointReply.LOSE_RESULT and lose_result:
+            lose_result()
+
+
+def failpoints_in_sqlite(board: Board) -> AbstractContextManager[None]:
+    """Report the statements of ``sqlite3``."""
+    labels = TransactionLabels()
+    # The classes are defined only now, so that they extend any patch of ``sqlite3`` that is already installed.
+    cursor_class = reporting_sqlite_cursor(board, labels)
+    connection_class = reporting_sqlite_connection(board, labels, cursor_class)
+    return patch_sqlite(connection_class, cursor_class=cursor_class)
+
+
+def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sqlite3.Cursor]:
+    """Return a cursor class with a failpoint after each statement.
+
+    A statement with RETURNING commits only when its rows are read, so it has another failpoint after the first fetch.
+    """
+
+    class Cursor(sqlite3.Cursor):
+        _fetch_label = ""
+
+        def execute(self, sql: str, /, *parameters: Any) -> Any:
+            with self._executing(sql):
+                return super().execute(sql, *parameters)
+
+        def executemany(self, sql: str, parameters: Any, /) -> Any:
+            with self._executing(sql):
+                return super().executemany(sql, parameters)
+
+        def executescript(self, script: str, /) -> Any:
+            with self._executing(script):
+                return super().executescript(script)
+
+        def fetchone(self) -> Any:
+            with self._fetching():
+                return super().fetchone()
+
+        def fetchmany(self, *arguments: Any, **options: Any) -> Any:
+            with self._fetching():
+                return super().fetchmany(*arguments, **options)
+
+        def fetchall(self) -> Any:
+            with self._fetching():
+                return super().fetchall()
+
+        def __next__(self) -> Any:
+            with self._fetching():
+                return super().__next__()
+
+        def _executing(self, sql: str) -> AbstractContextManager[None]:
+            self._fetch_label = f"the answer to {statement_label(sql)}" if "RETURNING" in sql.upper() else ""
+            return failpoint_after(board, labels.label(sql, self.connection))
+
+        def _fetching(self) -> AbstractContextManager[None]:
+            label = self._fetch_label
+            self._fetch_label = ""
+            return failpoint_after(board, label)
+
+    return Cursor
+
+
+def reporting_sqlite_connection(
+    board: Board, labels: TransactionLabels, cursor_class: type[sqlite3.Cursor]
+) -> type[sqlite3.Connection]:
+    """Return a connection class with a failpoint after each statement and each commit.
+
+    The shortcuts such as ``execute`` need overrides, too: in C, they create a plain cursor without calling ``cursor``.
+    """
+
+    class Connection(sqlite3.Connection):
+        def cursor(self, factory: Any = cursor_class) -> Any:
+            return super().cursor(factory)
+
+        def execute(self, *arguments: Any) -> Any:
+            return self.cursor().execute(*arguments)
+
+        def executemany(self, sql: str, parameters: Any, /) -> Any:
+            with failpoint_after(board, labels.label(sql, self)):
+                return super().executemany(sql, parameters)
+
+        def executescript(self, script: str, /) -> Any:
+            with failpoint_after(board, labels.label(script, self)):
+                return super().executescript(script)
+
+        def commit(self) -> None:
+            with self._committing():
+                super().commit()
+
+        def __exit__(self, error_type: type[BaseException] | None, *details: Any) -> Any:  # noqa: PYI036 - passed on
+            if error_type is not None:  # this rolls back
+                return super().__exit__(error_type, *details)
+            with self._committing():
+                return super().__exit__(error_type, *details)
+
+        def _committing(self) -> AbstractContextManager[None]:
+            return failpoint_after(board, labels.label("COMMIT", self) if self.in_transaction else "")
+
+    return Connection
+
+
+def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:
+    """Report the statements of psycopg."""
+    import psycopg  # noqa: PLC0415 - it is installed only for workers that use it
+
+    labels = TransactionLabels()
+
+    def around(request: PsycopgRequest) -> AbstractContextManager[None]:
+        def lose_result() -> None:
+            request.connection.pgconn.finish()
+            raise psycopg.OperationalError("server closed the connection unexpectedly")
+
+        return failpoint_after(board, labels.label(psycopg_statement(request), request.connection), lose_result)
+
+    return intercept_psycopg(around)
+
+
+def psycopg_statement(request: PsycopgRequest) -> str:
+    """Return the SQL of a request. It is empty for one that neither runs a query nor commits."""
+    query = request.query
+    if query is None:
+        return "COMMIT" if request.is_commit else ""
+    if hasattr(query, "as_string"):  # composed with ``psycopg.sql``
+        return str(query.as_string(request.connection))
+    return str(query)
+
+
+def failpoints_in_asyncpg(board: Board) -> AbstractContextManager[None]:
+    """Report the statements of asyncpg."""
+    asyncpg = importlib.import_module("asyncpg")  # it is installed only for workers that use it, and has no types
+    labels = TransactionLabels()
+
+    def around(request: AsyncpgRequest) -> AbstractContextManager[None]:
+        def lose_result() -> None:
+            request.protocol.abort()
+            raise asyncpg.ConnectionDoesNotExistError("connection was closed in the middle of operation")
+
+        if request.method not in ASYNCPG_EXECUTING_METHODS:
+            return contextlib.nullcontext()
+        return failpoint_after(board, labels.label(request.query, request.protocol), lose_result)
+
+    return intercept_asyncpg(around)
+
+
+def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
+    """Report the commands of any Redis client that uses Python's sockets."""
+
+    def send_and_report(packet: Packet) -> bool:
+        label = redis_packet_label(packet.data) if board.reports_statements else ""
+        if not label:
+            return False
+        with failpoint_after(board, label, lambda: discard_result(packet.connection)):
+            packet.send()
+            select.select([packet.connection], [], [], REDIS_RESULT_WAIT_S)  # the client reads the result later
+        return True
+
+    return intercept_packets(send_and_report)
+
+
+def redis_packet_label(data: bytes) -> str:
+    """Label a single command by its first words, and a pipeline by the distinct names of its commands."""
+    commands = data_commands(data)
+    if not commands:
+        return ""
+    names = dict.fromkeys(command[0] for command in commands)
+    words = commands[0] if len(commands) == 1 else names
+    return statement_label(b" ".join(words).decode("latin1"))

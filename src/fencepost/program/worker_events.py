@@ -1,0 +1,63 @@
+"""What can happen to a worker that is paused at a failpoint. Each event ends with another worker at work."""
+
+import os
+import signal
+
+from fencepost.program.deployment import Deployment, PausedWorker
+from fencepost.program.processes import descendants_of, signal_process_tree
+from fencepost.program.worker_protocol import FailpointReply
+
+STOP_GRACE_S = 10  # Docker kills a container this long after SIGTERM; Kubernetes waits for 30 s
+SIGNAL_HANDLING_S = 0.4  # the time that the main thread gets to run a signal handler
+
+
+def kill_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
+    """Kill all processes of the worker. Its successor starts when the lease has expired."""
+    signal_process_tree(signal.SIGKILL, worker.process)
+    worker.process.wait()  # until it is reaped, its pid exists, and its successor may take it for alive
+    deployment.start_successor(lease_s)
+
+
+def stop_worker(deployment: Deployment, worker: PausedWorker, stop_signal: int) -> bool:
+    """Ask the worker to stop, and return whether it exits within the grace period. Its successor starts at once."""
+    descendants = descendants_of(worker.process)  # they cannot be found once their parent has exited
+    signal_and_resume(deployment, worker, stop_signal, worker.process.pid)
+    exits_in_time = deployment.wait_for_exit(worker.process, STOP_GRACE_S)
+    signal_process_tree(signal.SIGKILL, worker.process, descendants)  # as at the end of a container
+    deployment.start_successor(0)
+    return exits_in_time
+
+
+def exceed_time_limit(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
+    """Send the paused process the signal of its time limit. A successor starts when the lease has expired."""
+    report = worker.failpoint.report
+    if report.time_limit_signal is None:
+        raise ValueError(f"the worker has no time limit at {worker.failpoint.name}")
+    signal_and_resume(deployment, worker, report.time_limit_signal, report.pid)
+    deployment.settle()
+    deployment.start_successor(lease_s)
+
+
+def hold_up_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
+    """Freeze the worker until its lease has expired and its successor has worked, and then let it continue."""
+    signal_process_tree(signal.SIGSTOP, worker.process)
+    deployment.start_successor(lease_s)
+    signal_process_tree(signal.SIGCONT, worker.process)
+    deployment.resume(worker.failpoint)
+    deployment.settle()
+
+
+def lose_statement_result(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
+    """Break the connection after the server has run the statement. A successor starts when the lease has expired."""
+    deployment.resume(worker.failpoint, FailpointReply.LOSE_RESULT)
+    deployment.settle()
+    deployment.start_successor(lease_s)
+
+
+def signal_and_resume(deployment: Deployment, worker: PausedWorker, number: int, pid: int) -> None:
+    """Send a signal to one process of the worker, so that it is handled before the paused thread continues."""
+    os.kill(pid, number)
+    # Python runs handlers in the main thread. If that is the paused one, the signal interrupts its wait.
+    if worker.failpoint.report.thread_id != pid:
+        deployment.wait_for_exit(worker.process, SIGNAL_HANDLING_S)
+    deployment.resume(worker.failpoint)

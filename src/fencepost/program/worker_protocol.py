@@ -1,0 +1,78 @@
+"""How the processes of a worker communicate with the deployment that started them.
+
+They share a directory. A worker process sends a ``FailpointReport`` to the datagram socket there, and blocks until it
+receives a ``FailpointReply``. What has to be read too often for a message is in shared memory, on the ``Board``.
+"""
+
+import ctypes
+import enum
+import json
+import mmap
+import os
+from typing import NamedTuple, Self
+
+DEPLOYMENT_VARIABLE = "FENCEPOST_DEPLOYMENT"
+"""The environment variable in which a worker process inherits the directory of its deployment."""
+DEPLOYMENT_SOCKET = "failpoints"
+MAX_DATAGRAM_BYTES = 10_000  # far more than any message: the names of failpoints are short
+JOB_NAMES = tuple("abcdefghijklmnopqrst")
+"""The jobs that a worker can be given. Most checks use only the first two."""
+
+
+class WorkerFailpointKind(enum.StrEnum):
+    """What a worker has just done when it reaches a failpoint."""
+
+    STATEMENT = enum.auto()  # received the result of a statement
+    JOB_START = enum.auto()  # entered ``did``: the effect of the job has not happened yet
+    JOB_DONE = enum.auto()  # caused the effect of the job
+
+
+class FailpointReport(NamedTuple):
+    """A thread of a worker has reached a failpoint, and waits for a reply."""
+
+    kind: WorkerFailpointKind
+    label: str  # the name of the failpoint without its number, such as "COMMIT" or "did a"
+    job: str | None  # None for a statement
+    sent_at: float | None  # when the statement was sent, by ``time.monotonic``; None for a job
+    pid: int
+    thread_id: int  # the kernel's, so it equals ``pid`` in the main thread
+    time_limit_signal: int | None  # the signal that would end the current job, if the process handles one
+
+    def encode(self) -> bytes:
+        return json.dumps(self._asdict()).encode()
+
+    @classmethod
+    def decode(cls, datagram: bytes) -> Self:
+        fields = json.loads(datagram)
+        fields["kind"] = WorkerFailpointKind(fields["kind"])
+        return cls(**fields)
+
+
+class FailpointReply(enum.Enum):
+    """How a worker continues from a failpoint. The value is the datagram."""
+
+    RESUME = b"resume"
+    LOSE_RESULT = b"lose result"
+
+
+class Board(ctypes.Structure):
+    """Settings that the deployment writes and all of its workers read."""
+
+    _fields_ = (  # type: ignore[mutable-override]  # ctypes reads it only once
+        ("clock_offset_ns", ctypes.c_int64),
+        ("reports_statements", ctypes.c_bool),
+    )
+    clock_offset_ns: int  # how far the workers' time of day is ahead of the real one
+    reports_statements: bool  # if not, only ``did`` is reported, and workers run at full speed
+
+    @classmethod
+    def open(cls, directory: str | os.PathLike[str]) -> Self:
+        """Map the board of the deployment in this directory."""
+        return cls.from_buffer(map_shared_file(os.path.join(directory, "board"), ctypes.sizeof(cls)))
+
+
+def map_shared_file(path: str, size: int) -> mmap.mmap:
+    """Map a file that several processes share. The first of them creates it, filled with zeros."""
+    with open(path, "a+b") as file:
+        file.truncate(size)
+        return mmap.mmap(file.fileno(), size)

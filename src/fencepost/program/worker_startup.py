@@ -1,0 +1,113 @@
+"""Prepares a Python process of a worker before any of the worker's own code runs.
+
+Python imports the module ``sitecustomize`` at startup, and that of a deployment calls ``join_deployment``. So every
+process of a worker has failpoints, whether it is started by a console script or spawned by the worker itself.
+"""
+
+import contextlib
+import ctypes
+import importlib.util
+import inspect
+import os
+import sys
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager
+from pathlib import Path
+from types import ModuleType
+from typing import NoReturn
+
+from fencepost.program.effects import stub_effects
+from fencepost.program.inside import abort_worker, did
+from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE, Board
+
+DriverFailpoints = Callable[[Board], AbstractContextManager[None]]
+"""Patches a driver so that a failpoint follows each of its statements."""
+
+
+def join_deployment(
+    check_file: str, drivers: Iterable[DriverFailpoints], import_path: Iterable[str] = (), package: str | None = None
+) -> None:
+    """Follow the deployment's clock, patch the drivers, import the check file, and stub its effects."""
+    # The variable is hidden during the import. Otherwise a Python process that the import starts would import the
+    # check file in turn, without end. This also keeps the statements of the import from being failpoints.
+    directory = os.environ.pop(DEPLOYMENT_VARIABLE, None)
+    if not directory:
+        return
+    with abort_worker_on_error():
+        board = Board.open(directory)
+        hold_until_exit(shifted_time_of_day(board))
+        sys.path.extend(import_path)
+        for failpoints_in_driver in drivers:
+            hold_until_exit(failpoints_in_driver(board))
+        module = import_check_file(check_file, package)
+        stub_effects(getattr(module, "EFFECTS", ()), did)
+    os.environ[DEPLOYMENT_VARIABLE] = directory
+
+
+def run_worker(module: str) -> None:
+    """Be a worker: call ``worker()`` of the check file."""
+    call_if_defined(module, "worker")
+
+
+def put_jobs(module: str, jobs: Iterable[str]) -> NoReturn:
+    """Be the producer: call ``make()`` of the check file, then ``put(job)`` for each job, and exit."""
+    call_if_defined(module, "make")
+    for job in jobs:
+        call_if_defined(module, "put", job)
+    os._exit(0)  # a normal exit would wait for any thread that the library has started
+
+
+def call_if_defined(module: str, function: str, *arguments: str) -> None:
+    """Call a function of an imported module, if it exists. Run a coroutine to its end."""
+    if not hasattr(sys.modules[module], function):
+        return
+    result = getattr(sys.modules[module], function)(*arguments)
+    if inspect.iscoroutine(result):
+        import asyncio  # noqa: PLC0415 - slow to import, and most workers do not need it
+
+        asyncio.run(result)
+
+
+def import_check_file(path: str, package: str | None) -> ModuleType:
+    """Import the file under its bare name, which is the one by which a worker looks up its jobs."""
+    spec = importlib.util.spec_from_file_location(Path(path).stem, path)
+    if spec is None or spec.loader is None:
+        raise ImportError(f"{path} is not a Python file")
+    module = importlib.util.module_from_spec(spec)
+    sys.modules[spec.name] = module
+    if package:
+        module.__package__ = package  # for relative imports
+        module.__spec__ = None  # Python warns if the spec names another package
+    spec.loader.exec_module(module)
+    return module
+
+
+@contextlib.contextmanager
+def shifted_time_of_day(board: Board) -> Iterator[None]:
+    """Keep Python's time of day ahead of the real one by the offset on the board."""
+    import time_machine  # noqa: PLC0415 - only a worker process needs it
+
+    def time_ns() -> int:
+        return time_machine.escape_hatch.time.time_ns() + board.clock_offset_ns
+
+    with time_machine.travel(0) as traveller:
+        # time-machine derives all of its clocks from this method. It has no API for an offset that changes by itself.
+        traveller.time_ns = time_ns  # type: ignore[method-assign]
+        yield
+
+
+@contextlib.contextmanager
+def abort_worker_on_error() -> Iterator[None]:
+    """Exit if the context raises. Python ignores errors in ``sitecustomize``, and would run the real effects."""
+    try:
+        yield
+    except Exception as error:  # noqa: BLE001 - the check file can raise anything
+        abort_worker(f"{type(error).__name__}: {error}")
+
+
+def hold_until_exit(context: AbstractContextManager[object]) -> None:
+    """Enter a context, and stay in it for the life of the process."""
+    context.__enter__()
+    # Leak a reference. Collecting a generator-based context manager would undo its patches: at once if nothing
+    # refers to it, or else at interpreter shutdown, while the worker's finalizers are still running.
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(context))

@@ -1,0 +1,158 @@
+"""Reads and validates the options by which a check file describes its worker."""
+
+import os
+import shlex
+import shutil
+import signal
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from pathlib import Path
+from types import ModuleType
+
+from fencepost.errors import ConfigError
+from fencepost.program.launcher import prepend_path
+from fencepost.target.options import Options
+from fencepost.workers.events import TOGETHER, Event
+
+DEFAULT_LEASE_S = 3600
+MAX_LEASE_S = 1e9  # the clock moves ahead by a few leases, and counts nanoseconds in 64 bits
+PYTHON = Path(sys.executable)
+ISOLATING_FLAGS = frozenset({"-E", "-I", "-S"})
+"""With one of these, Python does not import the ``sitecustomize`` of the deployment."""
+
+
+class Promise(StrEnum):
+    """How often a job may be done."""
+
+    AT_LEAST_ONCE = "at least once"
+    AT_MOST_ONCE = "at most once"
+    EXACTLY_ONCE = "exactly once"
+
+    @property
+    def forbids_loss(self) -> bool:
+        return self is not Promise.AT_MOST_ONCE
+
+    @property
+    def forbids_repeats(self) -> bool:
+        return self is not Promise.AT_LEAST_ONCE
+
+
+@dataclass(frozen=True)
+class WorkerConfig:
+    """The validated options of a check file."""
+
+    promises: Mapping[str, Promise]
+    """``PROMISE``, for each technique."""
+    lease_s: float
+    """``LEASE_S``: after this time, a job of a worker that is gone must be available again."""
+    stop_signal: signal.Signals
+    """``STOP``: the signal that asks a worker to stop."""
+    command_text: str | None
+    """``WORKER`` as it is written; None if the function ``worker`` is to be called."""
+    command: tuple[str, ...]
+    """``WORKER`` in a form that runs in any directory; empty if there is none."""
+
+
+def read_config(module: ModuleType) -> WorkerConfig:
+    """Read the options of an imported check file. Raise ``ConfigError`` for the first that is not valid."""
+    options = Options(module)
+    has_effects = bool(options.effects())
+    lease_s = options.seconds("LEASE_S", DEFAULT_LEASE_S) or 0
+    if not hasattr(module, "put"):
+        raise _mistake(module, "it defines no put(job), which puts a job in")
+    promises = _read_promises(module)
+    if lease_s >= MAX_LEASE_S:
+        raise _mistake(module, "LEASE_S must be a number of seconds below 1e9")
+    stop_signal = _read_stop_signal(module)
+    command_text = _read_command_text(module)
+    command = _resolve_command(command_text, module) if command_text else ()
+    if command and has_effects and not _imports_sitecustomize(command):
+        raise ConfigError("WORKER must be a command of this Python: in another one, the EFFECTS would be real")
+    return WorkerConfig(promises, lease_s, stop_signal, command_text, command)
+
+
+def prefer_this_python(environment: dict[str, str]) -> None:
+    """Make the commands of this Python win over others on ``PATH``, as in an activated virtual environment."""
+    prepend_path(environment, "PATH", PYTHON.parent)
+
+
+def _read_promises(module: ModuleType) -> dict[str, Promise]:
+    techniques = [*Event, TOGETHER]
+    given = getattr(module, "PROMISE", {})
+    if not isinstance(given, dict):
+        given = dict.fromkeys(techniques, given)
+    for technique in given:
+        if technique not in techniques:
+            raise _mistake(module, f"PROMISE: there is no technique {technique}")
+
+    promises = dict.fromkeys(techniques, Promise.AT_LEAST_ONCE)
+    for technique, value in given.items():
+        try:
+            promises[technique] = Promise(str(value))
+        except ValueError:
+            choices = ", ".join(repr(promise.value) for promise in Promise)
+            raise _mistake(module, f"PROMISE is one of {choices}, not {value!r}") from None
+    return promises
+
+
+def _read_stop_signal(module: ModuleType) -> signal.Signals:
+    try:
+        return signal.Signals(getattr(module, "STOP", signal.SIGTERM))
+    except ValueError:
+        raise _mistake(module, "STOP is a signal, such as signal.SIGINT") from None
+
+
+def _read_command_text(module: ModuleType) -> str | None:
+    if not hasattr(module, "WORKER"):
+        return None
+    text = module.WORKER
+    if not isinstance(text, str) or not text.strip():
+        raise _mistake(module, "WORKER is a command, such as 'rq worker'")
+    return text
+
+
+def _resolve_command(text: str, module: ModuleType) -> tuple[str, ...]:
+    """Split the command, make its paths absolute, and let this Python run any Python script."""
+    program, *arguments = shlex.split(text)
+    program = _absolute_if_file(program, module)
+    if arguments:  # the script of an interpreter, as in "python manage.py"
+        arguments[0] = _absolute_if_file(arguments[0], module)
+
+    if program.startswith("python"):
+        return (PYTHON.name, *arguments)
+    if program.endswith(".py") and os.path.isfile(program):
+        return (PYTHON.name, program, *arguments)
+    environment = os.environ.copy()
+    prefer_this_python(environment)
+    if not shutil.which(program, path=environment["PATH"]):
+        raise ConfigError(f"WORKER: {program} is neither a command that is installed nor a file")
+    return (program, *arguments)
+
+
+def _absolute_if_file(word: str, module: ModuleType) -> str:
+    """Return the absolute path if the word names a file beside the check file or in the current directory."""
+    for directory in (_path_of(module).parent, os.getcwd()):
+        path = os.path.join(directory, word)
+        if os.path.isfile(path):
+            return path
+    return word
+
+
+def _imports_sitecustomize(command: tuple[str, ...]) -> bool:
+    """Return whether the command is this Python with its usual startup, or a console script that is installed in it."""
+    from importlib.metadata import entry_points  # noqa: PLC0415 - slow to import, and rarely needed
+
+    program, *arguments = command
+    if program == PYTHON.name:
+        return ISOLATING_FLAGS.isdisjoint(arguments[:2])  # later arguments are likely to be those of the script
+    return bool(entry_points(name=program))
+
+
+def _mistake(module: ModuleType, message: str) -> ConfigError:
+    return ConfigError(f"{_path_of(module).name}: {message}")
+
+
+def _path_of(module: ModuleType) -> Path:
+    return Path(module.__file__ or "")

@@ -1,0 +1,180 @@
+"""One run of a worker on a fresh storage: its deployment, its clock, and the progress of its jobs."""
+
+import contextlib
+import os
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from fencepost.engine.stopwatch import Stopwatch
+from fencepost.errors import ConfigError
+from fencepost.program.deployment import Deployment, DeploymentClock
+from fencepost.program.launcher import Launcher
+from fencepost.program.worker_protocol import JOB_NAMES
+from fencepost.workers import messages
+from fencepost.workers.bootstrap import write_sitecustomize
+from fencepost.workers.config import Promise
+from fencepost.workers.findings import JobRepeated, Leftover
+from fencepost.workers.pending import StoredWord, words_in
+from fencepost.workers.target import WorkerTarget
+from fencepost.workers.time_warp import TimeWarp
+
+FEW_JOBS = JOB_NAMES[:2]  # one to be disturbed, and one that must not suffer from that
+QUIET_S = 1.5  # workers get their usual time and this much more to settle
+PATIENCE_S = 6  # and then this much for each job that is not done: they may look for such jobs only now and then
+MAX_WORKERS_PER_RUN = 4  # the first, its successor, one after another lease, and one after the first is killed
+ERROR_LINE = re.compile(r"^[\w.]+Error: .*", re.MULTILINE)
+
+
+@dataclass(frozen=True)
+class WorkerTraits:
+    """What a run must know about its worker. The baseline run finds this out, so it starts with the defaults."""
+
+    import_sets_up: bool = False
+    """Importing the check file works only on an empty storage, as when it creates tables unconditionally."""
+    usual_s: float = 0
+    """How long a new worker takes to start and to do ``FEW_JOBS``."""
+    pending_words: frozenset[StoredWord] = frozenset()
+    """What is stored only while a job is not done."""
+
+
+class WarpedClock(DeploymentClock):
+    """A clock that skips the time in which workers are idle, and keeps the clock of the storage in step with theirs.
+
+    It measures the time that the workers have had: skipped time counts, but time spent waiting for a CPU does not.
+    """
+
+    def __init__(self, target: WorkerTarget, launcher: Launcher) -> None:
+        super().__init__(launcher.directory)
+        self.warp = TimeWarp(launcher.directory)
+        self.moves_storage = target.storage.shift_clock(0)  # this also undoes the shifts of an earlier run
+        self._target = target
+        self._launcher = launcher
+        self._stopwatch = Stopwatch(os.getpid())
+
+    def now(self) -> float:
+        """Jump ahead if everything is idle, and return the time."""
+        if self.moves_storage:
+            skipped_ns = self.warp.jump(self._running_pids(), self._target.resources.services)
+            if skipped_ns:
+                self.board.clock_offset_ns += skipped_ns
+                self._target.storage.shift_clock(self.board.clock_offset_ns / 1e9)
+        return self._stopwatch.look() + self.warp.skipped_s
+
+    def poll_interval_s(self) -> float:
+        return self.warp.poll_interval_s()
+
+    def advance(self, seconds: float) -> None:
+        self._target.storage.shift_clock(self.board.clock_offset_ns / 1e9 + seconds)
+        super().advance(seconds)
+
+    def _running_pids(self) -> list[int]:
+        """Return the processes that have a say in a jump. One that is held up or on standby does not."""
+        alive = [process for process in self._launcher.processes if process.poll() is None]
+        return [process.pid for process in alive if process.status() != psutil.STATUS_STOPPED]
+
+
+class Run:
+    """A deployment, together with the jobs that it must do and the promise that it must keep. See ``start_run``."""
+
+    def __init__(
+        self, target: WorkerTarget, directory: Path, jobs: Sequence[str], promise: Promise, traits: WorkerTraits
+    ) -> None:
+        self.target = target
+        self.jobs = jobs
+        self.promise = promise
+        self.traits = traits
+        self.launcher = Launcher(
+            directory, target.name, target.config.command, working_directory=target.home, environment=target.environment
+        )
+        self.clock = WarpedClock(target, self.launcher)
+        self.deployment = Deployment(
+            self.launcher, clock=self.clock, settle_s=traits.usual_s + QUIET_S, is_settled=self._is_settled
+        )
+
+    def times_done(self) -> dict[str, int]:
+        """Return how often each job has been done."""
+        return {job: self.deployment.times_done[job] for job in self.jobs}
+
+    def undone_job(self) -> str | None:
+        """Return the first job that has not been done, whatever the promise."""
+        for job, times in self.times_done().items():
+            if times == 0:
+                return job
+        return None
+
+    def owed_job(self) -> str | None:
+        """Return the first job that has not been done although the promise requires it."""
+        return self.undone_job() if self.promise.forbids_loss else None
+
+    def repeated_job(self) -> JobRepeated | None:
+        """Return the first job that has been done more often than the promise allows."""
+        if self.promise.forbids_repeats:
+            for job, times in self.times_done().items():
+                if times > 1:
+                    return JobRepeated(job, times)
+        return None
+
+    def leftover(self) -> Leftover | None:
+        """Return a trace of an unfinished job that is still stored although all jobs are done."""
+        if self.undone_job():
+            return None
+        words = words_in(self.target.rows()) & self.traits.pending_words
+        return Leftover(min(words)) if words else None
+
+    def wait_for_owed_jobs(self) -> str | None:
+        """Wait as long as the workers make progress on the jobs that are owed. Return the first that they do not do."""
+        while job := self.owed_job():
+            if not self._wait_until_done(job):
+                return job
+            self.deployment.settle()
+        return None
+
+    def last_output(self, process: psutil.Popen) -> str:
+        """Return the last error that this process has logged, or else its last line."""
+        log = self.launcher.log_path(process).read_text(errors="replace").strip()
+        errors: list[str] = ERROR_LINE.findall(log)
+        return errors[-1] if errors else log.rpartition("\n")[2]
+
+    def _wait_until_done(self, job: str) -> bool:
+        return self.deployment.wait(PATIENCE_S, lambda: self.deployment.times_done[job] > 0)
+
+    def _is_settled(self) -> bool:
+        """Return whether the verdict is clear. If repeats are forbidden, only a repeat makes it clear early."""
+        if self.promise.forbids_repeats:
+            return self.repeated_job() is not None
+        return self.undone_job() is None and self.leftover() is None
+
+
+@contextlib.contextmanager
+def start_run(
+    target: WorkerTarget, directory: Path, jobs: Sequence[str], promise: Promise, traits: WorkerTraits
+) -> Iterator[Run]:
+    """Reset the storage and put the jobs in. At the end of the context, kill all workers.
+
+    ``directory`` must not have been used by another run. Raise ``ConfigError`` if the jobs cannot be put in.
+    """
+    run = Run(target, directory, jobs, promise, traits)
+    with run.deployment:
+        if traits.import_sets_up:
+            for _ in range(MAX_WORKERS_PER_RUN):
+                _add_standby_worker(run)
+        target.reset_storage()
+        write_sitecustomize(directory, target.bootstrap_settings, standby=False)
+        producer = run.deployment.put(jobs)
+        if producer.poll() != 0:
+            error = None if producer.returncode is None else run.last_output(producer)
+            raise ConfigError(messages.producer_failed(target.name, error))
+        yield run
+
+
+def _add_standby_worker(run: Run) -> None:
+    """Start a worker that imports the check file on an empty storage, and then stops until it is needed."""
+    run.target.reset_storage()
+    write_sitecustomize(run.launcher.directory, run.target.bootstrap_settings, standby=True)
+    worker = run.launcher.spawn_worker()
+    run.launcher.standby.append(worker)
+    run.deployment.wait(PATIENCE_S, lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE))

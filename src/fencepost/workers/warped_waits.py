@@ -1,0 +1,168 @@
+"""Makes the monotonic clocks of a worker process, and its usual ways to wait, follow a ``TimeWarp``."""
+
+import contextlib
+import functools
+import os
+import select
+import selectors
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager
+from typing import Any
+
+from fencepost.patching import like_builtin, patched
+from fencepost.workers.time_warp import TimeWarp
+
+
+@contextlib.contextmanager
+def follow_time_warp(warp: TimeWarp) -> Iterator[None]:
+    """Patch the clocks and waits of this process within the context."""
+    with (
+        _warped_clocks(warp),
+        _warped_sleep(warp),
+        _warped_conditions(warp),
+        _warped_join(warp),
+        _warped_selector(warp),
+        _warped_receive(warp, "recv"),
+        _warped_receive(warp, "recv_into"),
+    ):
+        yield
+
+
+@contextlib.contextmanager
+def _warped_clocks(warp: TimeWarp) -> Iterator[None]:
+    """Replace the monotonic clocks, also in modules that have imported them by name, as ``threading`` has."""
+    replacements = {
+        time.monotonic: _disguised_as(time.monotonic, warp.monotonic),
+        time.perf_counter: _disguised_as(time.perf_counter, warp.monotonic),
+        time.monotonic_ns: _disguised_as(time.monotonic_ns, warp.monotonic_ns),
+        time.perf_counter_ns: _disguised_as(time.perf_counter_ns, warp.monotonic_ns),
+    }
+    _rebind_in_all_modules({id(real): warped for real, warped in replacements.items()})
+    try:
+        yield
+    finally:
+        _rebind_in_all_modules({id(warped): real for real, warped in replacements.items()})
+
+
+def _disguised_as(builtin: Callable[[], float], clock: Callable[[], float]) -> Callable[[], float]:
+    """Wrap ``clock`` so that it is pickled by the name of the builtin, and can be stored in a class."""
+
+    @functools.wraps(builtin)
+    def read_clock(*_self: object) -> float:  # ``like_builtin`` is of no use here, as its result cannot be pickled
+        return clock()
+
+    return read_clock
+
+
+def _rebind_in_all_modules(replacements: Mapping[int, object]) -> None:
+    """Replace the global variables that refer to certain objects. The keys are ids: globals may be unhashable."""
+    for module in list(sys.modules.values()):
+        namespace = getattr(module, "__dict__", {})  # ``sys.modules`` can hold anything
+        names = [name for name, value in namespace.items() if id(value) in replacements]
+        for name in names:
+            namespace[name] = replacements[id(namespace[name])]
+
+
+def _warped_sleep(warp: TimeWarp) -> AbstractContextManager[None]:
+    real_sleep = time.sleep
+
+    def sleep(seconds: float) -> None:
+        warp.wait(real_sleep, seconds)
+
+    return patched(time, "sleep", like_builtin(sleep))
+
+
+class _WarpedWaiter:
+    """The lock on which a thread blocks in ``Condition.wait``, until ``notify`` releases it."""
+
+    def __init__(self, warp: TimeWarp) -> None:
+        self._warp = warp
+        self._lock = threading.Lock()
+
+    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:  # noqa: FBT001, FBT002 - as a lock
+        return self._warp.wait(lambda seconds: self._lock.acquire(timeout=seconds), timeout if blocking else 0)
+
+    def release(self) -> None:
+        self._lock.release()
+
+
+def _warped_conditions(warp: TimeWarp) -> AbstractContextManager[None]:
+    """Warp ``Condition.wait``, on which ``Event``, ``Queue``, ``Semaphore`` and ``Future`` are built."""
+
+    def allocate_lock() -> object:
+        # The type of locks is written in C and cannot be patched, but ``Condition.wait`` allocates a new lock for each
+        # wait. Only the name of the caller tells that from other allocations, which need real locks.
+        caller = sys._getframe(1).f_code.co_name  # noqa: SLF001 - documented despite its name
+        return _WarpedWaiter(warp) if caller == "wait" else threading.Lock()
+
+    return patched(threading, "_allocate_lock", allocate_lock)
+
+
+def _warped_join(warp: TimeWarp) -> AbstractContextManager[None]:
+    real_join = threading.Thread.join
+
+    def join(thread: threading.Thread, timeout: float | None = None) -> None:
+        def has_ended(seconds: float) -> bool:
+            real_join(thread, seconds)
+            return not thread.is_alive()
+
+        warp.wait(has_ended, timeout)
+
+    return patched(threading.Thread, "join", join)
+
+
+def _warped_selector(warp: TimeWarp) -> AbstractContextManager[None]:
+    """Warp the selector in which the event loop of asyncio waits."""
+    real_select = selectors.DefaultSelector.select
+
+    def select_events(selector: selectors.DefaultSelector, timeout: float | None = None) -> object:
+        if timeout != 0 and all(_descriptor_follows_warp(descriptor) for descriptor in list(selector.get_map())):
+            return warp.wait(lambda seconds: real_select(selector, seconds), timeout)
+        return real_select(selector, timeout)
+
+    return patched(selectors.DefaultSelector, "select", select_events)
+
+
+def _warped_receive(warp: TimeWarp, method: str) -> AbstractContextManager[None]:
+    """Warp a method of sockets that blocks until data arrives, as in Redis's BLPOP."""
+    real_receive = getattr(socket.socket, method)
+
+    def receive(connection: socket.socket, *arguments: Any, **options: Any) -> Any:
+        has_no_flags = len(arguments) == 1  # a flag such as MSG_DONTWAIT changes whether the call blocks
+        timeout_s = connection.gettimeout()
+        if has_no_flags and timeout_s != 0 and _peer_follows_warp(connection):
+            poller = select.poll()
+            poller.register(connection, select.POLLIN)
+            if not warp.wait(lambda seconds: poller.poll(seconds * 1000), timeout_s):
+                raise TimeoutError("timed out")  # as the socket itself would
+        return real_receive(connection, *arguments, **options)
+
+    return patched(socket.socket, method, receive)
+
+
+def _descriptor_follows_warp(descriptor: Any) -> bool:
+    """Return whether a key of a selector is a socket whose peer follows the warp."""
+    try:
+        connection = socket.socket(fileno=descriptor)
+    except OSError:  # not a socket
+        return False
+    try:
+        return _peer_follows_warp(connection)
+    finally:
+        connection.detach()  # or the descriptor would be closed
+
+
+def _peer_follows_warp(connection: socket.socket) -> bool:
+    """Return whether the socket leads to the worker itself or to its Redis. No other server's timers follow a jump."""
+    try:
+        peer = connection.getpeername()
+    except OSError:  # not connected
+        return False
+    if isinstance(peer, tuple):
+        _host, port, *_ = peer
+        return f":{port}/" in os.environ.get("REDIS_URL", "")
+    return not peer  # the ends of a ``socketpair`` have no names

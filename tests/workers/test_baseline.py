@@ -1,0 +1,66 @@
+"""What the run without faults learns about a worker."""
+
+import pytest
+
+from fencepost.errors import ConfigError
+from fencepost.runner import Check
+from tests.workers.check_files import (
+    LEASING_WORKER,
+    MARKING_WORKER,
+    SQLITE_QUEUE,
+    marking_worker,
+    run_fencepost,
+    runner_for,
+)
+
+
+def test_the_first_checks_are_those_where_a_job_has_just_been_taken(tmp_path):
+    worker = marking_worker("""con.execute("INSERT INTO jobs (status) VALUES ('a worker')")""")
+    with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
+        checks = [(check.technique, check.part) for check in runner.checks]
+    job_taken = "the answer to UPDATE jobs SET status #1"
+    assert checks[:2] == [("stopped", job_taken), ("killed", job_taken)]
+    assert ("killed", "INSERT INTO jobs status #1") in checks[2:]
+
+
+def test_a_row_that_comes_and_goes_at_startup_is_not_a_leftover(tmp_path):
+    worker = marking_worker(
+        'con.execute("CREATE TABLE IF NOT EXISTS greetings (word)")',
+        """con.execute("INSERT INTO greetings VALUES ('hello')")""",
+        'con.execute("DELETE FROM greetings WHERE rowid = last_insert_rowid()")',
+    )
+    outcome = run_fencepost(tmp_path, SQLITE_QUEUE + worker, "gate", "mine.py", "-k", "killed and INSERT")
+    assert outcome.status == 0, outcome.output
+    assert "1 worker disturbed" in outcome.output
+    assert "is left" not in outcome.output
+
+
+def test_a_driver_that_is_not_intercepted_is_reported_as_skipped(tmp_path):
+    queue = SQLITE_QUEUE.replace("sqlite3.connect", "__import__('_sqlite3').connect")
+    outcome = run_fencepost(tmp_path, queue + LEASING_WORKER, "gate", "mine.py", "-k", "storage")
+    assert "no statement is seen" in outcome.output
+
+
+def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_path):
+    creates_table = 'connect().execute("CREATE TABLE created_by_the_import (id)")\n'
+    with runner_for(tmp_path, SQLITE_QUEUE + creates_table + MARKING_WORKER) as runner:
+        result = runner.run(Check("killed", "the start of job a #1"))
+    assert result.headline == "job 'a' is never done"
+    assert result.program[-1] == "# done: a 0 x, b 1 x"
+
+
+@pytest.mark.parametrize(
+    ("source", "message"),
+    [
+        ("def worker(): pass", "although nobody disturbs the worker, job 'a' is never done"),
+        ("def worker(): sys.exit('no terminal')", "no terminal"),
+        ("def worker(): input()", "it ends with status 1 (it has said: EOFError"),
+        (MARKING_WORKER + "def put(job): 1 / 0", "put(job) or make() raises ZeroDivisionError"),
+    ],
+    ids=["does nothing", "exits", "reads stdin", "put raises"],
+)
+def test_a_worker_that_fails_without_any_fault_is_rejected_in_one_line(source, message, tmp_path):
+    with pytest.raises(ConfigError) as error, runner_for(tmp_path, SQLITE_QUEUE + source):
+        pass
+    assert message in str(error.value)
+    assert "\n" not in str(error.value)

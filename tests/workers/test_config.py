@@ -1,0 +1,42 @@
+"""The options by which a check file describes its worker."""
+
+import pytest
+
+from fencepost.errors import ConfigError
+from tests.workers.check_files import MARKING_WORKER, PEEKING_WORKER, SQLITE_QUEUE, runner_for
+
+VALID_FILE = SQLITE_QUEUE + MARKING_WORKER
+MISTAKES = {
+    "defines no put(job)": MARKING_WORKER,
+    "PROMISE is one of 'at least once'": VALID_FILE + "PROMISE = 'once'",
+    "there is no technique togeter": VALID_FILE + "PROMISE = {'togeter': 'exactly once'}",
+    "EFFECTS must be a list of functions": VALID_FILE + "EFFECTS = [print]",
+    "STOP is a signal": VALID_FILE + "STOP = 'TERM'",
+    "LEASE_S must be a number": VALID_FILE + "LEASE_S = '60'",
+    "WORKER is a command": SQLITE_QUEUE + "WORKER = ['rq', 'worker']",
+    "no_such_command is neither a command": SQLITE_QUEUE + "WORKER = 'no_such_command -v'",
+    "the EFFECTS would be real": SQLITE_QUEUE + "WORKER = 'sh -c true'\nEFFECTS = [finish]",
+}
+
+
+@pytest.mark.parametrize("message", MISTAKES)
+def test_a_mistake_in_the_file_is_reported_in_one_line(message, tmp_path):
+    with pytest.raises(ConfigError) as error, runner_for(tmp_path, MISTAKES[message]):
+        pass
+    assert message in str(error.value)
+    assert "\n" not in str(error.value)
+
+
+def test_an_effect_is_counted_under_any_name_by_which_it_was_imported(tmp_path):
+    (tmp_path / "letters.py").write_text("def send(to, text='x'): raise RuntimeError('really sent')\n")
+    worker = PEEKING_WORKER.replace("did(row[1])", "send('me', text=row[1])")
+    effects = "import letters\nfrom letters import send\nEFFECTS = [letters.send]\n"
+    with runner_for(tmp_path, SQLITE_QUEUE + worker + effects) as runner:
+        assert "did a #1" in {check.part for check in runner.checks}
+
+
+def test_a_worker_can_be_a_command_with_arguments(tmp_path):
+    script = tmp_path / "main.py"
+    script.write_text(VALID_FILE + "if __name__ == '__main__':\n    assert sys.argv[1:] == ['--fast']\n    worker()\n")
+    with runner_for(tmp_path, SQLITE_QUEUE + f"WORKER = 'python {script} --fast'\n") as runner:
+        assert "did b #1" in {check.part for check in runner.checks}

@@ -1,0 +1,192 @@
+"""Each technique finds the bug that it is for, and nothing in a correct worker."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from fencepost.runner import Runner
+from tests.workers.check_files import (
+    IGNORE_SIGTERM,
+    LEASING_WORKER,
+    MARKING_WORKER,
+    PEEKING_WORKER,
+    POPPING_WORKER,
+    REDIS_QUEUE,
+    SQLITE_QUEUE,
+    marking_worker,
+    run_fencepost,
+    runner_for,
+)
+
+SHIPPED_LOOP = Path(__file__).parents[2] / "examples" / "worker_loop.py"
+
+SPAWNING_WORKER = """
+import multiprocessing, os
+
+def send(job):
+    os.mkdir("really sent")
+
+EFFECTS = [send]
+PROMISE = "exactly once"
+
+def run_job(id, name):
+    os.setsid()
+    send(name)
+    finish(connect(), id)
+
+def worker():
+    for row in connect().execute("SELECT id, name FROM jobs WHERE status = 'new'").fetchall():
+        child = multiprocessing.get_context("spawn").Process(target=run_job, args=row)
+        child.start()
+        child.join()
+"""
+
+FORGETFUL_WORKER = """
+def worker():
+    queue = connect()
+    mine = f"of {os.getpid()}"
+    for key in queue.keys("of *"):
+        if not psutil.pid_exists(int(key[3:])):
+            queue.lmove(key, "jobs")
+    while True:
+        try:
+            if job := queue.blmove("jobs", mine, timeout=1):
+                did(job)
+                queue.rpop(mine)
+        except redis.ConnectionError:
+            pass
+"""
+
+RETRYING_POSTGRES_WORKER = """
+import asyncio, {driver}
+from fencepost import did
+
+PROMISE = "exactly once"
+
+async def run_psycopg(sql):
+    async with await psycopg.AsyncConnection.connect(autocommit=True) as con:
+        cursor = await con.execute(sql)
+        return await cursor.fetchone() if cursor.description else None
+
+async def run_asyncpg(sql):
+    con = await asyncpg.connect()
+    return await con.fetchrow(sql)
+
+async def make():
+    await run_{driver}("CREATE TABLE jobs (name text)")
+
+async def put(job):
+    await run_{driver}(f"INSERT INTO jobs VALUES ('{{job}}')")
+
+async def worker():  # after an error it does the job again, although the first attempt has succeeded
+    while job := await run_{driver}("SELECT name FROM jobs ORDER BY name"):
+        for _ in range(2):
+            did(job[0])
+            try:
+                await run_{driver}(f"DELETE FROM jobs WHERE name = '{{job[0]}}'")
+                break
+            except {driver}.{error}:
+                pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("worker", "messages"),
+    [
+        pytest.param(
+            MARKING_WORKER,
+            {
+                "killed[the answer to UPDATE jobs SET status #1]": "job 'a' is never done",
+                "stopped[the start of job b #1]": "job 'b' is never done",
+            },
+            id="no recovery",
+        ),
+        pytest.param(SPAWNING_WORKER, {"killed[did b #1]": "job 'b' is done 2 times"}, id="spawned processes"),
+        pytest.param(
+            marking_worker("open('only one worker', 'x')"),
+            {"together[1]": "beside others, a worker ends: FileExistsError"},
+            id="only one can run",
+        ),
+        pytest.param(
+            marking_worker(IGNORE_SIGTERM),
+            {"stopped[did a #1]": "the worker does not end within 10 s"},
+            id="ignores SIGTERM",
+        ),
+        pytest.param(
+            PEEKING_WORKER,
+            {
+                "killed[did a #1]": "job 'a' is done 2 times",
+                "limited[did a #1]": "job 'a' is done 2 times",
+                "held_up[did a #1]": "job 'a' is done 2 times",
+                "together[1]": " times",
+            },
+            id="no claim",
+        ),
+    ],
+)
+def test_a_faulty_worker_fails(worker, messages, tmp_path):
+    with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
+        checks = {f"{check.technique}[{check.part}]": check for check in runner.checks}
+        for name, message in messages.items():
+            result = runner.run(checks[name])
+            assert result.verdict == "wrong", (name, result)
+            assert message in result.headline, name
+            assert "worker()" in "".join(result.program)
+
+
+def test_a_popped_job_is_lost_with_the_result_of_the_command(tmp_path):
+    with runner_for(tmp_path, REDIS_QUEUE + POPPING_WORKER) as runner:
+        check = next(check for check in runner.checks if check.technique == "unanswered")
+        assert runner.run(check).headline == "job 'a' is never done"
+
+
+def test_a_job_that_a_running_worker_has_forgotten_is_delayed(tmp_path):
+    check = "mine.py::unanswered[BLMOVE jobs of LEFT #1]"
+    outcome = run_fencepost(tmp_path, REDIS_QUEUE + FORGETFUL_WORKER, "gate", check)
+    assert "job 'a' waits as long as that worker lives" in outcome.output
+
+
+@pytest.mark.parametrize(("driver", "error"), [("psycopg", "OperationalError"), ("asyncpg", "PostgresConnectionError")])
+def test_a_lost_result_raises_the_error_of_the_driver(driver, error, tmp_path):
+    with runner_for(tmp_path, RETRYING_POSTGRES_WORKER.format(driver=driver, error=error)) as runner:
+        checks = [check for check in runner.checks if check.technique == "unanswered"]
+        assert [check.part for check in checks] == ["DELETE FROM jobs WHERE #1", "DELETE FROM jobs WHERE #2"]
+        assert runner.run(checks[1]).headline == "job 'b' is done 2 times"
+
+
+def test_a_leftover_is_a_warning_that_is_shown_once(tmp_path):
+    outcome = run_fencepost(tmp_path, SQLITE_QUEUE + MARKING_WORKER, "gate", "mine.py", "-k", "killed and did")
+    assert outcome.status == 0, outcome.output
+    assert outcome.output.count("something is left: taken in jobs") == 1, outcome.output
+
+
+@pytest.mark.parametrize(
+    ("check", "status", "expected"),
+    [
+        ("killed[UPDATE jobs SET status #1]", 0, "1 worker disturbed"),  # no default check: nothing is written yet
+        ("killed[COMMIT #9]", 2, "there is no check killed[COMMIT #9], but killed["),
+        ("limited[did a #1]", 2, "not tried"),
+        ("unanswered[did a #1]", 2, "not tried"),
+    ],
+)
+def test_any_failpoint_can_be_selected_by_name(check, status, expected, tmp_path):
+    outcome = run_fencepost(tmp_path, SQLITE_QUEUE + LEASING_WORKER, "gate", f"mine.py::{check}")
+    assert outcome.status == status, outcome.output
+    assert expected in outcome.output
+
+
+def test_the_shipped_loop_passes():
+    with Runner(SHIPPED_LOOP) as runner:
+        checks = [check for check in runner.checks if check.technique == "together" or "COMMIT" in check.part]
+        results = [runner.run(check) for check in checks]
+    assert {check.technique for check in checks} == {"killed", "stopped", "held_up", "together"}
+    assert {(result.verdict, result.headline) for result in results} == {("right", "")}
+    assert all(sum(result.did.values()) for result in results)
+
+
+def test_chaos_stops_the_shipped_loop(tmp_path):
+    arguments = ["chaos", "mine.py", "--minutes=0.01", "--technique=stopped"]
+    outcome = run_fencepost(tmp_path, SHIPPED_LOOP.read_text(), *arguments)
+    assert outcome.status == 0, outcome.output
+    assert re.search(r"stopped +right .* disturbed", outcome.output), outcome.output
