@@ -7,11 +7,19 @@ from fencepost.model.base import Operation
 
 
 class ConfigError(Exception):
-    """The file cannot be judged: one line says why, and sometimes a program shows it."""
+    """The file cannot be judged: one line says why, and sometimes a program shows it.
 
-    def __init__(self, headline: str, program: Sequence[str] = ()) -> None:
+    If one operation of the file is at fault, ``function`` is its name, and ``reason`` says what is wrong with it
+    without naming the file or the line.
+    """
+
+    def __init__(
+        self, headline: str, program: Sequence[str] = (), *, function: str | None = None, reason: str = ""
+    ) -> None:
         super().__init__(headline)
         self.program = program
+        self.function = function
+        self.reason = reason
 
 
 class Unsupported(Exception):

@@ -1,9 +1,11 @@
-"""What Fencepost needs of the machine that it runs on."""
+"""The machine that Fencepost runs on, and the environment of its process."""
 
+import contextlib
 import ctypes
 import importlib.util
 import os
 import sys
+from collections.abc import Iterator, Mapping
 
 from fencepost.errors import ConfigError
 
@@ -15,14 +17,34 @@ def require_posix() -> None:
 
 
 def require_linux() -> None:
-    """Raise ``ConfigError`` on a platform where checks cannot be run."""
+    """Raise ``ConfigError`` on a platform where checks cannot run."""
     require_posix()
+    # A runner calls prctl to adopt the orphans of its checks, so that it can kill them.
     if sys.platform != "linux" or not hasattr(ctypes.CDLL(None), "prctl"):
         raise ConfigError("this platform is not supported: Fencepost needs Linux; use a container or a virtual machine")
 
 
 def usable_cpus() -> int:
-    """The number of CPUs that this process may run on."""
+    """Return the number of CPUs that this process may run on, which in a container can be fewer than there are."""
     if hasattr(os, "sched_getaffinity"):
         return len(os.sched_getaffinity(0))
     return os.cpu_count() or 1
+
+
+@contextlib.contextmanager
+def changed_environment(variables: Mapping[str, str | None]) -> Iterator[None]:
+    """Set environment variables within the context. A value of None removes the variable."""
+    originals = {name: os.environ.get(name) for name in variables}
+    _update_environment(variables)
+    try:
+        yield
+    finally:
+        _update_environment(originals)
+
+
+def _update_environment(variables: Mapping[str, str | None]) -> None:
+    for name, value in variables.items():
+        if value is None:
+            os.environ.pop(name, None)
+        else:
+            os.environ[name] = value

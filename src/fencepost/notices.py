@@ -1,7 +1,8 @@
 """Messages from any process of a run to the process that reports.
 
-An exception is not enough for these. The code under test may swallow it, or it may be raised in a thread, a fork or a
-worker that nobody listens to. So each notice is appended to a file, whose path all processes inherit.
+An exception cannot carry these. The code under test may swallow it, or it may be raised in a thread, a fork or a
+worker process that nothing waits for. So each notice is appended to a file, whose path all processes inherit in an
+environment variable.
 """
 
 import contextlib
@@ -12,6 +13,7 @@ import traceback
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
+from typing import Self
 
 from fencepost.text import redact
 
@@ -19,10 +21,15 @@ VARIABLE = "FENCEPOST_NOTICES"
 
 
 class Topic(StrEnum):
-    REFUSED = "refused"  # a connection was refused: the run must end
+    """What a notice is about."""
+
+    REFUSED = "refused"
+    """The guard has refused a connection, so the run must end."""
     WARNING = "warning"
-    UNSEEN_DRIVER = "unseen driver"  # the text is the name of a driver whose statements Fencepost cannot see
-    INTERNAL_ERROR = "internal error"  # the text is a traceback
+    UNSEEN_DRIVER = "unseen driver"
+    """The text is the name of a driver whose statements Fencepost cannot see."""
+    INTERNAL_ERROR = "internal error"
+    """The first line of the text says what Fencepost was doing, and the rest is a traceback."""
 
 
 @dataclass(frozen=True)
@@ -30,62 +37,73 @@ class Notice:
     topic: Topic
     text: str
 
+    @classmethod
+    def internal_error(cls, error: BaseException, context: str) -> Self:
+        """Describe an unexpected exception. ``context`` is a phrase such as "while writing a reproducer"."""
+        return cls(Topic.INTERNAL_ERROR, f"{context}\n{''.join(traceback.format_exception(error))}")
 
-_inherited_path = os.environ.get(VARIABLE)  # the code under test may clear the environment
-_posted: set[Notice] = set()
+    @property
+    def is_for_user(self) -> bool:
+        """Whether to show the notice as it is. The others change a result, which then explains them."""
+        return self.topic in (Topic.WARNING, Topic.INTERNAL_ERROR)
+
+
+_INHERITED_PATH = os.environ.get(VARIABLE)  # read on import, before the code under test can clear the environment
+
+# Only a cache, as the inbox drops repetitions anyway. It keeps a warning inside a loop from filling the disk.
+_delivered: set[tuple[str, Notice]] = set()
 
 
 def post(topic: Topic, text: str) -> None:
-    """Send a notice to the ``Inbox`` of this run, unless this process has sent it before."""
+    """Send a notice to the ``Inbox`` of this run, if there is one."""
     notice = Notice(topic, redact(text))
-    path = os.environ.get(VARIABLE, _inherited_path)
-    if not path or notice in _posted:
+    path = os.environ.get(VARIABLE, _INHERITED_PATH)
+    if not path or (path, notice) in _delivered:
         return
+    line = json.dumps([notice.topic, notice.text]) + "\n"
     with contextlib.suppress(OSError):  # the run is over, or a fault is being injected into this very write
         descriptor = os.open(path, os.O_WRONLY | os.O_APPEND)
         try:
-            os.write(descriptor, json.dumps([notice.topic, notice.text]).encode() + b"\n")
+            os.write(descriptor, line.encode())  # a single append, so that lines of several processes do not mix
         finally:
             os.close(descriptor)
-        _posted.add(notice)
+        _delivered.add((path, notice))
 
 
 def post_internal_error(error: BaseException, context: str) -> None:
     """Send the traceback of an unexpected exception, for the log in the results directory."""
-    post(Topic.INTERNAL_ERROR, format_internal_error(error, context))
-
-
-def format_internal_error(error: BaseException, context: str) -> str:
-    """The first line says what Fencepost was doing, as in "while writing a reproducer"."""
-    return f"{context}\n{''.join(traceback.format_exception(error))}"
+    notice = Notice.internal_error(error, context)
+    post(notice.topic, notice.text)
 
 
 class Inbox:
-    """Receives the notices of the processes that have its ``environment``."""
+    """Receives the notices of all processes that have its ``environment``."""
 
     def __init__(self) -> None:
         descriptor, path = tempfile.mkstemp(prefix="fencepost-notices-")
+        self.environment = {VARIABLE: path}
+        self._path = Path(path)
         self._file = os.fdopen(descriptor, "rb")
         self._partial_line = b""
-        self._received: dict[Notice, None] = {}
-        self.environment = {VARIABLE: path}
+        self._received: list[Notice] = []
 
     def close(self) -> None:
         self._file.close()
-        Path(self.environment[VARIABLE]).unlink(missing_ok=True)
+        self._path.unlink(missing_ok=True)  # a runner removes it as well, in case this process is killed
 
     def receive(self) -> list[Notice]:
-        """Return the notices that have arrived since the last call, without repetitions."""
-        *lines, self._partial_line = (self._partial_line + self._file.read()).split(b"\n")
-        new = []
+        """Return the notices that have arrived since the last call, without any that have arrived before."""
+        unread = self._partial_line + self._file.read()
+        *lines, self._partial_line = unread.split(b"\n")
+        new_notices = []
         for line in lines:
             topic, text = json.loads(line)
             notice = Notice(Topic(topic), text)
             if notice not in self._received:
-                self._received[notice] = None
-                new.append(notice)
-        return new
+                self._received.append(notice)
+                new_notices.append(notice)
+        return new_notices
 
     def texts(self, topic: Topic) -> list[str]:
-        """Return all that has been received on a topic."""
+        """Return the texts of all notices on a topic that ``receive`` has returned so far."""
         return [notice.text for notice in self._received if notice.topic is topic]

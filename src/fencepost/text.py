@@ -9,13 +9,19 @@ from collections.abc import Iterable
 
 MASK = "***"
 ELLIPSIS = "..."
+MIN_FENCE_LENGTH = 3  # of a code block in Markdown
 
-# Up to the last "@", because people paste passwords without percent-encoding them.
+# The password extends to the last "@", because people paste passwords without percent-encoding them. Digits that are
+# followed by a path or a query are a port, as in http://host:8000/users/ann@example.com.
 _URL_PASSWORD = re.compile(r"""(?P<before>://[^\s/:@'"]*:)(?!\d+[/?])[^\s'"]+(?=@)""")
 _QUERY_PASSWORD = re.compile(r"""(?P<before>[?&](?:ssl)?password=)[^\s&'"]+""")
 _LINE_BREAK = re.compile(r"\s*[\r\n]\s*")
-_MARKDOWN = re.compile(r"[\\`|<\[*]")
+_MARKDOWN_SPECIAL = re.compile(r"[\\`|<\[*]")
+_ORDINARY_WORD = re.compile(r"[a-z]+|\w{1,3}")
+_BRACKET_COMMAND = re.compile(r"##(vso)?\[")  # a command for Azure Pipelines, or in the older form of GitHub Actions
 
+# The pattern that finds each known password. This is deliberately global and only grows: no output of the process may
+# show a password, whichever code prints it and however long after the password was used.
 _secrets: dict[str, re.Pattern[str]] = {}
 
 
@@ -23,8 +29,9 @@ def add_secret(password: str) -> None:
     """Make ``redact`` hide this password outside of URLs as well."""
     if not password:
         return
-    # Hiding every "postgres" or "test" would garble the report, and so reveal the password.
-    is_ordinary_word = re.fullmatch(r"[a-z]+|\w{1,3}", password)
+    # Hiding every "postgres" or "test" would garble the report, and so reveal the password. An ordinary word is
+    # therefore hidden only where it follows "password" or "auth".
+    is_ordinary_word = _ORDINARY_WORD.fullmatch(password)
     before = r"(?i:password|auth)\W{1,6}" if is_ordinary_word else r"(?<![A-Za-z0-9])"
     _secrets[password] = re.compile(rf"(?P<before>{before}){re.escape(password)}(?![A-Za-z0-9])")
 
@@ -48,10 +55,16 @@ def printable(line: str) -> str:
     """
     line = redact(line)
     if not line.isprintable():
-        line = "".join(char if char.isprintable() or char == "\t" else ascii(char)[1:-1] for char in line)
+        line = "".join(_escape_character(character) for character in line)
     if line.lstrip().startswith("::"):  # a workflow command of GitHub Actions
         line = line.replace(":", r"\x3a", 1)
-    return re.sub(r"##(vso)?\[", r"##\1\\x5b", line)  # its older form, and that of Azure Pipelines
+    return _BRACKET_COMMAND.sub(r"##\1\\x5b", line)
+
+
+def _escape_character(character: str) -> str:
+    if character.isprintable() or character == "\t":
+        return character
+    return ascii(character).strip("'")
 
 
 def printable_lines(lines: Iterable[str]) -> list[str]:
@@ -61,10 +74,15 @@ def printable_lines(lines: Iterable[str]) -> list[str]:
 
 def shorten(text: str, width: int) -> str:
     """Collapse whitespace, and cut the text to ``width`` characters with a visible mark."""
-    text = " ".join(redact(text).split())  # first: half a URL would no longer be recognized
+    text = " ".join(redact(text).split())  # redact before cutting: half a URL would not be recognized
     if len(text) <= width:
         return text
     return text[: width - len(ELLIPSIS)] + ELLIPSIS
+
+
+def indented(lines: Iterable[str]) -> list[str]:
+    """Indent a program that is printed below a message."""
+    return [f"    {line}" for line in lines]
 
 
 def counted(count: int, noun: str) -> str:
@@ -74,12 +92,12 @@ def counted(count: int, noun: str) -> str:
 
 def markdown_text(text: str) -> str:
     """Escape a line for a Markdown heading or table cell."""
-    return _MARKDOWN.sub(r"\\\g<0>", one_line(text))
+    return _MARKDOWN_SPECIAL.sub(r"\\\g<0>", one_line(text))
 
 
 def markdown_code(lines: Iterable[str]) -> list[str]:
     """Put Python code in a fence that is longer than any run of backticks in the code."""
     code = list(lines)
     longest = max((len(run) for line in code for run in re.findall("`+", line)), default=0)
-    fence = "`" * max(3, longest + 1)
+    fence = "`" * max(MIN_FENCE_LENGTH, longest + 1)
     return [f"{fence}python", *code, fence]

@@ -1,121 +1,96 @@
-"""``fencepost bench FILE...``: how long each operation takes, on a disk, with several files side by side."""
+"""``fencepost bench FILE...``: compares how long the operations of several files take on a real disk.
 
-import argparse
-import os
-import random
+Each file is measured in a process of its own. The files take short turns with the same calls, so that a change in the
+load of the machine affects all of them alike.
+"""
+
+import multiprocessing
 import signal
 import sys
-import tempfile
-import time
-from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Sequence
 from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
-from dataclasses import replace
-from functools import cache
-from itertools import islice, takewhile
-from multiprocessing import get_context
-from pathlib import Path
 from statistics import median
-from typing import Any
 
-from fencepost import guard
 from fencepost.cli.in_process import guarded
-from fencepost.drivers.sqlite import pin
-from fencepost.engine.instance import arguments_of, without_ticket
+from fencepost.cli.measurement import TURN_S, Measurement, measure_turn
+from fencepost.cli.options import BenchOptions
 from fencepost.errors import ConfigError
-from fencepost.model.base import Operation, Raised, Ticket, follow, one_by_one
-from fencepost.model.explore import changing
-from fencepost.model.lease_queue import LeaseQueue
-from fencepost.target.functions import function_of
-from fencepost.target.loader import Target, load_calls
 
-TURN_S = 0.5
-DURABLE = {"journal_mode": "DELETE", "synchronous": "EXTRA"}
-CALLS = 30
-JOB = {"put", "claim", "ack"}
-Taken = dict[str, list[float]]
-"""Microseconds of each call, by operation."""
-load_once = cache(load_calls)
+DURABLE_PRAGMAS = {"journal_mode": "DELETE", "synchronous": "EXTRA"}
+"""What ``--durable`` enforces: with these, SQLite keeps every commit through a power loss."""
+
+JOB_OPERATIONS = ("ack", "claim", "put")
+"""What a queue does for one job. A file that has them all gets an extra row with their sum."""
+
+LABEL_WIDTH = 22
+COLUMN_WIDTH = 20
 
 
-def run(options: argparse.Namespace, _more: list[str]) -> int:
+def run(options: BenchOptions) -> int:
+    pragmas = DURABLE_PRAGMAS if options.durable else {}
     with guarded(options.policy):
-        return _compare(options)
+        measurements = _measure_in_turns(options, pragmas)
+        print(_format_row("microseconds, median", [file.stem for file in options.files]))
+        for row in _timing_rows(measurements):
+            print(row)
+        for name in pragmas:
+            values = [measurement.requested_pragmas.get(name, "-") for measurement in measurements]
+            print(_format_row(f"sets {name}", values))
+    return 0
 
 
-def _compare(options: argparse.Namespace) -> int:
-    context, no_interrupt = get_context("spawn"), (signal.SIGINT, signal.SIG_IGN)
-    pools = [ProcessPoolExecutor(1, context, signal.signal, no_interrupt) for _ in options.files]
-    pinned = DURABLE if options.durable else {}
-    taken: list[Taken] = [defaultdict(list) for _ in options.files]
-    own: list[Mapping[str, str]] = [{} for _ in options.files]
+def _measure_in_turns(options: BenchOptions, pragmas: dict[str, str]) -> list[Measurement]:
+    processes = [_start_process() for _ in options.files]
+    totals = [Measurement() for _ in options.files]
+    turns = max(1, round(options.seconds / TURN_S))
     try:
-        for turn in range(max(1, round(options.seconds / TURN_S))):
-            for number, (file, pool) in enumerate(zip(options.files, pools, strict=True)):
-                times, own[number] = pool.submit(measure, file, options.folder, turn, pinned).result()
-                for name, more in times.items():
-                    taken[number][name] += more
+        for turn in range(turns):
+            for file, process, total in zip(options.files, processes, totals, strict=True):
+                future = process.submit(measure_turn, file, options.directory, pragmas, seed=turn)
+                total.extend(future.result())
             if sys.stdout.isatty():
                 print(f"\r{turn * TURN_S:.0f} of {options.seconds:g} s", end="\r", flush=True)
     except BrokenExecutor:
         raise ConfigError("a file ends its process") from None
     finally:
-        for pool in pools:
-            pool.shutdown(cancel_futures=True)
-    print(*_table([file.stem for file in options.files], taken), sep="\n")
-    for name in pinned:
-        print(f"sets {name}".ljust(22) + "".join(f"{each.get(name, '-'):>20}" for each in own))
-    return 0
+        for process in processes:
+            process.shutdown(cancel_futures=True)
+    return totals
 
 
-def _table(names: list[str], taken: list[Taken]) -> Iterator[str]:
-    """A row for each operation of the first file; behind each other time, how many times as long that is."""
-    yield "microseconds, median".ljust(22) + "".join(f"{name:>20}" for name in names)
-    rows = {operation: [operation] for operation in taken[0]}
-    if taken[0].keys() >= JOB:
-        rows["a whole job"] = sorted(JOB)
-    for name, parts in rows.items():
-        first, *others = (sum(median(it[part]) for part in parts) if it.keys() >= {*parts} else None for it in taken)
-        cells = [f"{first:.0f}", *(f"{each:.0f} ({each / first:.2f})" if each and first else "-" for each in others)]
-        yield f"{name:<12}{len(taken[0][parts[0]]):>6} x  " + "".join(f"{cell:>20}" for cell in cells)
+def _start_process() -> ProcessPoolExecutor:
+    """Return a fresh interpreter. It ignores Ctrl-C, so that it finishes its turn and removes its files."""
+    return ProcessPoolExecutor(
+        max_workers=1,
+        mp_context=multiprocessing.get_context("spawn"),
+        initializer=signal.signal,
+        initargs=(signal.SIGINT, signal.SIG_IGN),
+    )
 
 
-def measure(file: Path, folder: str, seed: int, pinned: Mapping[str, str]) -> tuple[Taken, Mapping[str, str]]:
-    """Random programs, each on a new storage, for ``TURN_S``; and what the library itself sets of ``pinned``."""
-    chance, taken, until = random.Random(seed), defaultdict[str, list[float]](list), time.monotonic() + TURN_S
-    try:
-        guard.install()
-        system = load_once(file)
-        system.begin()
-        own = pin(dict.fromkeys(pinned, "") if system.power_cut == "durable" else pinned)
-        while time.monotonic() < until:
-            with tempfile.TemporaryDirectory(prefix="fencepost-", dir=folder) as place:
-                handle = function_of(system.subject, "open")(os.path.join(place, "queue.db"))
-                _program(system, handle, chance, taken)
-                system.subject.close(handle)
-    except ConfigError:
-        raise
-    except Exception as error:  # noqa: BLE001 - an error of somebody's own class cannot be sent to another process
-        raise ConfigError(f"{file}: {type(error).__name__}: {error}") from None
-    return dict(taken), own
+def _timing_rows(measurements: Sequence[Measurement]) -> Iterator[str]:
+    """Yield a row for each operation of the first file, which is the baseline for the others."""
+    baseline, *others = measurements
+    rows: dict[str, Sequence[str]] = {operation: [operation] for operation in baseline.microseconds}
+    if all(operation in baseline.microseconds for operation in JOB_OPERATIONS):
+        rows["a whole job"] = JOB_OPERATIONS
+
+    for label, operations in rows.items():
+        baseline_time = _sum_of_medians(baseline, operations)
+        cells = [f"{baseline_time:.0f}"]
+        for measurement in others:
+            time = _sum_of_medians(measurement, operations)
+            cells.append(f"{time:.0f} ({time / baseline_time:.2f})" if time and baseline_time else "-")
+        calls = len(baseline.microseconds[operations[0]])
+        yield _format_row(f"{label:<12}{calls:>6} x  ", cells)
 
 
-def _program(system: Target, handle: Any, chance: random.Random, taken: Taken) -> None:
-    """Calls that change something, as long as there are any."""
-    model = system.model.large
-    if isinstance(model, LeaseQueue):  # so few jobs are soon done, and the first calls have statements to prepare
-        model = replace(model, jobs=8, claims=CALLS)
-    states, tickets = {model.empty}, dict[Ticket, object]()
-    for call in takewhile(lambda call: call.function != "wait", islice(changing(model, chance.choice), CALLS)):
-        arguments = arguments_of(call, tickets)
-        function = function_of(system.subject, call.function)
-        started = time.perf_counter()
-        try:
-            reply = function(handle, *arguments)
-        except Exception as error:  # noqa: BLE001 - whatever it is, it is a reply
-            reply = Raised(type(error).__name__)
-        taken[call.function].append((time.perf_counter() - started) * 1e6)
-        if not isinstance(reply, Raised):
-            reply = without_ticket(system, call, reply, tickets)
-        if not (states := follow(model, one_by_one([Operation(call, reply)]), states)):
-            raise ConfigError(f"{system.name}: {call} returns {reply!r}; `fencepost gate` says more about that")
+def _sum_of_medians(measurement: Measurement, operations: Sequence[str]) -> float | None:
+    """Return the time for one call of each operation, or None if the file lacks one of them."""
+    if any(operation not in measurement.microseconds for operation in operations):
+        return None
+    return sum(median(measurement.microseconds[operation]) for operation in operations)
+
+
+def _format_row(label: str, cells: Sequence[str]) -> str:
+    return label.ljust(LABEL_WIDTH) + "".join(cell.rjust(COLUMN_WIDTH) for cell in cells)

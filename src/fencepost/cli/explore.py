@@ -1,54 +1,77 @@
-"""``fencepost explore FILE``: what the model of a system promises; and with which options the system keeps that."""
+"""``fencepost explore FILE``: shows what the model of a file promises, and which variant of it the file follows."""
 
-import argparse
 import sys
+from functools import partial
+from pathlib import Path
 
 from fencepost.cli.in_process import guarded
+from fencepost.cli.options import ExploreOptions
 from fencepost.engine.context import SHORT, Explored
 from fencepost.errors import ConfigError
 from fencepost.model.explore import Broken, Endless
 from fencepost.report.answers import table
-from fencepost.report.verdict import STATUS
-from fencepost.runner import WHOLE, Check, Result, Runner, Variants, fit
+from fencepost.results import Check, Result, Status, Variants, Verdict
+from fencepost.runner import Runner, RunnerContext
+from fencepost.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.target.loader import load_calls
-from fencepost.text import printable_lines
+from fencepost.text import indented, printable_lines
+
+ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the end of the line
 
 
-def run(options: argparse.Namespace, _more: list[str]) -> int:
+def run(options: ExploreOptions) -> int:
     with guarded(options.policy):
-        return _explore(options)
+        try:
+            explored = _load_and_explore(options.file)
+        except Endless as error:
+            raise ConfigError(str(error)) from None
+        except Broken as error:
+            print(f"an invariant of the model is broken: {error}")
+            return Verdict.INVALID.exit_status
+        _print_model(explored)
+
+        with Runner(options.file, context=RunnerContext(policy=options.policy)) as runner:
+            if not explored.system.threads:
+                _suggest_threads(runner)
+            if explored.system.model.variants:
+                _print_best_variant(runner)
+    return Verdict.VALID.exit_status
 
 
-def _explore(options: argparse.Namespace) -> int:
-    try:
-        explored = Explored(load_calls(options.file))
-        spaces = explored.spaces
-    except Endless as error:
-        raise ConfigError(str(error)) from None
-    except Broken as error:
-        print(f"an invariant of the model is broken: {error}")
-        return STATUS["invalid"]
-    steps = sum(space.transitions.total() for space in spaces)
-    print(f"{sum(len(space.states) for space in spaces):,} states, {steps:,} steps")
-    if explored.system.model.invariants:
-        print(f"invariants: {', '.join(explored.system.model.invariants)}")
+def _load_and_explore(path: Path) -> Explored:
+    explored = Explored(load_calls(path))
+    _ = explored.spaces  # computed on first use, and any error should be raised here
+    return explored
+
+
+def _print_model(explored: Explored) -> None:
+    states = sum(len(space.states) for space in explored.spaces)
+    steps = sum(space.transitions.total() for space in explored.spaces)
+    print(f"{states:,} states, {steps:,} steps")
+    if invariants := explored.system.model.invariants:
+        print(f"invariants: {', '.join(invariants)}")
     print(*printable_lines(table(explored)), sep="\n")
-    with Runner(options.file) as runner:
-        shared = not explored.system.threads and runner.run(Check("threads", SHORT))
-        if shared and (shared.did or shared.verdict == "wrong"):
-            print("\nA second thread can use what open returns. If yours do, say THREADS = True, and it is tried.")
-        if not explored.system.model.variants:
-            return 0
 
-        def tried(variants: Variants) -> Result:
-            if sys.stdout.isatty():
-                print(f"\r\033[Ktrying {variants[-1] if variants else 'the file'}", end="\r", flush=True)
-            return runner.run(Check("replay", WHOLE, variants=variants))
 
-        best, result = fit(tried)  # does the real thing do all this, or with which options does it most?
-    clear = "\033[K" if sys.stdout.isatty() else ""
-    much = "most" if result.failed else "all"
-    print(f"{clear}\nThe file does {much} of this{f', if MODEL = {best[-1]}' if best else ''}.")
+def _suggest_threads(runner: Runner) -> None:
+    """Point out the option ``THREADS`` if a handle can be used from a second thread."""
+    result = runner.run(Check("threads", SHORT))
+    if result.stats or result.status is Status.FAILED:  # if it cannot, the check is skipped before it counts anything
+        print("\nA second thread can use what open returns. If yours do, say THREADS = True, and it is tried.")
+
+
+def _print_best_variant(runner: Runner) -> None:
+    variants, result = best_variant(partial(_replay, runner))
+    if sys.stdout.isatty():
+        print(ERASE_LINE, end="")
+    extent = "most" if result.failed else "all"
+    condition = f", if MODEL = {variants[-1]}" if variants else ""
+    print(f"\nThe file does {extent} of this{condition}.")
     if result.failed:
-        print("Not explained:", result.headline, *(f"    {line}" for line in result.program), sep="\n")
-    return 0
+        print("Not explained:", result.message, *indented(result.reproducer), sep="\n")
+
+
+def _replay(runner: Runner, variants: Variants) -> Result:
+    if sys.stdout.isatty():
+        print(f"\r{ERASE_LINE}trying {variants[-1] if variants else 'the file'}", end="\r", flush=True)
+    return runner.run(Check("replay", WHOLE_REPLAY, variants=variants))

@@ -1,106 +1,141 @@
-"""``fencepost gate FILE``: runs pytest with the gate's plugin, and with nothing of the folder it is called in."""
+"""``fencepost gate FILE...``: runs pytest with Fencepost's plugin, isolated from the user's own pytest setup."""
 
-import argparse
-import json
 import os
-import random
+from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from fencepost.cli.plugin import Gate
+import fencepost
+from fencepost.cli import plugin
+from fencepost.cli.options import GateOptions
+from fencepost.cli.plugin.hooks import GatePlugin
+from fencepost.cli.plugin.settings import GateSettings
 from fencepost.errors import ConfigError
 from fencepost.guard import environment
 from fencepost.guard.addresses import ServerKind, parse_option
-from fencepost.report.files import VERDICT
-from fencepost.report.verdict import STATUS, UNJUDGED, Settings
+from fencepost.host import changed_environment
+from fencepost.report.outcomes import UNJUDGED, path_of
+from fencepost.report.verdict_json import PreviousRun, read_previous_run
+from fencepost.results import Verdict, random_seed
+from fencepost.settings import RunSettings, database_from_environment
 from fencepost.text import redact
 
-PACKAGE = Path(__file__).parents[1]
+
+def run(options: GateOptions) -> int:
+    return run_gate(options, read_previous_run(options.results))
 
 
-def _last(folder: str) -> dict[str, Any]:
-    """What the run that wrote this folder has found; nothing if there was none."""
-    try:
-        return dict(json.loads(Path(folder, VERDICT).read_text(encoding="utf-8")))
-    except (OSError, ValueError):
-        return {}
+def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
+    """Run the selected checks, starting with those that failed in the previous run, and return the exit status."""
+    exercises = _exercises(options)
+    selections = _selections(options, exercises)
+    _validate_files(selections)
+    results = Path(os.path.abspath(options.results))
+    run_settings = _run_settings(options, results)
+    results.mkdir(parents=True, exist_ok=True)  # if this fails, it should do so before the checks have run
 
-
-def replay(options: argparse.Namespace, more: list[str]) -> int:
-    """Run the gate with the checks that failed, as they were run."""
-    last = _last(options.folder)
-    if "failed" not in last:
-        raise ConfigError(f"{options.folder} holds no report of a run")
-    options.files = last["failed"]
-    if not options.files:
-        print("nothing had failed")
-        return STATUS["valid"]
-    options.strict |= last["strict"]
-    options.effort = options.effort or last["effort"]
-    return run(options, more, last)
-
-
-def run(options: argparse.Namespace, more: list[str], last: dict[str, Any] | None = None) -> int:
-    """The exit status of the verdict. ``last``: what an earlier run has found."""
-    last = last or _last(options.results)
-    exercises = {os.path.abspath(path): name for name in ("worker", "client") if (path := getattr(options, name, None))}
-    named = {os.path.abspath(file.partition("::")[0]) for file in options.files}
-    files = [*options.files, *(path for path in exercises if path not in named)] or getattr(options, "usual", [])
-    if not files:
-        raise ConfigError("no file to judge: name one, or write files = [...] under [tool.fencepost] in pyproject.toml")
-    if missing := [file for file in files if not Path(file.partition("::")[0]).is_file()]:
-        raise ConfigError(f"no such file: {', '.join(missing)}")
-    if other := [file for file in files if Path(file.partition("::")[0]).suffix != ".py"]:
-        raise ConfigError(f"{other[0]} is no Python file")
-    _check_urls(options)
-    failed, results = last.get("failed", []), os.path.abspath(options.results)
-    os.makedirs(results, exist_ok=True)  # now: at the end, it would be too late to say that nobody may
-    settings = Settings(
-        seed=options.seed if options.seed is not None else last["seed"] if failed else random.randrange(10**6),
-        results=results,
+    settings = GateSettings(
+        seed=_seed(options, previous),
         effort=options.effort or 1,
-        jobs=max(1, options.n),
-        whole=not (options.x or options.k or any("::" in file for file in files)),
-        exercises=exercises,
-        failed=failed,
+        jobs=max(1, options.jobs),
+        strict=options.strict,
+        results=results,
+        run_settings=run_settings,
         policy=options.policy,
-        project=getattr(options, "project", "."),
-        arguments=_arguments_to_repeat(options),
-        **{name: getattr(options, name) for name in ("strict", "issue", "known", "pin")},
+        exercises=exercises,
+        is_filtered=options.exit_first or bool(options.keyword),
+        previous_failures=previous.failed if previous else [],
+        known=options.known,
+        project=options.config.directory,
+        print_pins=options.pin,
+        print_issues=options.issue,
+        arguments_to_repeat=_arguments_to_repeat(options),
     )
-    os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = os.path.join(results, "hypothesis")
-    os.environ["FENCEPOST_EXAMPLES"] = options.examples or os.path.join(results, "examples")
-    if getattr(options, "keep", False):
-        os.environ["FENCEPOST_KEEP"] = "1"
-    if options.database:
-        os.environ["FENCEPOST_DATABASE"] = options.database
-    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(PACKAGE.parent), os.environ.get("PYTHONPATH")]))
-    for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):  # meant for the tests of whoever calls
-        os.environ.pop(name, None)
-    own = ["-c", str(Path(__file__).with_name("gate.ini")), "--rootdir", os.getcwd()]
-    own += ["--junitxml", os.path.join(results, "junit.xml")]
-    own += ["-k", f"{UNJUDGED} or ({options.k})"] if options.k else []
-    own += ["-x"] if options.x else []
-    status = pytest.main([*own, *more], plugins=[Gate(files, settings)])
-    return min(int(status), STATUS["unknown"])  # it is more if an option is wrong
+    with changed_environment(_pytest_environment()):
+        status = pytest.main(_pytest_arguments(options, results), plugins=[GatePlugin(selections, settings)])
+    return min(int(status), Verdict.UNKNOWN.exit_status)  # pytest has higher statuses, as for a usage error
 
 
-def _check_urls(options: argparse.Namespace) -> None:
-    """Refuse a bad URL at once, whether or not a file turns out to need it."""
+def _exercises(options: GateOptions) -> dict[str, str]:
+    """Return the exercise that each file given with ``--worker`` or ``--client`` solves, by its absolute path."""
+    exercises = {}
+    if options.worker:
+        exercises[os.path.abspath(options.worker)] = "worker"
+    if options.client:
+        exercises[os.path.abspath(options.client)] = "client"
+    return exercises
+
+
+def _selections(options: GateOptions, solutions: Collection[str]) -> list[str]:
+    """Return what to check. A solution is checked in full, unless the command line selects from it."""
+    selected_files = {os.path.abspath(path_of(selection)) for selection in options.selections}
+    other_solutions = [path for path in solutions if path not in selected_files]
+    return [*options.selections, *other_solutions] or options.config.files
+
+
+def _validate_files(selections: Sequence[str]) -> None:
+    if not selections:
+        raise ConfigError("no file to judge: name one, or write files = [...] under [tool.fencepost] in pyproject.toml")
+    if missing := [selection for selection in selections if not path_of(selection).is_file()]:
+        raise ConfigError(f"no such file: {', '.join(missing)}")
+    for selection in selections:
+        if path_of(selection).suffix != ".py":
+            raise ConfigError(f"{selection} is no Python file")
+
+
+def _run_settings(options: GateOptions, results: Path) -> RunSettings:
+    """Return the settings for the runners. A bad URL is refused here, whether or not a file turns out to need it."""
     environment.add_secrets()
-    if url := options.database or os.environ.get("FENCEPOST_DATABASE"):
-        parse_option("--database", url, ServerKind.POSTGRES, ServerKind.REDIS)
-    if "://" in (options.examples or ""):
+    database = options.database or database_from_environment()
+    if database:
+        parse_option("--database", database, ServerKind.POSTGRES, ServerKind.REDIS)
+    if options.examples and "://" in options.examples:
         parse_option("--examples", options.examples, ServerKind.REDIS)
+    return RunSettings(
+        database=database,
+        examples=options.examples or str(results / "examples"),
+        hypothesis_directory=str(results / "hypothesis"),
+        keep=options.keep,
+    )
 
 
-def _arguments_to_repeat(options: argparse.Namespace) -> list[str]:
+def _seed(options: GateOptions, previous: PreviousRun | None) -> int:
+    """Choose the seed. It stays the same while checks fail, so that a bug does not disappear by luck."""
+    if options.seed is not None:
+        return options.seed
+    if previous and previous.failed:
+        return previous.seed
+    return random_seed()
+
+
+def _arguments_to_repeat(options: GateOptions) -> list[str]:
     arguments = ["--strict"] if options.strict else []
-    for name in ("database", "examples"):
-        value = getattr(options, name)
-        if value and value != options.configured.get(name):  # without its password, it must not override that
+    for name, value in (("database", options.database), ("examples", options.examples)):
+        # A value from pyproject.toml applies again anyway. Repeating it would override it with a masked password.
+        if value and value != options.config.defaults.get(name):
             arguments += [f"--{name}", redact(value)]
     return [*arguments, *options.policy.arguments]
+
+
+def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
+    arguments = ["-c", str(plugin.INI_FILE), "--rootdir", os.getcwd(), "--junitxml", str(results / "junit.xml")]
+    if options.keyword:
+        arguments += ["-k", f"{UNJUDGED} or ({options.keyword})"]  # a file that cannot be loaded is never deselected
+    if options.exit_first:
+        arguments.append("-x")
+    return [*arguments, *options.pytest_arguments]
+
+
+def _pytest_environment() -> dict[str, str | None]:
+    # Runners do not search the current directory, so they could not import a Fencepost that was started from there.
+    python_path = [str(Path(fencepost.__file__).parents[1])]
+    if inherited := os.environ.get("PYTHONPATH"):
+        python_path.append(inherited)
+    return {
+        "PYTHONPATH": os.pathsep.join(python_path),
+        # Installed plugins, and these two variables, are meant for the user's own tests.
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        "PYTEST_ADDOPTS": None,
+        "PYTEST_PLUGINS": None,
+    }

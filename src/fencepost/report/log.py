@@ -1,7 +1,6 @@
-"""The warnings and internal errors of a run."""
+"""Collects the warnings and internal errors of a run."""
 
 import platform
-import queue
 import threading
 from datetime import UTC, datetime
 from importlib import metadata
@@ -10,40 +9,51 @@ from pathlib import Path
 from fencepost.notices import Notice, Topic
 from fencepost.text import one_line, printable_lines
 
-INTERNAL_ERRORS = "internal-errors.log"
+FILE_NAME = "internal-errors.log"
 
 
-class Log:
-    """Takes notices from any thread. An internal error is written to the results directory at once."""
+class NoticeLog:
+    """Accepts notices from any thread, and keeps them until the main thread prints them.
 
-    def __init__(self, results: str) -> None:
+    The traceback of an internal error goes to a file in the results directory at once, in case the run never ends.
+    """
+
+    def __init__(self, results_directory: str | Path) -> None:
         self.warnings: list[str] = []
-        self._file = Path(results, INTERNAL_ERRORS)
+        self._path = Path(results_directory, FILE_NAME)
         self._seen: set[Notice] = set()
+        self._unprinted: list[str] = []
         self._lock = threading.Lock()
-        self._unprinted = queue.SimpleQueue[str]()
 
     def add(self, notice: Notice) -> None:
         with self._lock:
-            if notice in self._seen:  # each runner of a file sends the same warnings
+            if notice in self._seen:  # all runners of a file send the same warnings
                 return
             self._seen.add(notice)
             if notice.topic is Topic.INTERNAL_ERROR:
-                self._append(notice.text)
-                where = notice.text.partition("\n")[0]
-                self._unprinted.put(one_line(f"unexpected error {where}; the traceback is in {self._file}"))
+                self._add_internal_error(notice.text)
             else:
-                self.warnings.append(one_line(notice.text))
-                self._unprinted.put(f"warning: {self.warnings[-1]}")
+                self._add_warning(notice.text)
 
-    def new_lines(self) -> list[str]:
-        """What has not been printed yet. Only one thread may ask."""
-        return [self._unprinted.get() for _ in range(self._unprinted.qsize())]
+    def take_unprinted(self) -> list[str]:
+        """Return one line for each notice that was added since the last call."""
+        with self._lock:
+            lines = self._unprinted
+            self._unprinted = []
+        return lines
 
-    def _append(self, text: str) -> None:
-        """The file is never truncated: the next run must not erase an error that does not come back."""
+    def _add_warning(self, text: str) -> None:
+        warning = one_line(text)
+        self.warnings.append(warning)
+        self._unprinted.append(f"warning: {warning}")
+
+    def _add_internal_error(self, text: str) -> None:
         versions = f"Fencepost {metadata.version('fencepost')}, Python {platform.python_version()}"
         heading = f"--- {datetime.now(UTC):%Y-%m-%d %H:%M:%S} UTC, {versions}, {platform.platform()}"
-        self._file.parent.mkdir(parents=True, exist_ok=True)
-        with self._file.open("a", encoding="utf-8") as file:
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        # Always append: the next run must not erase an error that does not happen again.
+        with self._path.open("a", encoding="utf-8") as file:
             print(heading, *printable_lines([text]), sep="\n", file=file)
+
+        where = text.partition("\n")[0]
+        self._unprinted.append(one_line(f"unexpected error {where}; the traceback is in {self._path}"))

@@ -4,14 +4,16 @@ import contextlib
 import ctypes
 import fcntl
 import gc
+import inspect
 import json
 import os
+import re
 import select
 import signal
 import sys
 import warnings
-from collections.abc import Iterable
-from dataclasses import asdict, replace
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
 from functools import cache, partial
 from itertools import product
 from pathlib import Path
@@ -23,8 +25,11 @@ from fencepost.engine.inferred import Undisturbed
 from fencepost.errors import ConfigError
 from fencepost.program.deployment import EVENTS
 from fencepost.registry import TECHNIQUES, Technique, in_turn
-from fencepost.runner import WHOLE, Check, Result, Variants, fit, supervisor
+from fencepost.results import Check, Finding, Result, Variants
+from fencepost.runner import protocol, supervisor
 from fencepost.runner.results import describe
+from fencepost.runner.variants import WHOLE_REPLAY, best_variant
+from fencepost.settings import RunSettings
 from fencepost.storage.files import until_the_end
 from fencepost.target.loader import load
 from fencepost.techniques.replay import repeat
@@ -42,7 +47,7 @@ class ClientGone(BaseException):
     """Nobody waits for an answer any more: whatever is running must end, and clean up."""
 
 
-def main(path: str, exercise: str) -> None:
+def main(path: str) -> None:
     """Say which checks there are, then run what is asked, until nobody asks any more."""
     orders, answers = os.fdopen(os.dup(0), "rb", buffering=0), os.fdopen(os.dup(1), "w", buffering=1)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
@@ -54,7 +59,7 @@ def main(path: str, exercise: str) -> None:
     try:
         try:
             _raise_when_closed(orders.fileno())
-            _serve(path, exercise, orders, answers)
+            _serve(path, orders, answers)
         finally:
             signal.signal(signal.SIGIO, signal.SIG_IGN)  # the clean-up must not be interrupted
     except (ClientGone, BrokenPipeError):
@@ -96,33 +101,61 @@ def _clean_up() -> None:
 
 def _refuse(answers: TextIO, headline: str, program: Iterable[str] = ()) -> None:
     with contextlib.suppress(BrokenPipeError):
-        answers.write(json.dumps({"cannot": [one_line(headline), printable_lines(program)]}) + "\n")
+        answers.write(protocol.encode(protocol.Refusal(one_line(headline), printable_lines(program))))
 
 
-def _serve(path: str, exercise: str, orders: Iterable[bytes], answers: TextIO) -> None:
-    explored = _ready(path, exercise)
+def _export(settings: RunSettings) -> None:  # TRANSITIONAL: the old engine reads these from the environment
+    variables = {
+        "FENCEPOST_DATABASE": settings.database,
+        "FENCEPOST_EXAMPLES": settings.examples,
+        "FENCEPOST_KEEP": "1" if settings.keep else "",
+        "HYPOTHESIS_STORAGE_DIRECTORY": settings.hypothesis_directory,
+    }
+    os.environ.update({name: value for name, value in variables.items() if value})
+
+
+def _info(name: str) -> protocol.TechniqueInfo:  # TRANSITIONAL: the registry will know this
+    module = sys.modules.get(f"fencepost.techniques.{name}") or sys.modules.get(f"fencepost.exercises.{name}")
+    documented = EVENTS.get(name) or module
+    text = (inspect.getdoc(documented) or "") if documented else ""
+    in_chaos = TECHNIQUES[name].whole or name in ("crowd", "forks", "kill", "power_cut", "server", "syscalls")
+    return protocol.TechniqueInfo(re.split(r"(?<=[.?])\s", text)[0], in_chaos)
+
+
+def _serve(path: str, orders: Iterator[bytes], answers: TextIO) -> None:
+    if not (first_line := next(orders, b"")):
+        return
+    settings = protocol.expect(RunSettings, protocol.decode(first_line))
+    _export(settings)
+    explored = _ready(path, settings.exercise)
     places = explored.system.model.places if isinstance(explored.system.model, Jobs) else {}
-    answers.write(json.dumps({"checks": in_turn(explored), "others": [*product(EVENTS, places)]}) + "\n")
+    checks = [Check(*names) for names in in_turn(explored)]
+    extra_checks = [Check(*names) for names in product(EVENTS, places)]
+    answers.write(protocol.encode(protocol.Ready(checks, extra_checks, {name: _info(name) for name in TECHNIQUES})))
 
     @cache
     def replayed(variants: Variants) -> Result:
         """What ``replay`` says of this variant of the model; if there are many states, a part of them tells."""
         effort = max(0.25, STATES_PER_VARIANT / sum(len(space.states) for space in explored.spaces))
-        return supervisor.run(explored, TECHNIQUES["replay"], Check("replay", WHOLE, effort=effort, variants=variants))
+        return supervisor.run(
+            explored, TECHNIQUES["replay"], Check("replay", WHOLE_REPLAY, effort=effort, variants=variants)
+        )
 
     for order in orders:
-        check = Check(**json.loads(order))
+        check = protocol.expect(Check, protocol.decode(order))
         technique = TECHNIQUES[check.technique]
         result = supervisor.run(explored, technique, check)
-        may_differ = result.variants or result.undisturbed or result.verdict == "unknown"  # ``fit`` takes long
+        finding = result.finding or Finding()
+        may_differ = finding.variants or finding.without_fault or result.verdict == "unknown"  # the search takes long
         has_variants = explored.system.model.variants and not technique.sequential
-        if may_differ and has_variants and (followed := fit(replayed)[0]):
+        if may_differ and has_variants and (followed := best_variant(replayed)[0]):
             check = replace(check, variants=followed)
             result = supervisor.run(explored, technique, check)
-        if check.part != WHOLE:
-            hints = [name for name in result.variants[:MAX_HINTS] if not replayed((*check.variants, name)).failed]
-            result = replace(result, hints=hints)
-        answers.write(json.dumps(asdict(result.printable())) + "\n")
+        if check.part != WHOLE_REPLAY and result.finding:
+            names = result.finding.variants[:MAX_HINTS]
+            hints = [name for name in names if not replayed((*check.variants, name)).failed]
+            result = replace(result, finding=replace(result.finding, hints=hints))
+        answers.write(protocol.encode(result.printable()))
 
 
 def _ready(path: str, exercise: str) -> Explored:

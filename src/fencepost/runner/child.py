@@ -15,7 +15,9 @@ from fencepost.engine.trial import Trial
 from fencepost.errors import DeadlineExceeded, Violation
 from fencepost.notices import post_internal_error
 from fencepost.registry import Technique
-from fencepost.runner import Check, Result, results
+from fencepost.results import Check, Result
+from fencepost.runner import results
+from fencepost.stats import Stats
 from fencepost.techniques.cancel import CANCELLED, within
 from fencepost.techniques.simplify import undisturbed, without_luck
 
@@ -31,7 +33,7 @@ class Hang:
 
     activity: Activity
     program: list[str] = field(default_factory=list)
-    did: dict[str, int] = field(default_factory=dict)
+    stats: Stats = field(default_factory=Stats)
 
 
 class Deadline:
@@ -106,10 +108,10 @@ def _shrunk(work: Work, technique: Technique, check: Check, wrong: Violation, de
     if simplest is None or simplest.is_late:
         return None
     result = results.of_violation(work.explored.system, check, simplest)
-    return replace(result, undisturbed=without_fault is not None)
+    return replace(result, finding=result.finding and replace(result.finding, without_fault=without_fault is not None))
 
 
 def _report_hang(work: Work, pipe: Connection) -> None:
     program = Trial.latest.unfinished() if Trial.latest else []
-    pipe.send(Hang(current(), program, dict(work.did)))
+    pipe.send(Hang(current(), program, results.stats_of(work)))
     os._exit(0)  # any cleanup could hang as well

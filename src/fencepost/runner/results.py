@@ -1,5 +1,6 @@
 """Builds the ``Result`` for each way in which a check can end."""
 
+import re
 from dataclasses import replace
 
 from fencepost.engine.context import Work
@@ -7,7 +8,8 @@ from fencepost.engine.instance import causes
 from fencepost.errors import ConfigError, DeadlineExceeded, Unsupported, Violation
 from fencepost.model.explore import SCENES
 from fencepost.notices import post_internal_error
-from fencepost.runner import Check, Result, did_something
+from fencepost.results import Check, Citation, Finding, Result, StateRow, Status, TimelineRow
+from fencepost.stats import Stat, Stats
 from fencepost.target.loader import Target
 
 
@@ -15,16 +17,17 @@ def of_completion(work: Work) -> Result:
     """The technique returned, so it found nothing."""
     if work.stopped_early or DeadlineExceeded.was_raised:  # the code under test may have swallowed it
         return _of_timeout(work)
-    return Result("right", work.untried or _why_untried(work), program=list(work.shows))
+    reason = work.untried or _why_untried(work)
+    return Result(Status.SKIPPED if reason else Status.PASSED, reason, output=list(work.shows))
 
 
 def of_exception(work: Work, check: Check, error: BaseException) -> Result:
     """The technique raised ``error``."""
     system = work.explored.system
     if isinstance(error, Unsupported):
-        return Result("right", str(error))
+        return Result(Status.SKIPPED, str(error))
     if isinstance(error, ConfigError):
-        return Result("unknown", str(error), program=list(error.program))
+        return Result.from_config_error(error)
     if not isinstance(error, Exception | DeadlineExceeded):
         return of_fatal_call(system, check, f"raises {type(error).__name__}, which ends its process")
 
@@ -35,27 +38,27 @@ def of_exception(work: Work, check: Check, error: BaseException) -> Result:
     for cause in causes(error):  # a violation still counts if shrinking it, or cleaning up after it, has failed
         if isinstance(cause, Violation) and not cause.is_late:
             return of_violation(system, check, cause)
-    return Result("unknown", describe(error)) if is_unexpected else _of_timeout(work)
+    return Result(Status.ERROR, describe(error)) if is_unexpected else _of_timeout(work)
 
 
 def of_violation(system: Target, check: Check, wrong: Violation) -> Result:
     """The system broke a promise. That is only advice if all the clauses it breaks are."""
     clauses = wrong.clauses or system.clauses_on(check.technique) or system.clauses_on(wrong.operation or check.part)
     only_advice = {clause.force for clause in clauses} == {"advice"}
-    return Result(
-        verdict="advice" if only_advice and not wrong.must else "wrong",
-        headline=wrong.headline,
-        clauses=[clause.sentence for clause in clauses],
-        reasons=[clause.source for clause in clauses],
+    title = re.sub("  # (?!raises)", " returns ", wrong.headline).replace("  # ", " ")  # TRANSITIONAL
+    finding = Finding(
+        title=title.replace(", must be ", " instead of "),
+        clauses=[Citation(clause.sentence, clause.source) for clause in clauses],
         variants=wrong.variants,
-        followed=check.variants[-1] if check.variants else "",
-        program=wrong.program,
+        followed_variant=check.variants[-1] if check.variants else "",
         script=wrong.script,
-        harm=wrong.harm,
-        lanes=wrong.lanes,
-        rows=wrong.rows,
-        files={name: content.hex() for name, content in wrong.files.items()},
+        severity=wrong.harm,
+        timeline=[TimelineRow(None if client < 0 else client, text) for client, text in wrong.lanes],
+        state=[StateRow(*row) for row in wrong.rows],
+        files=dict(wrong.files),
     )
+    status = Status.WARNING if only_advice and not wrong.must else Status.FAILED
+    return Result(status, wrong.headline, wrong.program, finding)
 
 
 def of_fatal_call(system: Target, check: Check, headline: str) -> Result:
@@ -67,7 +70,11 @@ def of_fatal_call(system: Target, check: Check, headline: str) -> Result:
 
 
 def with_counts(result: Result, work: Work) -> Result:
-    return replace(result, did=dict(work.did), disturbed=sorted(work.disturbed))
+    return replace(result, stats=stats_of(work), disturbed=sorted(work.disturbed))
+
+
+def stats_of(work: Work) -> Stats:  # TRANSITIONAL
+    return Stats({Stat.named(key): count for key, count in work.did.items()})
 
 
 def describe(error: BaseException) -> str:
@@ -79,13 +86,13 @@ def describe(error: BaseException) -> str:
 
 def _of_timeout(work: Work) -> Result:
     where = ", ".join(filter(None, [work.stage, work.progress]))
-    return Result("right", timed_out=f"in {where}" if where else "during set-up")
+    return Result(Status.TIMED_OUT, f"in {where}" if where else "during set-up")
 
 
 def _why_untried(work: Work) -> str:
     """Explain why the check of an operation did nothing. Empty if it did something, or is not about an operation."""
     system = work.explored.system
-    if work.part not in system.model.operations or did_something(work.did):
+    if work.part not in system.model.operations or stats_of(work).tried_anything:
         return ""
     if not work.did[SCENES]:
         return "the system does not get so far"

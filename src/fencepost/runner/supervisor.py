@@ -22,7 +22,8 @@ from fencepost.guard.callers import raising_line
 from fencepost.notices import post_internal_error
 from fencepost.program.deployment import send
 from fencepost.registry import Technique
-from fencepost.runner import Check, Result, Variants, results
+from fencepost.results import Check, Result, Status, Variants
+from fencepost.runner import results
 from fencepost.runner.child import DEADLINE_SIGNAL, HANG_SIGNAL, Hang, run_check
 from fencepost.storage.files import ours, scratch_directory
 from fencepost.target.loader import Target
@@ -56,11 +57,11 @@ def run(explored: Explored, technique: Technique, check: Check) -> Result:
         try:
             _explore_before_fork(explored, technique, check)
         except (ConfigError, Violation) as error:
-            return Result("unknown", str(error.args[0]), program=list(error.program))
+            return Result(Status.ERROR, str(error.args[0]), reproducer=list(error.program))
         except Exception as error:  # noqa: BLE001 - the user's model can raise anything
             post_internal_error(error, f"while exploring {system.name}")
             what = "set-up failed" if system.plain else "its model cannot be explored"
-            return Result("unknown", f"{system.name}: {what}: {results.describe(error)} ({raising_line(error)})")
+            return Result(Status.ERROR, f"{system.name}: {what}: {results.describe(error)} ({raising_line(error)})")
 
     started = time.monotonic()
     ending = _fork(explored, technique, check)
@@ -84,7 +85,7 @@ def _fork(explored: Explored, technique: Technique, check: Check) -> Result | Ha
             return _watch(child, _limits(explored.system, technique, check))
         except Exception as error:  # noqa: BLE001 - the child has failed to build its result
             post_internal_error(error, f"while reporting {check.technique}[{check.part}] of {explored.system.name}")
-            return Result("unknown", f"internal error: {results.describe(error)}")
+            return Result(Status.ERROR, f"internal error: {results.describe(error)}")
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(child.pid, signal.SIGKILL)
@@ -116,16 +117,16 @@ def _watch(child: Process, limits: Limits) -> Result | Hang | Exit:
             os.kill(
                 child.pid, DEADLINE_SIGNAL
             )  # repeated, because the code under test may swallow ``DeadlineExceeded``
-    return hang or Result("unknown", f"did not come to an end in {deadline:g} s")
+    return hang or Result(Status.ERROR, f"did not come to an end in {deadline:g} s")
 
 
 def _result_of(ending: Result | Hang | Exit, system: Target, check: Check) -> Result:
     match ending:
         case Result():
             return ending
-        case Hang(activity, program, did):
+        case Hang(activity, program, stats):
             headline = f"{activity.call} does not return within {check.patience_s:g} s"
-            return replace(results.of_fatal_call(system, check, headline), program=program, did=did)
+            return replace(results.of_fatal_call(system, check, headline), reproducer=program, stats=stats)
         case Exit():
             return results.of_fatal_call(system, check, "ended its process")
 

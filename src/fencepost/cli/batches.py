@@ -1,0 +1,117 @@
+"""Runs batches of random checks for ``fencepost chaos``, in threads or on a dask cluster."""
+
+import contextlib
+import importlib
+import random
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from fencepost.errors import ConfigError
+from fencepost.guard.policy import Policy
+from fencepost.host import usable_cpus
+from fencepost.notices import Notice
+from fencepost.results import Check, Result
+from fencepost.runner import Runner, RunnerContext
+
+CONNECT_TIMEOUT_S = 10
+CLUSTER_RETRIES = 3  # a machine may die in the middle of a batch
+
+
+@dataclass(frozen=True, kw_only=True)
+class Batch:
+    """A few seconds of checks, with everything that another machine needs to run them."""
+
+    path: Path
+    source: bytes
+    """The contents of the file. Where ``path`` is missing or has other contents, a copy is checked."""
+    techniques: tuple[str, ...]
+    policy: Policy
+    seed: int
+    """Chooses the checks. It is also the seed of the first one, and the others count up from it."""
+    seconds: float
+
+
+@dataclass
+class BatchReport:
+    """What a batch has found."""
+
+    results: list[tuple[Check, Result]] = field(default_factory=list)
+    notices: list[Notice] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class BatchPool:
+    """Runs ``size`` batches at a time."""
+
+    submit: Callable[[Batch], Future[BatchReport]]
+    size: int
+
+
+def run_batch(batch: Batch, stopping: threading.Event | None = None) -> BatchReport:
+    """Run at least one check, and go on until the time is up or a check fails. Setting ``stopping`` ends it early."""
+    deadline = time.monotonic() + batch.seconds
+    rng = random.Random(batch.seed)
+    report = BatchReport()
+    context = RunnerContext(
+        policy=batch.policy,
+        on_notice=report.notices.append,
+        capture_output=True,
+        stopping=stopping or threading.Event(),
+    )
+    with _local_file(batch) as path, Runner(path, context=context) as runner:
+        candidates = [check for check in runner.checks if check.technique in batch.techniques]
+        while not context.stopping.is_set():
+            check = replace(rng.choice(candidates), seed=batch.seed + len(report.results))
+            result = runner.run(check)
+            report.results.append((check, result))
+            if result.failed or time.monotonic() > deadline:
+                break
+    return report
+
+
+@contextlib.contextmanager
+def local_pool() -> Iterator[BatchPool]:
+    """Run one batch on each CPU. Threads suffice, since they only wait for runners. On exit, all batches are ended."""
+    size = usable_cpus()
+    stopping = threading.Event()
+    executor = ThreadPoolExecutor(size)
+    try:
+        yield BatchPool(lambda batch: executor.submit(run_batch, batch, stopping), size)
+    finally:
+        stopping.set()
+        executor.shutdown(cancel_futures=True)
+
+
+@contextlib.contextmanager
+def cluster_pool(scheduler_url: str) -> Iterator[BatchPool]:
+    """Run one batch on each core of a dask cluster."""
+    try:
+        distributed = importlib.import_module("distributed")  # an optional dependency
+        client = distributed.Client(scheduler_url, timeout=CONNECT_TIMEOUT_S)
+    except ImportError:
+        raise ConfigError("--cluster needs the package distributed") from None
+    except (OSError, ValueError) as error:
+        raise ConfigError(f"{scheduler_url}: {error}") from None
+    with client:
+        size = sum(client.ncores().values())
+        if not size:
+            raise ConfigError(f"{scheduler_url} has no workers")
+        executor = client.get_executor(pure=False, retries=CLUSTER_RETRIES)  # dask would cache a pure function
+        yield BatchPool(lambda batch: executor.submit(run_batch, batch), size)
+
+
+@contextlib.contextmanager
+def _local_file(batch: Batch) -> Iterator[Path]:
+    """Yield a path to the source on this machine: if possible the original, which can import its neighbors."""
+    if batch.path.is_file() and batch.path.read_bytes() == batch.source:
+        yield batch.path
+        return
+    with tempfile.TemporaryDirectory(prefix="fencepost-") as directory:
+        copy = Path(directory, batch.path.name)
+        copy.write_bytes(batch.source)
+        yield copy

@@ -1,0 +1,142 @@
+"""``fencepost chaos FILE``: runs the techniques that use real processes over and over, with new seeds."""
+
+import itertools
+import os
+import time
+from collections.abc import Mapping
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from pathlib import Path
+
+from fencepost.cli.batches import Batch, BatchPool, BatchReport, cluster_pool, local_pool
+from fencepost.cli.options import ChaosOptions
+from fencepost.errors import ConfigError
+from fencepost.report import terminal
+from fencepost.report.files import write_results
+from fencepost.report.log import NoticeLog
+from fencepost.report.outcomes import UNJUDGED, Outcome, Run
+from fencepost.report.verdict import blind_spots, decide
+from fencepost.results import Check, Result, Status, Verdict, random_seed
+from fencepost.runner import Runner, RunnerContext
+from fencepost.runner.protocol import TechniqueInfo
+from fencepost.text import printable_lines
+
+BATCH_S = 10  # long enough to be worth starting a runner, short enough that a lost batch costs little
+SEEDS_PER_BATCH = 1000  # more checks than fit into a batch, so that no seed is used twice
+PROGRESS_INTERVAL_S = 10
+
+
+def run(options: ChaosOptions) -> int:
+    log = NoticeLog(options.results)
+    techniques = _select_techniques(options, log)
+    Path(options.results).mkdir(parents=True, exist_ok=True)  # if this fails, it should do so before the campaign
+    with cluster_pool(options.cluster) if options.cluster else local_pool() as pool:
+        return Campaign(options, techniques, pool, log).run().exit_status
+
+
+class Campaign:
+    """Keeps a pool busy with batches until the time is up, and reports what they find."""
+
+    def __init__(
+        self, options: ChaosOptions, techniques: Mapping[str, TechniqueInfo], pool: BatchPool, log: NoticeLog
+    ) -> None:
+        self._options = options
+        self._techniques = techniques
+        self._pool = pool
+        self._log = log
+        self._source = options.file.read_bytes()
+        self._first_seed = random_seed() if options.seed is None else options.seed
+        self._seeds = itertools.count(self._first_seed, SEEDS_PER_BATCH)
+        self._deadline = time.monotonic() + 60 * options.minutes
+        self._last_progress = time.monotonic()
+        self._outcomes: list[Outcome] = []
+        self._failed_test_ids: set[str] = set()
+
+    def run(self) -> Verdict:
+        """Run the campaign. The report is written even if it is interrupted."""
+        _print(f"for {self._options.minutes:g} minutes, from seed {self._first_seed} on, {self._pool.size} at a time")
+        try:
+            self._run_batches()
+            if reason := blind_spots(self._outcomes):
+                test_id = f"{self._options.file}::{UNJUDGED}"
+                self._record(Outcome(test_id, Check(UNJUDGED, ""), Result(Status.ERROR, reason)))
+        finally:
+            verdict = self._report()
+        return verdict
+
+    def _run_batches(self) -> None:
+        running = {self._submit()}  # at least one batch, however short the time
+        while True:
+            while len(running) < self._pool.size and self._seconds_left() > 0:
+                running.add(self._submit())
+            if not running:
+                return
+            done, running = wait(running, return_when=FIRST_COMPLETED)
+            for future in done:
+                self._record_batch(future.result())
+            _print(*self._log.take_unprinted())
+            self._show_progress()
+
+    def _seconds_left(self) -> float:
+        return max(0, self._deadline - time.monotonic())
+
+    def _submit(self) -> Future[BatchReport]:
+        batch = Batch(
+            path=Path(os.path.abspath(self._options.file)),
+            source=self._source,
+            techniques=tuple(self._techniques),
+            policy=self._options.policy,
+            seed=next(self._seeds),
+            seconds=min(BATCH_S, self._seconds_left()),
+        )
+        return self._pool.submit(batch)
+
+    def _record_batch(self, report: BatchReport) -> None:
+        for notice in report.notices:
+            self._log.add(notice)
+        for check, result in report.results:
+            outcome = Outcome(
+                f"{self._options.file}::{check.name}",
+                check,
+                result,
+                arguments=self._options.policy.arguments,
+                technique_summary=self._techniques[check.technique].summary,
+            )
+            self._record(outcome)
+
+    def _record(self, outcome: Outcome) -> None:
+        """Keep the outcome, and print it if it is the first failure of its check."""
+        if outcome.result.failed and outcome.test_id not in self._failed_test_ids:
+            self._failed_test_ids.add(outcome.test_id)
+            _print("", *terminal.failure_lines(outcome))
+        self._outcomes.append(outcome)
+
+    def _show_progress(self) -> None:
+        now = time.monotonic()
+        if now - self._last_progress > PROGRESS_INTERVAL_S:
+            self._last_progress = now
+            _print(f"{len(self._outcomes):,} checks, about {self._seconds_left():.0f} s left")
+
+    def _report(self) -> Verdict:
+        verdict = decide(self._outcomes, is_finished=True, strict=False)  # a campaign has no fixed list of checks
+        run = Run(verdict=verdict, outcomes=self._outcomes, seed=self._first_seed, warnings=self._log.warnings)
+        page = write_results(Path(os.path.abspath(self._options.results)), run)
+        _print(*terminal.chaos_closing_lines(run, page))
+        return verdict
+
+
+def _select_techniques(options: ChaosOptions, log: NoticeLog) -> dict[str, TechniqueInfo]:
+    """Load the file to learn which techniques apply to it, and return those that the user wants."""
+    context = RunnerContext(policy=options.policy, on_notice=log.add, capture_output=True)
+    with Runner(options.file, context=context) as runner:
+        applicable = {check.technique for check in runner.checks}
+    available = sorted(name for name in applicable if runner.techniques[name].in_chaos)
+    wanted = options.techniques or available
+    selected = {name: runner.techniques[name] for name in available if name in wanted}
+    if not selected:
+        raise ConfigError(f"--technique is one of {', '.join(available)}")
+    return selected
+
+
+def _print(*lines: str) -> None:
+    for line in printable_lines(lines):
+        print(line, flush=True)

@@ -1,0 +1,109 @@
+"""Reads ``[tool.fencepost]`` from the nearest pyproject.toml.
+
+The keys are the options of ``fencepost gate`` without their leading dashes. The values become the defaults of argparse,
+so the command line overrides them, and argparse converts and validates both alike.
+"""
+
+import argparse
+import os
+import tomllib
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from difflib import get_close_matches
+from pathlib import Path
+
+from fencepost.errors import ConfigError
+
+LIST_KEYS = ("allow_host", "files", "known")
+SHARED_KEYS = ("allow_host", "block_network", "database")
+"""These say what a file may connect to, so every command reads them. The other keys apply only to ``gate``."""
+
+
+@dataclass(frozen=True)
+class ProjectConfig:
+    """The contents of ``[tool.fencepost]``. All paths are relative to the current directory."""
+
+    directory: str = "."
+    """The directory that contains pyproject.toml."""
+    files: list[str] = field(default_factory=list)
+    """What to check if the command line names no file."""
+    defaults: Mapping[str, object] = field(default_factory=dict)
+    """The values of options, by their ``dest`` in argparse."""
+
+    def shared(self) -> "ProjectConfig":
+        """Return the part that also applies to commands other than ``gate``."""
+        return ProjectConfig(defaults={key: value for key, value in self.defaults.items() if key in SHARED_KEYS})
+
+
+def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
+    """Read the configuration, given the arguments of ``gate`` by name. Raise ``ConfigError`` if it is not valid."""
+    path = _find_pyproject()
+    if path is None:
+        return ProjectConfig()
+    actions = {_normalize(name): action for name, action in gate_arguments.items()}
+    values: dict[str, object] = {}
+    lists: dict[str, list[str]] = {}
+    for key, value in _read_table(path).items():
+        name = key.replace("-", "_")
+        if name not in actions:
+            raise ConfigError(f"{path}: [tool.fencepost] knows no {key}")
+        if mistake := _type_mistake(name, value, actions[name]):
+            raise ConfigError(f"{path}: {key} {mistake}")
+        if name in LIST_KEYS:
+            lists[name] = _as_list(value)
+        else:
+            # argparse applies the ``type`` of an option to its default only if that is a string.
+            values[actions[name].dest] = value if isinstance(value, bool) else str(value)
+
+    project = path.parent
+    files = [os.path.relpath(project / file) for file in lists.pop("files", [])]
+    lists["known"] = [os.path.relpath(project / name) for name in lists.get("known", [])]
+    return ProjectConfig(str(project), files, {**values, **lists})
+
+
+def _find_pyproject() -> Path | None:
+    current = Path.cwd()
+    for directory in (current, *current.parents):
+        path = directory / "pyproject.toml"
+        if path.is_file():
+            return path
+    return None
+
+
+def _read_table(path: Path) -> Mapping[str, object]:
+    try:
+        document = tomllib.loads(path.read_text(encoding="utf-8-sig"))  # some editors on Windows write a BOM
+    except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise ConfigError(f"{path}: {error}") from None
+    tools = document.get("tool", {})
+    if "fencepost" not in tools:
+        if misspelled := get_close_matches("fencepost", tools, n=1):
+            raise ConfigError(f"{path}: [tool.{misspelled[0]}]: did you mean [tool.fencepost]?")
+        return {}
+    table = tools["fencepost"]
+    if not isinstance(table, dict):
+        raise ConfigError(f"{path}: [tool.fencepost] knows no fencepost")
+    return table
+
+
+def _normalize(option: str) -> str:
+    return option.lstrip("-").replace("-", "_")
+
+
+def _type_mistake(name: str, value: object, action: argparse.Action) -> str:
+    """Say what is wrong with the type of a value. Empty if nothing is."""
+    is_flag = action.nargs == 0
+    if is_flag:
+        return "" if isinstance(value, bool) else "must be true or false"
+    if isinstance(value, bool):
+        return "must not be true or false"
+    if isinstance(value, list | dict) and name not in LIST_KEYS:
+        return "must be a single value"
+    return ""
+
+
+def _as_list(value: object) -> list[str]:
+    """Accept a list, a single value, or a table. Of a table only the keys count: its values are notes for people."""
+    if isinstance(value, list | dict):
+        return [str(item) for item in value]
+    return [str(value)]

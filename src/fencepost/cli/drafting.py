@@ -1,0 +1,136 @@
+"""Guesses the source of a check file from the signatures of a class, for ``fencepost try``."""
+
+import inspect
+import keyword
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from inspect import Parameter
+from typing import ForwardRef
+
+from fencepost.errors import ConfigError
+from fencepost.reproducer.inliner import can_be_written
+from fencepost.target.arguments import BY_TYPE, of_type
+from fencepost.target.functions import signature_of
+from fencepost.target.operations import NOT_CALLED
+
+PATH_HINTS = ("path", "file", "dir", "folder", "db", "location", "url")
+"""The parameter that says where the data is kept probably has one of these in its name. The likeliest come first."""
+
+NON_BLOCKING_ARGUMENTS = {"block": False, "blocking": False, "wait": False, "timeout": 0}
+"""Passed to any method that takes them. A call that waits for another client would hang when it runs alone."""
+
+CONTAINER_OPERATIONS = (
+    # The special method, the name of the operation that stands for it, and the source of that operation.
+    ("__setitem__", "put", "def put(it, key: str, value: str): it[key] = value"),
+    ("__getitem__", "get", "def get(it, key: str): return it[key]"),
+    ("__delitem__", "remove", "def remove(it, key: str): del it[key]"),
+    ("__len__", "size", "def size(it): return len(it)"),
+)
+
+
+@dataclass
+class Draft:
+    """A check file in the making, in which every function is one line."""
+
+    import_line: str
+    open_line: str
+    operations: dict[str, str] = field(default_factory=dict)
+    """The source of each operation, by name."""
+    left_out: dict[str, str] = field(default_factory=dict)
+    """For each method that has no operation, the reason."""
+
+    @property
+    def source(self) -> str:
+        return "\n".join([self.import_line, "", "", self.open_line, *self.operations.values(), ""])
+
+    def leave_out(self, operation: str, reason: str) -> None:
+        del self.operations[operation]
+        self.left_out[operation] = reason
+
+
+def draft_for(cls: type) -> Draft:
+    """Return a draft with an operation for each method that can be called with made-up arguments."""
+    public_module = cls.__module__.partition("._")[0]  # a class in a private module is usually exported by its package
+    draft = Draft(f"from {public_module} import {cls.__name__}", _open_line(cls))
+    for special_method, name, source in CONTAINER_OPERATIONS:
+        if hasattr(cls, special_method):
+            draft.operations[name] = source
+    for name, method in _public_methods(cls):
+        _add_method(draft, name, method)
+    return draft
+
+
+def _open_line(cls: type) -> str:
+    """Return the function that creates an instance for a path."""
+    signature = signature_of(cls)
+    parameters = [parameter for parameter in signature.parameters.values() if parameter.kind != Parameter.VAR_KEYWORD]
+    variadic = [parameter for parameter in parameters if parameter.kind == Parameter.VAR_POSITIONAL]
+    required = [parameter for parameter in parameters if _has_no_default(parameter) and parameter not in variadic]
+    hinted = [parameter for hint in PATH_HINTS for parameter in parameters if hint in parameter.name.lower()]
+
+    candidates = [*hinted, *required, *variadic]
+    if not candidates:
+        raise ConfigError(f"{cls.__name__}{signature} has no parameter for a path")
+    path_parameter = candidates[0]
+    arguments = ["path" if path_parameter is parameters[0] else f"{path_parameter.name}=path"]
+    others = [parameter for parameter in required if parameter is not path_parameter]
+    arguments += [f"{parameter.name}={_examples(parameter)[0]!r}" for parameter in others]
+    return f"def open(path): return {cls.__name__}({', '.join(arguments)})"
+
+
+def _public_methods(cls: type) -> Iterator[tuple[str, Callable[..., object]]]:
+    """Yield the plain methods that could be operations, in the order of their definition, base classes first."""
+    bases = [base for base in reversed(cls.__mro__) if base is not object]
+    names = dict.fromkeys(name for base in bases for name in vars(base))
+    for name in names:
+        if name.startswith("_") or name in NOT_CALLED or keyword.iskeyword(name):
+            continue
+        member = inspect.getattr_static(cls, name)  # getattr would make a static method look like a plain one
+        if inspect.isfunction(member):
+            yield name, member
+
+
+def _add_method(draft: Draft, name: str, method: Callable[..., object]) -> None:
+    if inspect.iscoroutinefunction(method):
+        draft.left_out[name] = "a coroutine"
+        return
+    _self, *parameters = signature_of(method).parameters.values()
+    required = [
+        parameter
+        for parameter in parameters
+        if _has_no_default(parameter) and parameter.kind in (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
+    ]
+    for parameter in required:
+        if not _examples(parameter):
+            draft.left_out[name] = f"no example of {parameter.name}"
+            return
+    draft.operations[name] = _operation_line(name, parameters, required)
+
+
+def _operation_line(name: str, parameters: Sequence[Parameter], required: Sequence[Parameter]) -> str:
+    """Return a function that calls the method. The default of each of its parameters is a tuple of examples."""
+    own_parameters = ["it"]
+    arguments = []
+    for parameter in required:
+        own_parameters.append(f"{parameter.name}={_examples(parameter)!r}")
+        if parameter.kind == Parameter.KEYWORD_ONLY:
+            arguments.append(f"{parameter.name}={parameter.name}")
+        else:
+            arguments.append(parameter.name)
+    blocking = [parameter.name for parameter in parameters if parameter.name in NON_BLOCKING_ARGUMENTS]
+    arguments += [f"{option}={NON_BLOCKING_ARGUMENTS[option]!r}" for option in blocking]
+    return f"def {name}({', '.join(own_parameters)}): return it.{name}({', '.join(arguments)})"
+
+
+def _has_no_default(parameter: Parameter) -> bool:
+    return parameter.default is Parameter.empty
+
+
+def _examples(parameter: Parameter) -> tuple[object, ...]:
+    """Return values for a parameter that can be written as literals. There are none if its type says too little."""
+    # With ``from __future__ import annotations``, an annotation is only the name of a type.
+    types_by_name = {known_type.__name__: known_type for known_type in BY_TYPE}
+    annotation = types_by_name.get(str(parameter.annotation), parameter.annotation)
+    is_unknown = annotation is Parameter.empty or isinstance(annotation, str | ForwardRef)
+    values = BY_TYPE[str] if is_unknown else of_type(annotation)
+    return tuple(value for value in values if can_be_written(value))

@@ -1,0 +1,80 @@
+"""Parses the command line, runs a command, and turns whatever ends it into an exit status.
+
+Nothing heavy may be imported here: ``--help`` must be quick, and a platform that cannot import the engine must get as
+far as the message that says so.
+"""
+
+import argparse
+import importlib
+import io
+import os
+import signal
+import sys
+from typing import NoReturn
+
+from fencepost.cli.config import ProjectConfig
+from fencepost.cli.parser import Command, parse_command_line
+from fencepost.errors import ConfigError
+from fencepost.host import require_linux, require_posix
+from fencepost.notices import Notice
+from fencepost.report.log import NoticeLog
+from fencepost.results import Verdict
+from fencepost.text import indented, one_line, printable_lines
+
+SIGNAL_EXIT_BASE = 128  # a shell reports death by signal N as the status 128 + N
+
+
+class Terminated(KeyboardInterrupt):
+    """Raised on SIGTERM, so that the time limit of a CI job ends a command in the same orderly way as Ctrl-C."""
+
+
+def main() -> int:
+    """Run the command in ``sys.argv``. Whatever goes wrong, the status is not 1, which means that a bug was found."""
+    command, arguments, config = parse_command_line(sys.argv[1:])
+    _prepare_process()
+    try:
+        return _run(command, arguments, config)
+    except BrokenPipeError:
+        # The reader is gone, as with ``| head``. Python flushes stdout at exit, which must not fail again.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+    except ConfigError as error:
+        _print_error(str(error), *printable_lines(indented(error.program)))
+    except OSError as error:  # such as a missing directory
+        _print_error(f"{error.filename}: {error.strerror}" if error.filename else str(error))
+    except KeyboardInterrupt as interrupt:
+        print("interrupted", file=sys.stderr)
+        return SIGNAL_EXIT_BASE + (signal.SIGTERM if isinstance(interrupt, Terminated) else signal.SIGINT)
+    except Exception as error:  # noqa: BLE001 - a bug in Fencepost
+        log = NoticeLog(arguments.results)
+        log.add(Notice.internal_error(error, f"in fencepost {command.name}"))
+        _print_error(f"{type(error).__name__}: {error}", *log.take_unprinted())
+    return Verdict.UNKNOWN.exit_status
+
+
+def _run(command: Command, arguments: argparse.Namespace, config: ProjectConfig) -> int:
+    if command.needs_linux:
+        require_linux()
+    else:
+        require_posix()
+    options = command.make_options(arguments, config)
+    exit_status: int = importlib.import_module(command.module).run(options)
+    return exit_status
+
+
+def _prepare_process() -> None:
+    """Make the settings that hold until the process exits."""
+    signal.signal(signal.SIGTERM, _raise_terminated)
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(errors="backslashreplace")  # the locale may be ASCII, and a finding may not
+
+
+def _raise_terminated(*_: object) -> NoReturn:
+    # timeout(1) sends the signal twice, and the second must not interrupt the cleanup. A handler that does nothing,
+    # unlike SIG_IGN, is not inherited by the programs that are started from now on.
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    raise Terminated
+
+
+def _print_error(message: str, *details: str) -> None:
+    print(one_line(f"fencepost: {message}"), *details, sep="\n")

@@ -1,0 +1,114 @@
+"""Times the calls of one file for ``fencepost bench``. This runs in a process that loads no other file."""
+
+import os
+import random
+import tempfile
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field, replace
+from functools import cache
+from itertools import islice
+from pathlib import Path
+
+from fencepost import guard
+from fencepost.drivers.sqlite import pin
+from fencepost.engine.instance import arguments_of, without_ticket
+from fencepost.errors import ConfigError
+from fencepost.model.base import WAIT, Call, Model, Raised, Ticket
+from fencepost.model.explore import random_writes
+from fencepost.model.history import Operation
+from fencepost.model.lease_queue import LeaseQueue
+from fencepost.model.linearizability import final_states
+from fencepost.target.functions import function_of
+from fencepost.target.loader import Target, load_calls
+
+TURN_S = 0.5
+CALLS_PER_SEQUENCE = 30  # enough for the first calls on a handle, which prepare statements, not to be the median
+QUEUE_JOBS = 8  # with fewer, a queue runs out of things to do long before the end of a sequence
+
+
+@dataclass
+class Measurement:
+    """The timings of one file."""
+
+    microseconds: dict[str, list[float]] = field(default_factory=dict)
+    """The duration of each call, by operation."""
+    requested_pragmas: Mapping[str, str] = field(default_factory=dict)
+    """The values that the library itself has tried to give to the pinned pragmas."""
+
+    def extend(self, other: "Measurement") -> None:
+        for operation, durations in other.microseconds.items():
+            self.microseconds.setdefault(operation, []).extend(durations)
+        self.requested_pragmas = other.requested_pragmas
+
+
+def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], *, seed: int) -> Measurement:
+    """Time random call sequences for one turn, each on a new storage below ``directory``, with ``pragmas`` pinned."""
+    deadline = time.monotonic() + TURN_S
+    rng = random.Random(seed)
+    measurement = Measurement()
+    try:
+        guard.install()
+        target = _load(file)
+        target.begin()
+        if target.power_cut == "durable":
+            pragmas = dict.fromkeys(pragmas, "")  # only watch them: the file claims that its own values are durable
+        measurement.requested_pragmas = pin(pragmas)
+        while time.monotonic() < deadline:
+            with tempfile.TemporaryDirectory(prefix="fencepost-", dir=directory) as storage:
+                _time_sequence(target, os.path.join(storage, "queue.db"), rng, measurement)
+    except ConfigError:
+        raise
+    except Exception as error:  # noqa: BLE001 - the parent could not unpickle an exception of the library's own class
+        raise ConfigError(f"{file}: {type(error).__name__}: {error}") from None
+    return measurement
+
+
+@cache
+def _load(file: Path) -> Target:
+    return load_calls(file)
+
+
+def _time_sequence(target: Target, path: str, rng: random.Random, measurement: Measurement) -> None:
+    """Time one sequence of calls. Their results are checked, since a target that does nothing would be the fastest."""
+    model = _model_for_benchmark(target.model)
+    states = {model.empty}
+    tickets: dict[Ticket, object] = {}
+    handle = function_of(target.subject, "open")(path)
+    for call in _random_calls(model, rng):
+        result, microseconds = _timed_call(target, handle, call, tickets)
+        measurement.microseconds.setdefault(call.function, []).append(microseconds)
+        states = final_states(model, [Operation(call, result)], states)
+        if not states:
+            raise ConfigError(f"{target.name}: {call} returns {result!r}; `fencepost gate` says more about that")
+    target.subject.close(handle)
+
+
+def _model_for_benchmark(model: Model) -> Model:
+    large = model.large
+    if isinstance(large, LeaseQueue):
+        return replace(large, jobs=QUEUE_JOBS, claims=CALLS_PER_SEQUENCE)
+    return large
+
+
+def _random_calls(model: Model, rng: random.Random) -> Iterator[Call]:
+    """Yield calls that change the state. They end where time would have to pass, since the clock is the real one."""
+    for call in islice(random_writes(model, rng.choice), CALLS_PER_SEQUENCE):
+        if call.function == WAIT:
+            return
+        yield call
+
+
+def _timed_call(target: Target, handle: object, call: Call, tickets: dict[Ticket, object]) -> tuple[object, float]:
+    """Make a call, and return its result and its duration in microseconds."""
+    arguments = arguments_of(call, tickets)
+    function = function_of(target.subject, call.function)
+    started = time.perf_counter()
+    try:
+        result = function(handle, *arguments)
+    except Exception as error:  # noqa: BLE001 - the model decides whether an exception is the right result
+        result = Raised(type(error).__name__)
+    microseconds = (time.perf_counter() - started) * 1e6
+    if not isinstance(result, Raised):
+        result = without_ticket(target, call, result, tickets)
+    return result, microseconds

@@ -1,0 +1,52 @@
+"""Decides in which order the checks of several files run."""
+
+import threading
+from collections import Counter
+from collections.abc import Collection, Iterable
+from pathlib import Path
+from typing import Generic, Protocol, TypeVar
+
+
+class Schedulable(Protocol):
+    """What the scheduler needs of a ``CheckItem``."""
+
+    @property
+    def path(self) -> Path: ...
+    @property
+    def nodeid(self) -> str: ...
+    def execute(self) -> None: ...
+
+
+ItemT = TypeVar("ItemT", bound=Schedulable)
+
+
+class Scheduler(Generic[ItemT]):
+    """Hands out checks so that a failure shows up early.
+
+    The checks that failed in the previous run come first. After that, the files take turns, so that a bug in the last
+    file does not wait for the first. A file with no running check goes before the others, because running two checks
+    of one file at the same time takes a second runner, which has to load the file again.
+    """
+
+    def __init__(self, items: Collection[ItemT], previous_failures: Iterable[str]) -> None:
+        self._previous_failures = set(previous_failures)
+        suspect_files = {item.path for item in items if item.nodeid in self._previous_failures}
+        self._waiting = sorted(items, key=lambda item: item.path not in suspect_files)  # this order breaks ties
+        self._running: Counter[Path] = Counter()
+        self._started: Counter[Path] = Counter()
+        self._lock = threading.Lock()
+
+    def execute_next(self) -> ItemT:
+        """Execute one check and return it. Several threads may call this at the same time."""
+        with self._lock:
+            item = min(self._waiting, key=self._rank)
+            self._waiting.remove(item)
+            self._running[item.path] += 1
+            self._started[item.path] += 1
+        item.execute()
+        with self._lock:
+            self._running[item.path] -= 1
+        return item
+
+    def _rank(self, item: ItemT) -> tuple[bool, int, int]:
+        return item.nodeid not in self._previous_failures, self._running[item.path], self._started[item.path]

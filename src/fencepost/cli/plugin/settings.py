@@ -1,0 +1,37 @@
+"""What the plugin needs to know about a run, with all defaults filled in."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from fencepost.guard.policy import Policy
+from fencepost.settings import RunSettings
+
+
+@dataclass(frozen=True, kw_only=True)
+class GateSettings:
+    """The settings of one run of the gate."""
+
+    seed: int
+    effort: float
+    jobs: int
+    """How many checks run at the same time."""
+    strict: bool
+    results: Path
+    run_settings: RunSettings
+    """What all runners get, apart from their exercise."""
+    policy: Policy
+    exercises: Mapping[str, str]
+    """The exercise that a file solves, by the absolute path of the file."""
+    is_filtered: bool
+    """Whether ``-k`` or ``-x`` may leave out checks."""
+    previous_failures: Sequence[str]
+    """The test ids that failed in the previous run."""
+    known: Sequence[str]
+    """The known failures, each as ``FILE::TECHNIQUE``."""
+    project: str
+    """The directory that contains pyproject.toml."""
+    print_pins: bool
+    print_issues: bool
+    arguments_to_repeat: Sequence[str]
+    """The options that it takes to repeat a check, apart from the seed and the effort."""

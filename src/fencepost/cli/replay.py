@@ -1,0 +1,26 @@
+"""``fencepost replay``: runs the checks that failed last time again, with the same random choices."""
+
+from dataclasses import replace
+
+from fencepost.cli.gate import run_gate
+from fencepost.cli.options import ReplayOptions
+from fencepost.errors import ConfigError
+from fencepost.report import messages
+from fencepost.report.verdict_json import read_previous_run
+from fencepost.results import Verdict
+
+
+def run(options: ReplayOptions) -> int:
+    previous = read_previous_run(options.previous_results)
+    if previous is None:
+        raise ConfigError(f"{options.previous_results} holds no report of a run")
+    if not previous.failed:
+        print(messages.NOTHING_TO_REPLAY)
+        return Verdict.VALID.exit_status
+    gate_options = replace(
+        options.gate,
+        selections=previous.failed,
+        strict=options.gate.strict or previous.strict,
+        effort=options.gate.effort or previous.effort,
+    )
+    return run_gate(gate_options, previous)

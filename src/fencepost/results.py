@@ -1,0 +1,267 @@
+"""Checks, their results, and the verdict on a run.
+
+``to_json`` and ``from_json`` are the encoding for the pipe to the runner process, and may change freely. The public
+``verdict.json`` has a format of its own, in ``fencepost.report.verdict_json``.
+"""
+
+import random
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, field, replace
+from enum import Enum, StrEnum, auto
+from typing import Any, Self
+
+from fencepost.errors import ConfigError
+from fencepost.stats import Stat, Stats
+from fencepost.text import one_line, printable_lines
+
+CALL_TIMEOUT_S = 20.0  # no healthy call takes this long: drivers wait for a lock for a few seconds at most
+CHECK_TIMEOUT_S = 60.0
+SEED_LIMIT = 10**6  # a seed should be short enough to type
+
+JsonObject = dict[str, Any]
+
+Variants = tuple[str, ...]
+"""A path through the variants of a model: the ``repr`` of a variant, then of a variant of that one, and so on."""
+
+
+def random_seed() -> int:
+    """Return a seed for a run that was not given one."""
+    return random.randrange(SEED_LIMIT)
+
+
+@dataclass(frozen=True)
+class Check:
+    """One part of one technique: the unit of work that gets a process, and a result, of its own."""
+
+    technique: str
+    part: str
+    seed: int = 0
+    effort: float = 1
+    """Scales how much is tried at random, and the time limit."""
+    solution: str = ""
+    """For an exercise, the path of a solution to check in place of the file that the runner has loaded."""
+    variants: Variants = ()
+    """The variant of the model to check against; empty for the model itself."""
+    patience_s: float = CALL_TIMEOUT_S
+    """A call that takes longer is reported as a hang."""
+    limit_s: float = CHECK_TIMEOUT_S
+    """The check is killed after this time, at an effort of 1."""
+
+    @property
+    def name(self) -> str:
+        """The name on the command line and in reports, such as ``kill[short]``."""
+        return f"{self.technique}[{self.part}]"
+
+    def to_json(self) -> JsonObject:
+        return asdict(self)
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        return cls(**data | {"variants": tuple(data["variants"])})
+
+
+class Status(Enum):
+    """How a check ended, from best to worst."""
+
+    PASSED = auto()
+    SKIPPED = auto()
+    """The check found nothing, but could not try some or all of what it is meant to."""
+    TIMED_OUT = auto()
+    """The check found nothing until its time ran out."""
+    WARNING = auto()
+    """The target does something that is unwise, but that its contract does not forbid."""
+    KNOWN = auto()
+    """The check failed, and the user has marked it as a known failure."""
+    ERROR = auto()
+    """The check could not decide, because of a mistake in the check file or in Fencepost."""
+    FAILED = auto()
+    """The target violates a guarantee."""
+
+    @property
+    def found_nothing(self) -> bool:
+        return self in (Status.PASSED, Status.SKIPPED, Status.TIMED_OUT)
+
+    @staticmethod
+    def worst(statuses: Iterable["Status"]) -> "Status":
+        """Return the worst of these, or ``PASSED`` if there are none."""
+        return max(statuses, key=lambda status: status.value, default=Status.PASSED)
+
+
+class Verdict(StrEnum):
+    """What a whole run comes to."""
+
+    VALID = "valid"
+    INVALID = "invalid"
+    UNKNOWN = "unknown"
+
+    @property
+    def exit_status(self) -> int:
+        return {Verdict.VALID: 0, Verdict.INVALID: 1, Verdict.UNKNOWN: 2}[self]
+
+
+@dataclass(frozen=True)
+class Citation:
+    """A sentence of the target's contract, and the source that justifies it."""
+
+    sentence: str
+    source: str
+
+
+@dataclass(frozen=True)
+class TimelineRow:
+    """One step of a history, for the table with a column per client."""
+
+    client: int | None
+    """Counted from 0. None for a remark, which spans all columns."""
+    text: str
+
+
+@dataclass(frozen=True)
+class StateRow:
+    """One part of the final state, next to what the model expects there."""
+
+    actual: str
+    expected: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Finding:
+    """The evidence for a violation, beyond the message and the reproducer of its ``Result``."""
+
+    title: str = ""
+    """The message as the title of a bug report: "f() returns 1 instead of 2". Empty if the message itself will do."""
+    severity: int = 0
+    """Ranks the findings of one technique. 0 is the most severe."""
+    clauses: list[Citation] = field(default_factory=list)
+    """The clauses of the contract that are violated."""
+    script: list[str] = field(default_factory=list)
+    """A program that shows the violation, if the reproducer only describes what happened."""
+    timeline: list[TimelineRow] = field(default_factory=list)
+    state: list[StateRow] = field(default_factory=list)
+    files: dict[str, bytes] = field(default_factory=dict)
+    """The contents of the storage, by relative path, if they are the evidence."""
+    without_fault: bool = False
+    """Whether shrinking has shown that the violation needs neither a fault nor a second client."""
+    variants: list[str] = field(default_factory=list)
+    """The variants of the model that allow what was observed."""
+    hints: list[str] = field(default_factory=list)
+    """Those of ``variants`` with which the target also passes a sequential replay."""
+    followed_variant: str = ""
+    """The variant that was checked against in place of the model, because the target follows it without faults."""
+
+    def printable(self) -> Self:
+        """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
+        return replace(
+            self,
+            title=one_line(self.title),
+            script=printable_lines(self.script),
+            timeline=[TimelineRow(row.client, one_line(row.text)) for row in self.timeline],
+            state=[StateRow(one_line(row.actual), one_line(row.expected)) for row in self.state],
+        )
+
+    def to_json(self) -> JsonObject:
+        return asdict(self) | {"files": {name: content.hex() for name, content in self.files.items()}}
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        decoded = {
+            "clauses": [Citation(**clause) for clause in data["clauses"]],
+            "timeline": [TimelineRow(**row) for row in data["timeline"]],
+            "state": [StateRow(**row) for row in data["state"]],
+            "files": {name: bytes.fromhex(content) for name, content in data["files"].items()},
+        }
+        return cls(**data | decoded)
+
+
+@dataclass(frozen=True)
+class Result:
+    """How one check ended, and what it has tried."""
+
+    status: Status
+    message: str = ""
+    """One line: what went wrong, why the check was skipped, or where it timed out. Empty if it passed."""
+    reproducer: list[str] = field(default_factory=list)
+    """The lines of a program that shows the violation or the error."""
+    finding: Finding | None = None
+    """Present if the status is ``FAILED``, ``KNOWN`` or ``WARNING``."""
+    output: list[str] = field(default_factory=list)
+    """Lines for the user to read although nothing was found, such as the return values of a file without a model."""
+    stats: Stats = field(default_factory=Stats)
+    seconds: float = 0
+    disturbed: list[str] = field(default_factory=list)
+    """The operations that met a fault or a rival during a call."""
+    writer: str = ""
+    """The operation that the check is meant to disturb, if that operation writes."""
+    unseen_drivers: list[str] = field(default_factory=list)
+    """The drivers that the target uses and whose statements Fencepost cannot see."""
+
+    @classmethod
+    def from_config_error(cls, error: ConfigError) -> Self:
+        return cls(Status.ERROR, str(error), list(error.program))
+
+    @property
+    def failed(self) -> bool:
+        """Whether this result rules out the verdict ``valid``. As in pytest, that includes errors."""
+        return self.status in (Status.FAILED, Status.ERROR)
+
+    @property
+    def severity(self) -> int:
+        """The severity of the finding. An error ranks with the most severe findings."""
+        return self.finding.severity if self.finding else 0
+
+    def printable(self) -> Self:
+        """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
+        return replace(
+            self,
+            message=one_line(self.message),
+            reproducer=printable_lines(self.reproducer),
+            finding=self.finding.printable() if self.finding else None,
+            output=printable_lines(self.output),
+        )
+
+    def to_json(self) -> JsonObject:
+        return vars(self) | {
+            "status": self.status.name,
+            "finding": self.finding.to_json() if self.finding else None,
+            "stats": [[asdict(stat), count] for stat, count in self.stats.items()],
+        }
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        decoded = {
+            "status": Status[data["status"]],
+            "finding": Finding.from_json(data["finding"]) if data["finding"] else None,
+            "stats": Stats({Stat(**stat): count for stat, count in data["stats"]}),
+        }
+        return cls(**data | decoded)
+
+    # TRANSITIONAL: the rest of this class
+    @property
+    def verdict(self) -> str:
+        words = {Status.WARNING: "advice", Status.KNOWN: "known", Status.ERROR: "unknown", Status.FAILED: "wrong"}
+        return words.get(self.status, "right")
+
+    @property
+    def headline(self) -> str:
+        return "" if self.status is Status.TIMED_OUT else self.message
+
+    @property
+    def timed_out(self) -> str:
+        return self.message if self.status is Status.TIMED_OUT else ""
+
+    @property
+    def program(self) -> list[str]:
+        return self.reproducer or self.output
+
+    @property
+    def did(self) -> dict[str, int]:
+        return self.stats.by_key()
+
+    @property
+    def script(self) -> list[str]:
+        return self.finding.script if self.finding else []
+
+    @property
+    def lanes(self) -> list[tuple[int, str]]:
+        rows = self.finding.timeline if self.finding else []
+        return [(-1 if row.client is None else row.client, row.text) for row in rows]

@@ -1,0 +1,35 @@
+"""The options of a run that the runner process and its checks need."""
+
+import os
+from dataclasses import asdict, dataclass, field
+from typing import Any, Self
+
+DATABASE_VARIABLE = "FENCEPOST_DATABASE"
+"""The documented alternative to ``--database``."""
+
+
+def database_from_environment() -> str:
+    return os.environ.get(DATABASE_VARIABLE, "")
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunSettings:
+    """What stays the same for all checks of one file. The URLs may hold passwords, so ``repr`` leaves them out."""
+
+    exercise: str = ""
+    """The exercise that the file solves (``--worker`` or ``--client``); empty for a check file."""
+    database: str = field(default_factory=database_from_environment, repr=False)
+    """The URL of the user's PostgreSQL or Redis server (``--database``); empty to start a private one."""
+    examples: str = field(default="", repr=False)
+    """The directory or Redis URL where Hypothesis saves failing examples (``--examples``); empty to save none."""
+    hypothesis_directory: str = ""
+    """Where Hypothesis keeps its caches; empty for its default, which is ``.hypothesis`` in the current directory."""
+    keep: bool = False
+    """Whether to save the return values of a file without a model, for later runs to compare with (``--keep``)."""
+
+    def to_json(self) -> dict[str, Any]:
+        return asdict(self)
+
+    @classmethod
+    def from_json(cls, data: dict[str, Any]) -> Self:
+        return cls(**data)

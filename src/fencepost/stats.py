@@ -1,0 +1,67 @@
+"""Counters of what a check has tried.
+
+A technique declares a ``Stat`` constant for each thing that it counts. The constant says how to label the count, so
+the reporting layer needs to know no technique. Only the stats that several techniques share are declared here.
+"""
+
+from collections import Counter
+from dataclasses import KW_ONLY, dataclass
+
+
+@dataclass(frozen=True)
+class Stat:
+    """One thing that checks count, such as ``Stat("tasks cancelled")``."""
+
+    key: str
+    """The key in ``verdict.json``, which must never change. It is also the label that follows the count."""
+    _: KW_ONLY
+    singular: str = ""
+    """The label for a count of 1, if dropping the "s" from the first word of the key does not give it."""
+    is_trial: bool = True
+    """Whether a count above zero shows that the check has tried something."""
+    is_share: bool = False
+    """Whether the count is a part of ``TOTAL``, and is shown as "3 of 8"."""
+
+    def label(self, count: int) -> str:
+        """Return the words that follow this count."""
+        if count != 1:
+            return self.key
+        if self.singular:
+            return self.singular
+        noun, space, rest = self.key.partition(" ")
+        return noun.removesuffix("s") + space + rest
+
+    # TRANSITIONAL
+    @classmethod
+    def named(cls, key: str) -> "Stat":
+        """Return the stat that the old engine means by this phrase."""
+        known = [TOTAL, SCENARIOS, STEPS]
+        known.append(cls("processes killed", singular="process killed"))
+        known.append(cls("copies of the process", singular="copy of the process"))
+        return next((stat for stat in known if stat.key == key), cls(key))
+
+
+TOTAL = Stat("of", is_trial=False)
+"""How many scenarios or steps there were to choose from."""
+
+SCENARIOS = Stat("situations", is_trial=False, is_share=True)
+"""The scenarios that were set up. That alone tries nothing: the call may turn out to have no failpoint."""
+
+STEPS = Stat("steps", is_share=True)
+"""The transitions of the model that were compared with the target."""
+
+
+class Stats(Counter[Stat]):
+    """The counts of one or more checks.
+
+    Reports list stats in the order in which they were first counted, and ``verdict.json`` includes those with a count
+    of zero. So merge with ``update``: the ``+`` operator of ``Counter`` drops zeros.
+    """
+
+    @property
+    def tried_anything(self) -> bool:
+        return any(count for stat, count in self.items() if stat.is_trial)
+
+    def by_key(self) -> dict[str, int]:
+        """Return the counts by their keys in ``verdict.json``."""
+        return {stat.key: count for stat, count in self.items()}
