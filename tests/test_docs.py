@@ -1,6 +1,4 @@
-"""The documentation shows what its commands print. Run this file as a program to write that into the pages anew."""
-
-from __future__ import annotations
+"""The documentation shows what its commands really print. Run this file as a script to update the pages."""
 
 import os
 import re
@@ -12,65 +10,89 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[1]
-PAGES = ["README.md", *sorted(str(each.relative_to(ROOT)) for each in ROOT.glob("docs/*.md"))]
-BLOCK = re.compile(
-    r"(?P<before>[^\n]*)\n\n(?P<fence>```+)(?P<kind>\w+)\n(?P<text>.*?)^(?P=fence)$", re.MULTILINE | re.DOTALL
+PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
+
+CODE_BLOCK = re.compile(
+    r"(?P<introduction>[^\n]*)\n\n(?P<fence>```+)(?P<language>\w+)\n(?P<text>.*?)^(?P=fence)$", re.MULTILINE | re.DOTALL
 )
-NAMED = re.compile(r"`([\w.]+)`:$")
+TRAILING_FILE_NAME = re.compile(r"`([\w.]+)`:$")
+COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
+PROGRESS_LINE = re.compile(r"^(\d+ of \d+ checks, |importing, ).*\n", re.MULTILINE)
+RELATIVE_LINK = re.compile(r"\]\(([^)#:]+)\)")
+
 HOME = "/home/me"
-"""Takes the place of the folder where the commands run."""
+"""What the pages show in place of the directory in which the commands run."""
 SETTINGS = "[tool.fencepost]\nn = 0\nseed = 1\n"
 """With these, the same bugs are found in the same order."""
 
 
-def run_again(page: str, folder: Path, effort_if_valid: float = 1) -> str:
-    """The page with what its commands print now. If a line ends in the name of a file, the next block is that file."""
-    (folder / "examples").symlink_to(ROOT / "examples")
+def regenerate(page, directory, effort_if_valid=1):
+    """Return the page with the current output of the commands in its console blocks.
 
-    def again(block: re.Match[str]) -> str:
+    A code block whose introduction ends in a file name is first saved as that file. A block that shows the verdict
+    ``valid`` runs with ``effort_if_valid``, since it has no bug to find.
+    """
+    (directory / "examples").symlink_to(ROOT / "examples")
+
+    def regenerate_block(block):
         text = block["text"]
-        if named := NAMED.search(block["before"]):
-            (folder / named[1]).write_text(text)
-        if block["kind"] == "console":
-            effort = effort_if_valid if "verdict: valid" in text else 1
-            (folder / "pyproject.toml").write_text(f"{SETTINGS}effort = {effort}\n")
-            text = "".join(printed(command, folder) for command in re.findall(r"^\$ (.*)$", text, re.MULTILINE))
-        return block[0].replace(block["text"], text)
+        if file_name := TRAILING_FILE_NAME.search(block["introduction"]):
+            (directory / file_name[1]).write_text(text)
+        if block["language"] != "console":
+            return block[0]
+        effort = effort_if_valid if "verdict: valid" in text else 1
+        (directory / "pyproject.toml").write_text(f"{SETTINGS}effort = {effort}\n")
+        transcripts = [transcript(command, directory) for command in COMMAND_LINE.findall(text)]
+        return block[0].replace(text, "".join(transcripts))
 
-    return BLOCK.sub(again, page)
+    return CODE_BLOCK.sub(regenerate_block, page)
 
 
-def printed(command: str, folder: Path) -> str:
-    """The command and what it prints, but not how far it has come, which depends on the time."""
-    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+def transcript(command, directory):
+    """Run a shell command, and return it with its output. Progress lines depend on timing, and are left out."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "COV_"))}
-    environment |= {"PATH": path, "COLUMNS": "80"}
-    shell = ["bash", "-c", command]
-    done = subprocess.run(shell, cwd=folder, env=environment, capture_output=True, text=True, check=False)  # noqa: S603 - our own pages
-    output = re.sub(r"^(\d+ of \d+ checks, |importing, ).*\n", "", done.stdout + done.stderr, flags=re.MULTILINE)
-    return f"$ {command}\n{output.strip()}\n".replace(str(folder), HOME)
+    environment["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    environment["COLUMNS"] = "80"
+    process = subprocess.run(  # noqa: S603 - a command from our own pages
+        ["bash", "-c", command],  # noqa: S607
+        cwd=directory,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    output = PROGRESS_LINE.sub("", process.stdout + process.stderr)
+    return f"$ {command}\n{output.strip()}\n".replace(str(directory), HOME)
 
 
-def like(page: str) -> str:
-    """Without what differs from one run to the next: numbers, how wide a column is, and what is done only sometimes."""
-    told = re.sub(r" +", " ", re.sub(r"[\d,.]*\d", "0", page))
-    return re.sub(", 0 (killed meanwhile|also by another way)", "", told)
+def normalized_lines(page):
+    """Remove what differs from run to run: numbers, the widths of columns, and counters that are sometimes zero."""
+    text = re.sub(r"[\d,.]*\d", "0", page)
+    text = re.sub(r" +", " ", text)
+    text = re.sub(", 0 (killed meanwhile|also by another way)", "", text)
+    return text.splitlines()
 
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("page", PAGES)
-def test_commands_print_what_the_page_says(page: str, tmp_path: Path) -> None:
+def test_commands_print_what_the_page_shows(page, tmp_path):
     text = (ROOT / page).read_text()
-    assert like(run_again(text, tmp_path, effort_if_valid=0.1)).splitlines() == like(text).splitlines()
+    assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
 
 
 @pytest.mark.parametrize("page", [*PAGES, "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"])
-def test_links_lead_somewhere(page: str) -> None:
-    links = re.findall(r"\]\(([^)#:]+)\)", (ROOT / page).read_text())
-    assert [link for link in links if not (ROOT / page).parent.joinpath(link).exists()] == []
+def test_relative_links_point_to_existing_files(page):
+    path = ROOT / page
+    links = RELATIVE_LINK.findall(path.read_text())
+    assert [link for link in links if not (path.parent / link).exists()] == []
+
+
+def update_pages(pages):
+    for page in pages:
+        path = ROOT / page
+        with tempfile.TemporaryDirectory() as directory:
+            path.write_text(regenerate(path.read_text(), Path(directory)))
 
 
 if __name__ == "__main__":
-    for name in sys.argv[1:] or PAGES:
-        with tempfile.TemporaryDirectory() as place:
-            (ROOT / name).write_text(run_again((ROOT / name).read_text(), Path(place)))
+    update_pages(sys.argv[1:] or PAGES)

@@ -8,9 +8,8 @@ from hypothesis import strategies as st
 
 from fencepost import text
 
-HOSTILE = st.lists(st.sampled_from(["::", "error", "\n", "\r", " ", "\x1b[31m", "##[", "`", "\u202e"]) | st.text()).map(
-    "".join
-)
+DANGEROUS_FRAGMENTS = ["::", "error", "\n", "\r", " ", "\x1b[31m", "##[", "`", "\u202e"]
+HOSTILE = st.lists(st.sampled_from(DANGEROUS_FRAGMENTS) | st.text()).map("".join)
 
 
 @pytest.fixture(autouse=True)
@@ -19,7 +18,7 @@ def no_secrets(monkeypatch):
 
 
 @given(HOSTILE)
-def test_a_line_holds_nothing_that_is_obeyed(message):
+def test_a_line_contains_no_control_character_and_no_ci_command(message):
     line = text.one_line(message)
     assert line.replace("\t", "").isprintable()
     assert not line.lstrip().startswith("::")
@@ -62,6 +61,6 @@ def test_a_known_password_is_hidden_everywhere_unless_it_is_a_plain_word():
     assert text.redact("from fencepost.program.postgres import") == "from fencepost.program.postgres import"
 
 
-def test_a_cut_is_marked_and_leaves_no_part_of_a_password():
+def test_shortened_text_is_marked_and_shows_no_part_of_a_password():
     assert text.shorten("at redis://me:averylongpassword@host/0", 24) == "at redis://me:***@host/0"
     assert text.shorten("one two\nthree", 10) == "one two..."

@@ -1,70 +1,75 @@
-"""``fencepost chaos --cluster``: two machines, each a network namespace of its own, do the work; one of them dies."""
-
-from __future__ import annotations
+"""``fencepost chaos --cluster``, with network namespaces in place of machines."""
 
 import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import ExitStack
-from pathlib import Path
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
-WORKER = Path(__file__).parents[2] / "worker.py"
+from tests.cli.helpers import ROOT, start_interruptible
+
 PORT = 18786
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("ip"), reason="needs root, and the command ip")
 
 
-def ip(*words: object) -> None:
-    subprocess.run(["ip", *map(str, words)], check=True)  # noqa: S603, S607 - our own command
+def ip(*arguments):
+    subprocess.run(["ip", *arguments], check=True)  # noqa: S603, S607 - our own command
+
+
+@contextmanager
+def network_namespace(name, *, host_address, address):
+    """Create a namespace that is connected to this one by a virtual cable."""
+    ip("netns", "add", name)
+    try:
+        ip("link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", name)
+        ip("address", "add", f"{host_address}/24", "dev", name)
+        ip("link", "set", name, "up")
+        ip("-n", name, "address", "add", f"{address}/24", "dev", "eth0")
+        ip("-n", name, "link", "set", "eth0", "up")
+        ip("-n", name, "link", "set", "lo", "up")
+        yield
+    finally:
+        ip("netns", "delete", name)
+
+
+@contextmanager
+def daemon(command, directory, *, ready_message):
+    """Start a process, and wait until it has logged this message."""
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, cwd=directory) as process:  # noqa: S603
+        try:
+            assert any(ready_message in line for line in process.stderr), command
+            yield process
+        finally:
+            process.terminate()
 
 
 @pytest.fixture
-def machines(tmp_path: Path) -> Iterator[list[subprocess.Popen[str]]]:
-    """A scheduler here, and a worker on each of two machines; the workers."""
+def dask_workers(tmp_path):
+    """Start a scheduler in this namespace, and yield two workers that have a namespace each."""
     with ExitStack() as stack:
-
-        def start(kind: str, *words: object, inside: str = "") -> subprocess.Popen[str]:
-            command = [sys.executable, "-m", f"distributed.cli.dask_{kind}", *map(str, words)]
-            where = ["ip", "netns", "exec", inside] if inside else []
-            started = subprocess.Popen([*where, *command], stderr=subprocess.PIPE, text=True, cwd=tmp_path)  # noqa: S603
-            process = stack.enter_context(started)
-            stack.callback(process.terminate)
-            assert process.stderr
-            ready = "Scheduler at" if kind == "scheduler" else "Registered to"
-            assert any(ready in line for line in process.stderr), kind
-            return process
-
-        start("scheduler", "--port", PORT, "--no-dashboard")
+        scheduler = [sys.executable, "-m", "distributed.cli.dask_scheduler", "--port", str(PORT), "--no-dashboard"]
+        stack.enter_context(daemon(scheduler, tmp_path, ready_message="Scheduler at"))
         workers = []
         for number in (1, 2):
-            name, net = f"fencepost{number}", f"10.213.{number}"
-            ip("netns", "add", name)
-            stack.callback(ip, "netns", "delete", name)
-            ip("link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", name)
-            ip("address", "add", f"{net}.1/24", "dev", name)
-            ip("link", "set", name, "up")
-            for words in (
-                ("address", "add", f"{net}.2/24", "dev", "eth0"),
-                ("link", "set", "eth0", "up"),
-                ("link", "set", "lo", "up"),
-            ):
-                ip("-n", name, *words)
-            options = ("--nthreads", 1, "--no-nanny", "--no-dashboard", "--host", f"{net}.2")
-            workers.append(start("worker", f"tcp://{net}.1:{PORT}", *options, inside=name))
+            name = f"fencepost{number}"
+            host_address = f"10.213.{number}.1"
+            address = f"10.213.{number}.2"
+            stack.enter_context(network_namespace(name, host_address=host_address, address=address))
+            worker = ["ip", "netns", "exec", name, sys.executable, "-m", "distributed.cli.dask_worker"]
+            worker += [f"tcp://{host_address}:{PORT}", "--host", address]
+            worker += ["--nthreads", "1", "--no-nanny", "--no-dashboard"]
+            workers.append(stack.enter_context(daemon(worker, tmp_path, ready_message="Registered to")))
         yield workers
 
 
-def test_a_machine_that_dies_costs_nothing_but_time(machines: list[subprocess.Popen[str]], tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "fencepost", "chaos", str(WORKER), "--technique", "kill", "--minutes", "0.08"]
-    command += ["--cluster", f"tcp://127.0.0.1:{PORT}", "--results", str(tmp_path)]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as campaign:  # noqa: S603
-        assert campaign.stdout
+def test_a_campaign_survives_the_death_of_a_machine(dask_workers, tmp_path):
+    options = ["--technique", "kill", "--minutes", 0.08, "--cluster", f"tcp://127.0.0.1:{PORT}"]
+    with start_interruptible(tmp_path, "chaos", ROOT / "worker.py", *options) as campaign:
         assert campaign.stdout.readline().endswith("2 at a time\n")
-        machines[0].kill()
-        said = campaign.stdout.read()
-    assert campaign.returncode == 0, said
-    assert "processes killed" in said
-    assert said.endswith("verdict: valid\n")
+        dask_workers[0].kill()
+        output = campaign.stdout.read()
+    assert campaign.returncode == 0, output
+    assert "processes killed" in output
+    assert output.endswith("verdict: valid\n")

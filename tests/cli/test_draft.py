@@ -1,15 +1,12 @@
-"""``fencepost try`` as a user calls it."""
-
-from __future__ import annotations
-
-import subprocess
-import sys
-from pathlib import Path
+"""``fencepost try``."""
 
 import pytest
 
+from tests.cli.helpers import PLAIN_COMMAND, run
+
 BOX = """
 import sqlite3
+import sys
 
 class Box:
     def __init__(self, size, path="box.db"):
@@ -24,31 +21,30 @@ class Box:
     async def later(self): pass
     def call(self, function: type(sys)): pass
     def _own(self): pass
-""".replace("import sqlite3\n", "import sqlite3\nimport sys\n", 1)
+"""
 
 
-def tried(folder: Path, name: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "fencepost", "try", name]
-    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)  # noqa: S603 - our own command
+def draft(directory, class_name):
+    return run(directory, *PLAIN_COMMAND, "try", class_name)
 
 
-def test_a_draft_has_what_works_and_says_what_it_leaves_out(tmp_path: Path) -> None:
+def test_a_draft_has_the_methods_that_work_and_explains_the_others(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
-    done = tried(tmp_path, "box:Box")
-    assert (done.returncode, done.stderr) == (0, "")
+    process = draft(tmp_path, "box:Box")
+    assert (process.returncode, process.stderr) == (0, "")
     lines = (tmp_path / "check_box.py").read_text().splitlines()
     assert "def open(path): return Box(path=path, size='a')" in lines
     assert "def get(it, newest=(True, False)): return it.get(newest=newest, block=False)" in lines
     assert [line for line in lines if "broken" in line or "later" in line or "_own" in line] == []
     for left_out in ("broken: always raises OperationalError", "later: a coroutine", "call: no example of function"):
-        assert f"  {left_out}" in done.stdout
-    assert "  ('a',)               after put('a'), get(True)" in done.stdout
-    assert tried(tmp_path, "box:Box").stdout == "fencepost: check_box.py is there already\n"
+        assert f"  {left_out}" in process.stdout
+    assert "  ('a',)               after put('a'), get(True)" in process.stdout
+    assert draft(tmp_path, "box:Box").stdout == "fencepost: check_box.py is there already\n"
 
 
 @pytest.mark.parametrize("name", ["nowhere:Box", "box:Nothing", "box", "json:dumps", "fractions:Fraction"])
-def test_what_gives_no_draft_is_told_in_a_line(tmp_path: Path, name: str) -> None:
+def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name):
     (tmp_path / "box.py").write_text(BOX)
-    done = tried(tmp_path, name)
-    assert (done.returncode, done.stderr, len(done.stdout.splitlines())) == (2, "", 1)
-    assert [*tmp_path.glob("check_*")] == []
+    process = draft(tmp_path, name)
+    assert (process.returncode, process.stderr, len(process.stdout.splitlines())) == (2, "", 1)
+    assert list(tmp_path.glob("check_*")) == []

@@ -1,50 +1,40 @@
-"""``fencepost explore`` as a user calls it."""
+"""``fencepost explore``, and the search for the variant of a model that a target follows."""
 
-from __future__ import annotations
-
-import subprocess
-import sys
-from pathlib import Path
-
-from fencepost.runner import Check, Runner
-
-INBOX = Path(__file__).parents[2] / "examples" / "inbox.py"
+from fencepost.runner import Check, Runner, Status
+from tests.cli.helpers import INBOX, fencepost
 
 
-def explore(file: Path) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "fencepost", "explore", str(file)]
-    return subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603 - our own command
+def explore(directory, source):
+    (directory / "mine.py").write_text(source)
+    return fencepost(directory, "explore", "mine.py")
 
 
-def test_a_model_is_shown_by_its_replies() -> None:
-    done = explore(INBOX)
-    assert (done.returncode, done.stderr) == (0, "")
-    assert "9 states, 36 steps" in done.stdout
-    assert "raises ValueError    after take('a', 1), take('a', 5)" in done.stdout
+def test_a_model_is_shown_by_its_size_and_its_results(tmp_path):
+    process = explore(tmp_path, INBOX.read_text())
+    assert (process.returncode, process.stderr) == (0, "")
+    assert "9 states, 36 steps" in process.stdout
+    assert "raises ValueError    after take('a', 1), take('a', 5)" in process.stdout
 
 
-def test_threads_are_proposed_if_the_handle_allows_them(tmp_path: Path) -> None:
-    one = "isolation_level=None)"
-    (tmp_path / "mine.py").write_text(INBOX.read_text().replace(one, f"check_same_thread=False, {one}"))
-    assert "say THREADS = True" in explore(tmp_path / "mine.py").stdout
-    assert "THREADS" not in explore(INBOX).stdout
+def test_threads_are_suggested_only_if_the_handle_allows_them(tmp_path):
+    shareable = INBOX.read_text().replace("isolation_level=None)", "check_same_thread=False, isolation_level=None)")
+    assert "say THREADS = True" in explore(tmp_path, shareable).stdout
+    assert "THREADS" not in explore(tmp_path, INBOX.read_text()).stdout
 
 
-def test_a_broken_invariant_is_told_with_a_shortest_program(tmp_path: Path) -> None:
-    invariant = '\n    invariants = {"at most 5": lambda before, call, after, reply: after.total <= 5}\n'
-    (tmp_path / "mine.py").write_text(
-        INBOX.read_text().replace("    empty = State()\n", f"    empty = State(){invariant}")
-    )
-    done = explore(tmp_path / "mine.py")
-    assert done.returncode == 1
-    assert done.stdout == "an invariant of the model is broken: at most 5: not after take('a', 1), take('b', 5)\n"
+def test_a_broken_invariant_is_reported_with_the_shortest_call_sequence(tmp_path):
+    empty = "    empty = State()\n"
+    invariants = '    invariants = {"at most 5": lambda before, call, after, result: after.total <= 5}\n'
+    process = explore(tmp_path, INBOX.read_text().replace(empty, empty + invariants))
+    assert process.returncode == 1
+    assert process.stdout == "an invariant of the model is broken: at most 5: not after take('a', 1), take('b', 5)\n"
 
 
-def test_a_file_without_a_model_is_told(tmp_path: Path) -> None:
-    (tmp_path / "mine.py").write_text("")
-    assert explore(tmp_path / "mine.py").returncode == 2
+def test_an_empty_file_is_refused(tmp_path):
+    assert explore(tmp_path, "").returncode == 2
 
 
+# This queue stores the remaining time of each lease, so ``wait`` has to change the storage.
 QUEUE = """
 import sqlite3
 from fencepost import LeaseQueue
@@ -74,25 +64,20 @@ def nack(q, ticket):
 """
 
 
-def test_the_options_are_read_off_the_queue(tmp_path: Path) -> None:
-    """This one keeps its time in the file, so that ``wait`` has to change it there."""
-    (tmp_path / "mine.py").write_text(QUEUE)
-    *_, last = explore(tmp_path / "mine.py").stdout.splitlines()
+def test_the_options_of_a_queue_are_inferred_from_its_behavior(tmp_path):
+    last_line = explore(tmp_path, QUEUE).stdout.splitlines()[-1]
     options = "lease_s=10, ticket_ends='never', silent=True, jobs=1"
-    assert last == f"The file does all of this, if MODEL = LeaseQueue({options})."
+    assert last_line == f"The file does all of this, if MODEL = LeaseQueue({options})."
 
 
-def test_what_goes_wrong_beyond_the_options_is_told_apart(tmp_path: Path) -> None:
-    """One call after another, it does not what its model says; after a Ctrl-C, it locks everybody out as well."""
-    ack = 'UPDATE job SET rest = 1000000 WHERE id = ?", (ticket,))'
-    assert ack in QUEUE
-    (tmp_path / "mine.py").write_text(
-        QUEUE.replace(f'q.execute("{ack}', f'q.execute("BEGIN")\n    q.execute("{ack}\n    q.execute("COMMIT")')
-    )
+def test_faults_are_checked_against_the_variant_that_the_target_follows(tmp_path):
+    # The queue differs from its model even without faults. Only its ``ack`` also keeps the lock after a Ctrl-C.
+    update = 'q.execute("UPDATE job SET rest = 1000000 WHERE id = ?", (ticket,))'
+    assert update in QUEUE
+    (tmp_path / "mine.py").write_text(QUEUE.replace(update, f'q.execute("BEGIN"); {update}; q.execute("COMMIT")'))
     with Runner(tmp_path / "mine.py") as runner:
-        results = [
-            runner.run(check)
-            for check in (Check("replay", "1-of-1"), Check("interrupt", "nack"), Check("interrupt", "ack"))
-        ]
-    assert [result.verdict for result in results] == ["wrong", "right", "wrong"]
-    assert results[-1].followed.startswith("LeaseQueue(lease_s=10,")
+        assert runner.run(Check("replay", "1-of-1")).status is Status.FAILED
+        assert runner.run(Check("interrupt", "nack")).status is Status.PASSED
+        ack = runner.run(Check("interrupt", "ack"))
+    assert ack.status is Status.FAILED
+    assert ack.finding.followed_variant.startswith("LeaseQueue(lease_s=10,")

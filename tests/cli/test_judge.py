@@ -1,13 +1,10 @@
-"""``fencepost judge`` as a user calls it, with each form of a history."""
-
-from __future__ import annotations
-
-import subprocess
-import sys
-from pathlib import Path
+"""``fencepost judge``, with each format of a history."""
 
 import pytest
 
+from tests.cli.helpers import fencepost
+
+# In these histories, "{}" stands for the result of the last call.
 LOG = """\
 INFO  jepsen.util - 0	:invoke	:write	3
 INFO  jepsen.util - 1	:invoke	:cas	[3 4]
@@ -49,13 +46,13 @@ JEPSEN = """\
  {:time 1767261600000000008, :process 1, :type :invoke, :f :read, :value [:k nil]}
  {:time 1767261600000000009, :process 1, :type :ok, :f :read, :value [:k {}]}]
 """
-AS_PEOPLE_WRITE_JSON = """\ufeff[\r
+HANDWRITTEN_JSON = """\ufeff[\r
 { "process": "a", "type": "invoke", "f": "write", "value": [1, {"x": "\u00e9"}], "time": "2026-01-01T10:00:00Z"},\r
 { "process": "a", "type": "ok", "f": "write", "time": "2026-01-01T10:00:01Z"},\r
 { "process": "a", "type": "invoke", "f": "read", "time": "2026-01-01T10:00:02Z"},\r
 { "process": "a", "type": "ok", "f": "read", "value": {}, "time": "2026-01-01T11:00:03+01:00"}\r
 ]"""
-OWN = """
+OWN_MODEL = """
 from fencepost import Model
 
 class Inbox(Model):
@@ -67,35 +64,34 @@ MODEL = Inbox()
 """
 
 
-def judge(folder: Path, text: str, *words: str) -> subprocess.CompletedProcess[str]:
-    (folder / "history").write_text(text)
-    (folder / "own.py").write_text(OWN)
-    command = [sys.executable, "-m", "fencepost", "judge", "history", *words]
-    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)  # noqa: S603
+def judge(directory, history, *options):
+    (directory / "history").write_text(history)
+    (directory / "own.py").write_text(OWN_MODEL)
+    return fencepost(directory, "judge", "history", *options)
 
 
 @pytest.mark.parametrize(
-    ("text", "model", "right", "wrong"),
+    ("history", "model", "valid_results", "invalid_result"),
     [
         (LOG, "register", ("4", "7"), "5"),
         (EDN, "store", ("x ", ""), "y"),
         (JSON, "own.py", ("false",), "true"),
         (JEPSEN, "register", ("1",), "nil"),
-        (AS_PEOPLE_WRITE_JSON, "register", ('[1, {"x": "\u00e9"}]',), "1"),
+        (HANDWRITTEN_JSON, "register", ('[1, {"x": "\u00e9"}]',), "1"),
     ],
     ids=["log", "edn", "json", "jepsen", "json array"],
 )
-def test_each_form_is_read(text: str, model: str, right: tuple[str, ...], wrong: str, tmp_path: Path) -> None:
-    for reply in right:
-        done = judge(tmp_path, text.replace("{}", reply), "--model", model)
-        assert (done.returncode, done.stderr) == (0, ""), reply
-    done = judge(tmp_path, text.replace("{}", wrong), "--model", model)
-    assert done.returncode == 1
-    assert "no order explains the first " in done.stdout
+def test_each_format_is_read(history, model, valid_results, invalid_result, tmp_path):
+    for result in valid_results:
+        process = judge(tmp_path, history.replace("{}", result), "--model", model)
+        assert (process.returncode, process.stderr) == (0, ""), result
+    process = judge(tmp_path, history.replace("{}", invalid_result), "--model", model)
+    assert process.returncode == 1
+    assert "no order explains the first " in process.stdout
 
 
 @pytest.mark.parametrize(
-    ("text", "words", "told"),
+    ("history", "options", "message"),
     [
         ("{:process 0", [], "line 1"),
         (JSON, [], "has no take"),
@@ -114,22 +110,22 @@ def test_each_form_is_read(text: str, model: str, right: tuple[str, ...], wrong:
         ("nothing", [], "holds no calls"),
     ],
 )
-def test_what_cannot_be_read_is_told(text: str, words: list[str], told: str, tmp_path: Path) -> None:
-    done = judge(tmp_path, text, *words)
-    assert (done.returncode, done.stderr) == (2, "")
-    assert told in done.stdout
-    assert done.stdout.count("\n") == 1
+def test_unreadable_input_gets_one_line(history, options, message, tmp_path):
+    process = judge(tmp_path, history, *options)
+    assert (process.returncode, process.stderr) == (2, "")
+    assert message in process.stdout
+    assert process.stdout.count("\n") == 1
 
 
-def test_what_is_left_out_is_counted(tmp_path):
+def test_ignored_events_and_lines_are_counted(tmp_path):
     nemesis = "INFO  jepsen.util - :nemesis\t:info\t:start\tCut off {:n1 #{:n2}}\n"
-    done = judge(tmp_path, LOG.replace("{}", "4") + nemesis)
-    assert done.stdout == "ignored 1 event of the nemesis\nskipped 1 line without an event: 5\n5 calls: valid\n"
+    process = judge(tmp_path, LOG.replace("{}", "4") + nemesis)
+    assert process.stdout == "ignored 1 event of the nemesis\nskipped 1 line without an event: 5\n5 calls: valid\n"
 
 
 def test_each_key_of_a_store_is_a_part_of_its_own(tmp_path):
-    done = judge(tmp_path, EDN.replace("{}", "x ") + EDN.replace("{}", "").replace('"a"', '"b"'), "--model", "store")
-    assert done.stdout == "4 calls in 2 parts: valid\n"
+    process = judge(tmp_path, EDN.replace("{}", "x ") + EDN.replace("{}", "").replace('"a"', '"b"'), "--model", "store")
+    assert process.stdout == "4 calls in 2 parts: valid\n"
 
 
 def test_a_search_that_cannot_finish_ends_in_unknown(tmp_path):
@@ -139,14 +135,16 @@ def test_a_search_that_cannot_finish_ends_in_unknown(tmp_path):
         for number in range(60)
     ]
     read = ["{:process 0, :type :invoke, :f :read}", "{:process 0, :type :ok, :f :read, :value -1}"]
-    done = judge(tmp_path, "\n".join([*writes, *read]), "--timeout", "0.2")
-    assert (done.returncode, done.stdout.splitlines()[-1]) == (2, "61 calls: unknown")
-    assert "timed out after 0.2 s" in done.stdout
+    process = judge(tmp_path, "\n".join([*writes, *read]), "--timeout", "0.2")
+    assert (process.returncode, process.stdout.splitlines()[-1]) == (2, "61 calls: unknown")
+    assert "timed out after 0.2 s" in process.stdout
 
 
 def test_a_file_past_the_limit_is_refused(tmp_path):
     with (tmp_path / "large").open("wb") as file:
         file.truncate(2**30)
-    command = [sys.executable, "-m", "fencepost", "judge", "large"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)  # noqa: S603
-    assert (done.returncode, done.stdout) == (2, "fencepost: large: the file is larger than the limit of 256 MiB\n")
+    process = fencepost(tmp_path, "judge", "large")
+    assert (process.returncode, process.stdout) == (
+        2,
+        "fencepost: large: the file is larger than the limit of 256 MiB\n",
+    )

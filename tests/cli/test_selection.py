@@ -1,24 +1,67 @@
-"""Which files and checks a run means: ``--known``, ``-k``, equal base names, and the ``again:`` command."""
+"""Which files and checks a run refers to: ``--known``, ``-k``, equal base names, and the ``again:`` command."""
 
 import shlex
 
 import pytest
 
-from tests.cli.test_gate import INBOX, ROOT, fencepost, gate, written
+from tests.cli.helpers import INBOX, ROOT, fencepost, gate, written
 from tests.target.test_loader import RACY
 
 QUICK = ("--seed", 1, "--effort", 0.1)
+TAKE_THAT_IGNORES_A_FAILED_COMMIT = """
+def take(con, name, quantity):
+    con.execute("BEGIN IMMEDIATE")
+    row = con.execute("SELECT quantity FROM inbox WHERE id = ?", (name,)).fetchone()
+    if row is None:
+        con.execute("INSERT INTO inbox VALUES (?, ?)", (name, quantity))
+    try:
+        con.execute("COMMIT")
+    except sqlite3.OperationalError:
+        con.execute("ROLLBACK")
+    if row and row != (quantity,):
+        raise ValueError
+    return row is None
+"""
 
 
-def write(folder, files):
+def write_files(directory, files):
     for name, text in files.items():
-        (folder / name).parent.mkdir(exist_ok=True)
-        (folder / name).write_text(text)
+        (directory / name).parent.mkdir(exist_ok=True)
+        (directory / name).write_text(text)
 
 
-def test_a_pinned_bug_in_a_subdirectory_is_known_from_anywhere(tmp_path):
-    write(tmp_path, {"tests/racy.py": RACY, "other/racy.py": RACY, "pyproject.toml": ""})
-    pins = gate(tmp_path / "tests", "racy.py::interleave[short]", "--seed", 1, "--pin").stdout.partition("invalid\n")[2]
+def rerun_first_failure(directory):
+    _program, *arguments = shlex.split(written(directory)["failures"][0]["again"])
+    return fencepost(directory, *arguments)
+
+
+def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
+    process = gate(tmp_path, f"{INBOX}::kill[taken]")
+    assert process.returncode == 2
+    assert "there is no check kill[taken], but kill[short], kill[take]" in process.stdout
+
+
+def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):
+    target = tmp_path / "wrong.py"
+    target.write_text(INBOX.read_text() + 'POWER_CUT = "nothing"\n' + TAKE_THAT_IGNORES_A_FAILED_COMMIT)
+    pins = gate(tmp_path, target.name, *QUICK, "--pin").stdout.partition("verdict: invalid\n")[2]
+    assert '"wrong.py::blocked" = ' in pins
+
+    (tmp_path / "pyproject.toml").write_text(f'[tool.fencepost]\nfiles = ["{target.name}"]\n{pins}')
+    process = gate(tmp_path, *QUICK)
+    assert "blocked     known" in process.stdout
+    assert process.returncode == 0
+
+    target.write_text(INBOX.read_text())
+    process = gate(tmp_path, *QUICK)
+    assert "wrong.py::blocked finds no bug any more" in process.stdout
+    assert process.returncode == 1
+
+
+def test_a_pinned_failure_in_a_subdirectory_is_known_from_anywhere(tmp_path):
+    write_files(tmp_path, {"tests/racy.py": RACY, "other/racy.py": RACY, "pyproject.toml": ""})
+    output = gate(tmp_path / "tests", "racy.py::interleave[short]", "--seed", 1, "--pin").stdout
+    pins = output.partition("verdict: invalid\n")[2]
     assert '"tests/racy.py::interleave" = ' in pins
     (tmp_path / "pyproject.toml").write_text(pins)
     assert gate(tmp_path, "tests/racy.py::interleave[short]", "--seed", 1).returncode == 0
@@ -26,45 +69,39 @@ def test_a_pinned_bug_in_a_subdirectory_is_known_from_anywhere(tmp_path):
     assert gate(tmp_path / "other", "racy.py::interleave[short]", "--seed", 1).returncode == 1
 
 
-def test_a_known_bug_in_a_file_that_was_not_run_is_not_gone(tmp_path):
-    write(tmp_path, {"racy.py": RACY, "good.py": INBOX.read_text()})
+def test_a_known_failure_in_a_file_that_was_not_run_does_not_count_as_fixed(tmp_path):
+    write_files(tmp_path, {"racy.py": RACY, "good.py": INBOX.read_text()})
     assert gate(tmp_path, "good.py", *QUICK, "--known", "racy.py::interleave").returncode == 0
 
 
-def test_two_files_with_one_base_name_are_two_files(tmp_path):
-    write(tmp_path, {"a/check.py": RACY, "b/check.py": RACY})
-    done = gate(tmp_path, "a/check.py::interleave[short]", "--seed", 1, "b/check.py::interleave[short]")
-    assert done.stdout.count("again:") == 2
+def test_files_with_the_same_base_name_are_reported_separately(tmp_path):
+    write_files(tmp_path, {"a/check.py": RACY, "b/check.py": RACY})
+    process = gate(tmp_path, "a/check.py::interleave[short]", "--seed", 1, "b/check.py::interleave[short]")
+    assert process.stdout.count("again:") == 2
     assert [row["file"] for row in written(tmp_path)["techniques"]] == ["a/check.py", "b/check.py"]
 
 
-@pytest.mark.parametrize(("words", "rows"), [("kill and short", ["kill"]), ("answers and my_", ["answers"])])
-def test_a_keyword_means_a_file_only_if_it_means_no_check(words, rows, tmp_path):
-    write(tmp_path, {"my_kill.py": RACY})
-    gate(tmp_path, "my_kill.py", *QUICK, "-k", words)
-    assert [row["technique"] for row in written(tmp_path)["techniques"]] == rows
+@pytest.mark.parametrize(("keywords", "techniques"), [("kill and short", ["kill"]), ("answers and my_", ["answers"])])
+def test_a_keyword_matches_a_file_only_if_it_matches_no_check(keywords, techniques, tmp_path):
+    write_files(tmp_path, {"my_kill.py": RACY})
+    gate(tmp_path, "my_kill.py", *QUICK, "-k", keywords)
+    assert [row["technique"] for row in written(tmp_path)["techniques"]] == techniques
 
 
-def again(folder):
-    return fencepost(folder, *shlex.split(written(folder)["failures"][0]["again"])[1:])
-
-
-def test_again_repeats_the_options(tmp_path):
-    write(tmp_path, {"racy.py": RACY, "racy.answers.txt": "other answers\n"})
+def test_the_rerun_command_repeats_the_options(tmp_path):
+    write_files(tmp_path, {"racy.py": RACY, "racy.answers.txt": "other answers\n"})
     gate(tmp_path, "racy.py", "-k", "answers", "--strict", "--effort", 0.123456789, "--block-network")
-    first = written(tmp_path)
-    assert again(tmp_path).returncode == 1
-    assert (written(tmp_path)["effort"], written(tmp_path)["failures"][0]["again"]) == (
-        0.123456789,
-        first["failures"][0]["again"],
-    )
-    assert "--block-network" in first["failures"][0]["again"]
+    command = written(tmp_path)["failures"][0]["again"]
+    assert "--block-network" in command
+    assert rerun_first_failure(tmp_path).returncode == 1
+    assert written(tmp_path)["effort"] == 0.123456789
+    assert written(tmp_path)["failures"][0]["again"] == command
 
 
-def test_again_names_the_exercise(tmp_path):
-    """Without ``--worker``, a solution that lacks a function is not recognized."""
-    write(tmp_path, {"mine.py": (ROOT / "worker.py").read_text().replace("def finish(", "def _finish(")})
+def test_the_rerun_command_names_the_exercise(tmp_path):
+    # Without --worker, a solution that lacks a function is not recognized as one.
+    write_files(tmp_path, {"mine.py": (ROOT / "worker.py").read_text().replace("def finish(", "def _finish(")})
     gate(tmp_path, "--worker", "mine.py", "-x", "-k", "clauses")
     first = written(tmp_path)["failures"][0]
-    assert again(tmp_path).returncode == 1
+    assert rerun_first_failure(tmp_path).returncode == 1
     assert [failure["headline"] for failure in written(tmp_path)["failures"]] == [first["headline"]]

@@ -1,0 +1,56 @@
+"""``fencepost chaos`` on one machine."""
+
+import signal
+
+import psutil
+import pytest
+
+from tests.cli.helpers import INBOX, fencepost, start_interruptible
+
+
+def chaos(directory, *arguments):
+    return fencepost(directory, "chaos", *arguments)
+
+
+def test_a_correct_target_survives(tmp_path):
+    process = chaos(tmp_path, INBOX, "--minutes", 0.02, "--seed", 1, "--technique", "kill")
+    assert (process.returncode, process.stderr) == (0, "")
+    assert "processes killed" in process.stdout
+
+
+def test_a_failure_comes_with_the_command_that_repeats_it(tmp_path, broken_inbox):
+    process = chaos(tmp_path, broken_inbox, "--minutes", 0.02, "--technique", "crowd")
+    assert process.returncode == 1
+    assert "again:  fencepost gate" in process.stdout
+
+
+def test_an_unknown_technique_is_refused_with_the_available_ones(tmp_path):
+    process = chaos(tmp_path, INBOX, "--technique", "flood")
+    assert process.returncode == 2
+    assert process.stdout.startswith("fencepost: --technique is one of crowd, kill")
+
+
+@pytest.mark.parametrize(("option", "value"), [("--results", "file"), ("--cluster", "nowhere")])
+def test_an_unusable_option_is_refused_before_the_campaign(tmp_path, option, value):
+    (tmp_path / "file").touch()
+    process = chaos(tmp_path, INBOX, "--minutes", 0.01, option, value)
+    assert (process.returncode, process.stderr) == (2, "")
+    assert value in process.stdout
+
+
+def test_the_duration_must_be_positive(tmp_path):
+    assert chaos(tmp_path, INBOX, "--minutes", 0).stderr.endswith("must be above 0\n")
+
+
+def test_an_interrupt_leaves_no_process(tmp_path):
+    with start_interruptible(tmp_path, "chaos", INBOX, "--minutes", 5) as process:
+        assert process.stdout.readline().startswith("for 5 minutes")
+        descendants = []
+        while not descendants:
+            descendants = psutil.Process(process.pid).children(recursive=True)
+        process.send_signal(signal.SIGINT)
+        process.wait()
+    assert process.returncode == 130
+    gone, alive = psutil.wait_procs(descendants, timeout=30)
+    assert gone
+    assert not alive

@@ -1,0 +1,64 @@
+"""Options on the command line and in pyproject.toml, and the messages for mistakes in them."""
+
+import pytest
+
+from tests.cli.helpers import INBOX, fencepost, gate, written
+
+
+@pytest.mark.parametrize(
+    ("command_line", "message"),
+    [
+        ("gate inbox.py --efort 1", "there is no option --efort: did you mean --effort?"),
+        ("bench inbox.py --secs 1", "there is no option --secs"),
+        ("gate inbox.py --techniques kill", "there is no option --techniques"),
+        ("-x gate inbox.py", "there is no option -x"),
+        ("gate inbox.py --effort 0", "argument --effort: must be above 0"),
+        ("gate inbox.py --seed x", "argument --seed: invalid int value: 'x'"),
+        ("gate notes.txt", "notes.txt is no Python file"),
+        ("gate inbox.py --results inbox.py", "inbox.py: File exists"),
+    ],
+)
+def test_a_mistake_on_the_command_line_gets_one_line(tmp_path, command_line, message):
+    for name in ("inbox.py", "notes.txt"):
+        (tmp_path / name).write_text(INBOX.read_text())
+    process = fencepost(tmp_path, *command_line.split())
+    (line,) = (process.stdout + process.stderr).strip().splitlines()
+    assert message in line
+    assert process.returncode == 2
+
+
+def test_a_missing_file_gets_one_line(tmp_path):
+    process = gate(tmp_path, "missing.py")
+    assert (process.returncode, process.stdout, process.stderr) == (2, "fencepost: no such file: missing.py\n", "")
+
+
+def test_pyproject_supplies_files_and_options_also_in_a_subdirectory(tmp_path, broken_inbox):
+    (tmp_path / "pyproject.toml").write_text(f'[tool.fencepost]\nfiles = ["{broken_inbox.name}"]\nseed = 7\nx = true\n')
+    subdirectory = tmp_path / "below"
+    subdirectory.mkdir()
+    assert gate(subdirectory, "-k", "replay").returncode == 1
+    verdict = written(subdirectory)
+    assert verdict["seed"] == 7
+    assert [failure["file"] for failure in verdict["failures"]] == [broken_inbox.name]
+
+
+@pytest.mark.parametrize(
+    ("pyproject", "message"),
+    [
+        ("", "no file to judge: name one, or write files = [...] under [tool.fencepost] in pyproject.toml"),
+        ("[tool.fencepost]\nfiles = ['inbx.py']\n", "no such file: inbx.py"),
+        ("[tool.fencepost]\nspeed = 7\n", "[tool.fencepost] knows no speed"),
+        ("[tool.fencpost]\nfiles = ['inbox.py']\n", "[tool.fencpost]: did you mean [tool.fencepost]?"),
+        ("[tool.fencepost]\nfiles = 'inbx.py'\n", "no such file: inbx.py"),
+        ("[tool.fencepost]\neffort = -1\n", "argument --effort: must be above 0"),
+        ("[tool.fencepost]\nstrict = 'yes'\n", "strict must be true or false"),
+        ("[tool.fencepost]\nseed = true\n", "seed must not be true or false"),
+        ("[tool.fencepost]\nseed = [1]\n", "seed must be a single value"),
+        ("[tool]\nfencepost = 3\n", "[tool.fencepost] knows no fencepost"),
+    ],
+)
+def test_a_mistake_in_pyproject_is_explained(tmp_path, pyproject, message):
+    (tmp_path / "pyproject.toml").write_text(pyproject)
+    process = gate(tmp_path)
+    assert (process.stdout + process.stderr).endswith(f"{message}\n")
+    assert process.returncode == 2

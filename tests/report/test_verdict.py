@@ -1,0 +1,78 @@
+"""How the outcomes of checks add up to a verdict, to the rows of the table, and to an estimate of the time left."""
+
+import pytest
+
+from fencepost.report.live import estimate_seconds_left
+from fencepost.report.outcomes import Outcome
+from fencepost.report.table import tabulate
+from fencepost.report.verdict import decide
+from fencepost.results import Check, Result, Status, Verdict
+from fencepost.stats import SCENARIOS, TOTAL, Stat, Stats
+
+KILLS = Stat("kills")
+INTERRUPTS = Stat("interrupts")
+FORKS = Stat("copies of the process", singular="copy of the process")
+
+
+def outcome(status=Status.PASSED, counts=None, *, message="", technique="kill", seconds=0):
+    check = Check(technique, "a")
+    return Outcome(f"x.py::{check.name}", check, Result(status, message, stats=Stats(counts), seconds=seconds))
+
+
+def row_of(*outcomes):
+    (row,) = tabulate(outcomes)
+    return row
+
+
+PASSED = outcome(counts={KILLS: 1})
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "is_finished", "strict", "verdict"),
+    [
+        pytest.param([PASSED], True, False, Verdict.VALID, id="passed"),
+        pytest.param([outcome()], True, False, Verdict.UNKNOWN, id="nothing tried"),
+        pytest.param([PASSED], False, False, Verdict.UNKNOWN, id="unfinished"),
+        pytest.param([], True, False, Verdict.UNKNOWN, id="no checks"),
+        pytest.param([PASSED, outcome(Status.ERROR)], True, False, Verdict.UNKNOWN, id="error"),
+        pytest.param([PASSED, outcome(Status.FAILED)], False, False, Verdict.INVALID, id="failed and unfinished"),
+        pytest.param([PASSED, outcome(Status.WARNING)], True, False, Verdict.VALID, id="warning"),
+        pytest.param([PASSED, outcome(Status.WARNING)], True, True, Verdict.INVALID, id="strict warning"),
+    ],
+)
+def test_the_verdict_follows_from_the_outcomes(outcomes, is_finished, strict, verdict):
+    assert decide(outcomes, is_finished=is_finished, strict=strict) is verdict
+
+
+def test_a_row_shows_the_scenarios_as_a_share_of_the_total():
+    row = row_of(outcome(counts={SCENARIOS: 3, KILLS: 70}), outcome(counts={SCENARIOS: 4, TOTAL: 1000}))
+    assert row.description == "7 of 1,000 situations, 70 kills"
+
+
+def test_a_row_shows_the_scenarios_first():
+    row = row_of(outcome(counts={KILLS: 4}), outcome(counts={SCENARIOS: 5, TOTAL: 9, KILLS: 1}))
+    assert row.description == "5 of 9 situations, 5 kills"
+
+
+def test_a_row_uses_the_singular_and_omits_a_total_without_a_share():
+    assert row_of(outcome(counts={INTERRUPTS: 40, TOTAL: 36, FORKS: 1})).description == (
+        "40 interrupts, 1 copy of the process"
+    )
+    assert row_of(outcome(counts={INTERRUPTS: 1})).description == "1 interrupt"
+
+
+def test_a_row_without_counts_is_not_tried():
+    row = row_of(outcome())
+    assert (row.label, row.description) == ("not tried", "no call came to a place for a fault")
+
+
+def test_a_row_lists_the_parts_that_were_skipped():
+    skipped = outcome(Status.SKIPPED, {SCENARIOS: 5, TOTAL: 9}, message="no time")
+    row = row_of(skipped, outcome(counts={SCENARIOS: 1, KILLS: 4}))
+    assert (row.label, row.description) == ("right", "6 of 9 situations, 4 kills, not tried: a (no time)")
+
+
+def test_remaining_checks_are_expected_to_take_as_long_as_others_of_their_technique():
+    finished = [outcome(technique="kill", seconds=3), outcome(technique="replay", seconds=1)]
+    remaining = [Check("kill", "b"), Check("kill", "c"), Check("crowd", "1")]  # crowd gets the overall average, 2 s
+    assert estimate_seconds_left(finished, remaining, jobs=2) == 4

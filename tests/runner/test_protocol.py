@@ -1,0 +1,40 @@
+"""Every message arrives as it was sent."""
+
+import pytest
+
+from fencepost.results import Check, Citation, Finding, Result, StateRow, Status, TimelineRow
+from fencepost.runner.protocol import Ready, Refusal, TechniqueInfo, decode, encode
+from fencepost.settings import RunSettings
+from fencepost.stats import SCENARIOS, Stat, Stats
+
+FINDING = Finding(
+    title="get() returns 1 instead of 2",
+    clauses=[Citation("A write is kept.", "the README")],
+    timeline=[TimelineRow(0, "put(2)"), TimelineRow(None, "the process is killed")],
+    state=[StateRow("1", "2")],
+    files={"queue.db": b"\x00\xff\n"},
+)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        RunSettings(exercise="worker", database="redis://127.0.0.1", keep=True),
+        Ready([Check("kill", "short")], [Check("stopped", "1")], {"kill": TechniqueInfo("Kills.", in_chaos=True)}),
+        Check("replay", "1-of-1", seed=3, variants=("LeaseQueue(jobs=1)",)),
+        Result(Status.PASSED),
+        Result(Status.FAILED, "get()  # 1, must be 2", ["put(2)", "get()"], FINDING),
+        Refusal("two\nlines", ["# why"]),
+    ],
+    ids=lambda message: type(message).__name__,
+)
+def test_a_message_is_one_line_that_decodes_to_an_equal_message(message):
+    line = encode(message)
+    assert line.splitlines() == [line.removesuffix("\n")]
+    assert decode(line) == message
+
+
+def test_stats_keep_their_order_and_their_zeros():
+    counts = [(Stat("processes killed", singular="process killed"), 0), (SCENARIOS, 2)]
+    result = Result(Status.PASSED, stats=Stats(dict(counts)))
+    assert list(decode(encode(result)).stats.items()) == counts
