@@ -1,0 +1,42 @@
+"""A coroutine can be cancelled or overtaken at the start and at the end of each wait."""
+
+import asyncio
+
+import pytest
+
+from fencepost.program import idle
+from fencepost.program.tasks import cancelled, meanwhile
+
+
+def waiting_twice(events):
+    async def call():
+        for event in ("first", "second"):
+            await asyncio.sleep(0)
+            events.append(event)
+
+    return call
+
+
+@pytest.mark.parametrize(("moment", "expected"), [(1, []), (2, []), (3, ["first"]), (4, ["first"]), (5, ["first", "second"])])
+def test_a_cancelled_call_gets_no_further_than_the_moment(moment, expected):
+    events = []
+    asyncio.run(cancelled(waiting_twice(events), moment, patience_s=0))
+    assert events == expected
+
+
+def test_another_task_runs_at_the_moment():
+    events = []
+
+    async def other():
+        events.append("other")
+
+    moment_count = asyncio.run(meanwhile(waiting_twice(events), 4, other=other))
+    assert moment_count == 4
+    assert events == ["first", "other", "second"]
+
+
+def test_without_watching_threads_proc_is_not_read(monkeypatch):
+    monkeypatch.setattr(idle, "proc_entries", lambda: pytest.fail("/proc was read"))
+    events = []
+    asyncio.run(cancelled(waiting_twice(events), 3, patience_s=0, watch_threads=False))
+    assert events == ["first"]
