@@ -17,7 +17,9 @@ def waiting_twice(events):
     return call
 
 
-@pytest.mark.parametrize(("moment", "expected"), [(1, []), (2, []), (3, ["first"]), (4, ["first"]), (5, ["first", "second"])])
+@pytest.mark.parametrize(
+    ("moment", "expected"), [(1, []), (2, []), (3, ["first"]), (4, ["first"]), (5, ["first", "second"])]
+)
 def test_a_cancelled_call_gets_no_further_than_the_moment(moment, expected):
     events = []
     asyncio.run(cancelled(waiting_twice(events), moment, patience_s=0))

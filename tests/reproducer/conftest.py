@@ -1,3 +1,5 @@
+"""Fixtures for writing reproducers and running them."""
+
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
