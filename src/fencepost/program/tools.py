@@ -1,7 +1,6 @@
 """TRANSITIONAL: the old names of the runtime."""
 # ruff: noqa: F401, PLC0414, RUF100
 
-import types
 from typing import Any
 
 from fencepost.program import idle, moments, signals, tasks, threads, versions
@@ -15,7 +14,6 @@ from fencepost.program.sqlite import both_halfway as both_halfway
 from fencepost.program.sqlite import killed as killed
 from fencepost.program.sqlite import while_read as while_read
 from fencepost.program.sqlite import while_written as while_written
-from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.tasks import meanwhile as meanwhile
 from fencepost.program.threads import at_once as at_once
 from fencepost.program.threads import in_two_threads as in_two_threads
@@ -33,8 +31,3 @@ until_quiet = None  # strace.py sets it
 
 async def cancelled(call: Task, *moments: int, **options: Any) -> int:
     return await meanwhile(call, *moments, cancels=True, **{"watch_threads": until_quiet is None} | options)
-
-
-def using(before: Any) -> list[Any]:
-    there = globals() | {"before_statement": before, "__name__": before.__module__}
-    return [types.FunctionType(tool.__code__, there, None, tool.__defaults__) for tool in (killed, both_halfway)]

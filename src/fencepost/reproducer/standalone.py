@@ -54,9 +54,6 @@ def _collect_bodies(module: ModuleType, bodies: dict[str, list[ast.stmt]]) -> No
     body = []
     for statement in ast.parse(inspect.getsource(module)).body:
         match statement:
-            case ast.ImportFrom(module="fencepost.program", names=aliases):  # TRANSITIONAL
-                for alias in aliases:
-                    _collect_bodies(importlib.import_module(f"{RUNTIME_PACKAGE}.{alias.name}"), bodies)
             case ast.ImportFrom(module=str(name)) if name.startswith(RUNTIME_PACKAGE):
                 _collect_bodies(importlib.import_module(name), bodies)
             case _:

@@ -173,7 +173,9 @@ class ReproducerWriter:
             main = self._calls.closing_afterwards(opening, lines[len(opening) :], range(clients))
             lines = _run_in_event_loop([*main, *_show_leak(steps)])
 
-        lines += printing_result(epilogue) if prints else epilogue
+        if prints:
+            epilogue = printing_result(epilogue)
+        lines += epilogue
         if body.may_block and self._dialect.address.startswith("postgres"):
             lines.insert(0, _POSTGRES_LOCK_TIMEOUT.format(self._dialect.address))
         return self._with_dependencies(lines, body.tools)
