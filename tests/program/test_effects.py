@@ -1,4 +1,4 @@
-"""``EFFECTS``: a stub takes the place of any Python function."""
+"""A stub can take the place of any Python function that a check file lists in ``EFFECTS``."""
 
 import asyncio
 import functools
@@ -7,24 +7,36 @@ from fencepost.program.effects import stub_effects
 
 
 def test_closures_methods_and_coroutines_are_stubbed():
-    real, calls = [], []
+    real_calls = []
+    stub_calls = []
 
     def retried(function):
-        return functools.wraps(function)(lambda *arguments: function(*arguments))  # noqa: PLW0108 - a decorator
+        @functools.wraps(function)
+        def wrapper(*arguments):
+            return function(*arguments)
+
+        return wrapper
 
     class Api:
         @classmethod
         def create(cls, amount, *, currency="EUR"):
-            real.append((amount, currency))
+            real_calls.append((amount, currency))
 
     async def send(text):
-        real.append(text)
+        real_calls.append(text)
 
     @retried
     async def notify(text):
-        real.append(text)
+        real_calls.append(text)
 
-    stub_effects({Api.create: 1, send: 2, notify: 3}, calls.append)
-    assert (Api.create(5, currency="USD"), asyncio.run(send("a")), asyncio.run(notify("b"))) == (1, 2, 3)
-    assert real == []
-    assert calls == [{"cls": Api, "amount": 5, "*": (), "currency": "USD"}, {"text": "a", "*": ()}, {"*": ("b",)}]
+    stub_effects({Api.create: 1, send: 2, notify: 3}, stub_calls.append)
+
+    assert Api.create(5, currency="USD") == 1
+    assert asyncio.run(send("a")) == 2
+    assert asyncio.run(notify("b")) == 3
+    assert real_calls == []
+    assert stub_calls == [
+        {"cls": Api, "amount": 5, "*": (), "currency": "USD"},
+        {"text": "a", "*": ()},
+        {"*": ("b",)},
+    ]

@@ -122,9 +122,3 @@ class _Untyped(WithoutHooks):
     def visit_arg(self, node: ast.arg) -> ast.AST:
         node.annotation = None
         return node
-
-
-def brought(modules: Iterable[ModuleType], lines: Iterable[str]) -> list[str]:  # TRANSITIONAL
-    from fencepost.reproducer.standalone import runtime_source  # noqa: PLC0415
-
-    return runtime_source(modules, lines)
