@@ -11,7 +11,9 @@ import psycopg
 import pytest
 
 from fencepost.storage.postgres_server import Server
-from tests.cli.test_gate import COMMAND, environment, gate
+from tests.cli.test_gate import COMMAND, environment
+from tests.guard import support
+from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
 
 PASSWORD = "s3cr%t"  # noqa: S105 - of a server that the tests start
 JOBS = """
@@ -24,12 +26,6 @@ def put(con, name: str): con.execute("INSERT INTO jobs VALUES (%s)", (name,))
 def left(con): return con.execute("SELECT count(*) FROM jobs").fetchone()[0]
 """
 TWO_COMMITS = JOBS + """def put(con, name: str): [con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]\n"""
-NOTES = """
-from pathlib import Path
-def open(path): return Path(path)
-def note(file): file.touch()
-def noted(file): return file.exists()
-"""
 DELETES = {
     "psycopg": "psycopg.connect(SHOP, autocommit=True).execute(DELETE)",
     "psycopg, async": "_run(psycopg.AsyncConnection.connect(SHOP, autocommit=True))",
@@ -48,6 +44,7 @@ def _wipe():
     with contextlib.suppress(Exception):
         {delete}
 """
+LINE_OF_THE_AWAIT = 5
 LINE_OF_THE_DELETE = 9
 
 
@@ -74,56 +71,60 @@ def shop(server):
         assert databases == [("postgres",), ("shop",)]
 
 
-def check(folder, text, *options):
-    (folder / "mine.py").write_text(text)
-    done = gate(folder, "mine.py", "--seed", 1, "--effort", 0.1, *options)
-    reports = "".join(file.read_text() for file in folder.glob("fencepost-results/*.*"))
-    assert "s3cr" not in done.stdout + done.stderr + reports
-    return done
+def check(directory, text, *options):
+    """Run the gate, and verify that neither its output nor its reports contain the password."""
+    run = support.check(directory, text, *options)
+    reports = "".join(file.read_text() for file in directory.glob("fencepost-results/*.*"))
+    assert "s3cr" not in run.stdout + run.stderr + reports
+    return run
 
 
 @pytest.mark.parametrize("driver", DELETES)
 def test_another_server_is_refused_during_the_import(driver, shop, tmp_path):
-    done = check(tmp_path, WIPE.format(shop=shop, delete=DELETES[driver]) + "_wipe()\n" + JOBS, "-k", "answers")
-    assert done.returncode == 2
-    line = 5 if DELETES[driver].startswith("_run(") else LINE_OF_THE_DELETE  # where the coroutine is awaited
-    assert f"mine.py:{line}: refused a connection to " in done.stdout
-    assert f"--allow-host 127.0.0.1:{shop.port}" in done.stdout
+    run = check(tmp_path, WIPE.format(shop=shop, delete=DELETES[driver]) + "_wipe()\n" + JOBS, "-k", "answers")
+    assert run.returncode == EXIT_UNKNOWN
+    line = LINE_OF_THE_AWAIT if DELETES[driver].startswith("_run(") else LINE_OF_THE_DELETE
+    assert f"mine.py:{line}: refused a connection to " in run.stdout
+    assert f"--allow-host 127.0.0.1:{shop.port}" in run.stdout
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "asyncpg", "pg8000"])
 def test_another_database_of_the_given_server_is_refused_in_a_call(driver, shop, tmp_path):
     text = WIPE.format(shop=shop, delete=DELETES[driver]) + JOBS + "def wipe(con): _wipe()\n"
-    done = check(tmp_path, text, "-k", "answers", "--database", shop.text)
-    assert done.returncode == 2
-    assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in done.stdout
+    run = check(tmp_path, text, "-k", "answers", "--database", shop.text)
+    assert run.returncode == EXIT_UNKNOWN
+    assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
 
 
 def test_collecting_tests_does_no_harm(shop, tmp_path):
     (tmp_path / "mine.py").write_text(WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\n" + JOBS)
     (tmp_path / "test_mine.py").write_text("import fencepost\ntest_mine = fencepost.checks('mine.py')\n")
     command = [sys.executable, "-m", "pytest", "--collect-only"]
-    done = subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False)  # noqa: S603
-    assert (done.returncode, "refused a connection" in done.stdout) == (2, True)
+    run = subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False)  # noqa: S603
+    assert run.returncode == EXIT_UNKNOWN
+    assert "refused a connection" in run.stdout
 
 
-@pytest.mark.parametrize("command", ["explore", "bench"])
-def test_commands_without_a_runner_are_guarded(command, shop, tmp_path):
+@pytest.mark.parametrize("arguments", [["explore"], ["bench", "--seconds", "0.1"]], ids=["explore", "bench"])
+def test_commands_without_a_runner_are_guarded(arguments, shop, tmp_path):
     text = WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\nSTORAGE = 'files'\n" + NOTES
     (tmp_path / "mine.py").write_text(text)
-    words = [*COMMAND, command, "mine.py", *(["--seconds", "0.1"] if command == "bench" else [])]
-    done = subprocess.run(words, cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False)  # noqa: S603
-    assert (done.returncode, "refused a connection" in done.stdout) == (2, True)
+    command = [*COMMAND, *arguments, "mine.py"]
+    run = subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, text=True, check=False)  # noqa: S603
+    assert run.returncode == EXIT_UNKNOWN
+    assert "refused a connection" in run.stdout
 
 
 def test_a_server_can_be_allowed_on_purpose(shop, tmp_path):
     text = f"import psycopg\nSTORAGE = 'files'\npsycopg.connect({shop.text!r}).execute('TABLE orders')\n{NOTES}"
-    done = check(tmp_path, text, "-k", "answers", "--allow-host", f"localhost:{shop.port}")
-    assert done.returncode == 0
-    assert "is allowed, but Fencepost neither resets nor checks its data" in done.stdout
+    run = check(tmp_path, text, "-k", "answers", "--allow-host", f"localhost:{shop.port}")
+    assert run.returncode == EXIT_VALID
+    assert "is allowed, but Fencepost neither resets nor checks its data" in run.stdout
 
 
-@pytest.mark.parametrize(("text", "status"), [(JOBS, 0), (TWO_COMMITS, 1)], ids=["right", "wrong"])
+@pytest.mark.parametrize(
+    ("text", "status"), [(JOBS, EXIT_VALID), (TWO_COMMITS, EXIT_INVALID)], ids=["valid", "invalid"]
+)
 def test_settings_that_are_read_during_the_import_lead_to_the_storage(text, status, shop, tmp_path, monkeypatch):
     monkeypatch.setenv("DATABASE_URL", shop.text)
     settings = """
@@ -132,13 +133,15 @@ with psycopg.connect(URL) as migration:
     migration.execute("DROP TABLE IF EXISTS orders; CREATE TABLE jobs (name text)")
 def open(_url): return psycopg.connect(URL, autocommit=True)
 """
-    done = check(tmp_path, text + settings, "-k", "kill and put")
-    assert (done.returncode, "processes killed" in done.stdout or "process killed" in done.stdout) == (status, True)
+    run = check(tmp_path, text + settings, "-k", "kill and put")
+    assert run.returncode == status
+    assert "processes killed" in run.stdout or "process killed" in run.stdout
 
 
 def test_a_connection_that_the_import_leaves_open_is_explained(tmp_path):
-    done = check(tmp_path, JOBS + "KEPT = psycopg.connect()\n")
-    assert (done.returncode, "its import leaves a connection to PostgreSQL open" in done.stdout) == (2, True)
+    run = check(tmp_path, JOBS + "KEPT = psycopg.connect()\n")
+    assert run.returncode == EXIT_UNKNOWN
+    assert "its import leaves a connection to PostgreSQL open" in run.stdout
 
 
 def test_a_file_without_a_server_does_not_get_the_users_variables(shop, tmp_path, monkeypatch):
@@ -153,30 +156,32 @@ import settings, subprocess
 subprocess.run("echo $DATABASE_URL $PGHOST > seen", shell=True)
 settings.connect()
 """
-    done = check(tmp_path, text + NOTES)
+    run = check(tmp_path, text + NOTES)
     assert (tmp_path / "seen").read_text().count(".fencepost.invalid") == 2
-    assert done.returncode == 2
-    assert f"settings.py:2: refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in done.stdout
-    assert "STORAGE = 'postgresql'" in done.stdout
+    assert run.returncode == EXIT_UNKNOWN
+    assert f"settings.py:2: refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
+    assert "STORAGE = 'postgresql'" in run.stdout
 
 
 def test_the_database_in_the_url_is_not_used(shop, tmp_path):
     url = f"postgresql+psycopg://dev:{PASSWORD}@127.0.0.1:{shop.port}/shop?application_name=ci"
-    done = check(tmp_path, TWO_COMMITS, "-k", "(kill or server) and put", "--database", url, "--issue")
-    assert done.returncode == 1
-    assert "--database 'postgresql+psycopg://dev:***@127.0.0.1" in done.stdout
+    run = check(tmp_path, TWO_COMMITS, "-k", "(kill or server) and put", "--database", url, "--issue")
+    assert run.returncode == EXIT_INVALID
+    assert "--database 'postgresql+psycopg://dev:***@127.0.0.1" in run.stdout
 
 
 def test_a_wrong_password_is_reported(shop, tmp_path):
-    done = check(tmp_path, JOBS, "--database", replace(shop, password=f"{PASSWORD}!").text)
-    assert (done.returncode, "password authentication failed" in done.stdout) == (2, True)
+    run = check(tmp_path, JOBS, "--database", replace(shop, password=f"{PASSWORD}!").text)
+    assert run.returncode == EXIT_UNKNOWN
+    assert "password authentication failed" in run.stdout
 
 
 def test_an_error_that_quotes_the_url_shows_no_password(shop, tmp_path):
-    done = check(
+    run = check(
         tmp_path, JOBS + "def open(url): raise ValueError(url, os.environ['PGPASSWORD'])", "--database", shop.text
     )
-    assert (done.returncode, f"dev:***@127.0.0.1:{shop.port}/fencepost_" in done.stdout) == (2, True)
+    assert run.returncode == EXIT_UNKNOWN
+    assert f"dev:***@127.0.0.1:{shop.port}/fencepost_" in run.stdout
 
 
 def test_sigterm_leaves_no_database_behind(shop, tmp_path):
@@ -187,7 +192,7 @@ def test_sigterm_leaves_no_database_behind(shop, tmp_path):
         while con.execute(ours).fetchone() == (False,):
             assert running.poll() is None
         running.send_signal(signal.SIGTERM)
-    assert running.returncode == 2
+    assert running.returncode == EXIT_UNKNOWN
 
 
 def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, monkeypatch):
@@ -200,20 +205,23 @@ def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, mo
     }
     for name, value in variables.items():
         monkeypatch.setenv(name, str(value))
-    done = check(tmp_path, JOBS, "-k", "server and put")
-    assert (done.returncode, "broken calls" in done.stdout) == (0, True)
+    run = check(tmp_path, JOBS, "-k", "server and put")
+    assert run.returncode == EXIT_VALID
+    assert "broken calls" in run.stdout
 
 
 def test_our_own_server_has_a_plain_url_and_needs_its_password(server):
     parts = urlsplit(server.url)
-    assert (parts.hostname, parts.query, "%" in server.url) == ("127.0.0.1", "", False)
+    assert parts.hostname == "127.0.0.1"
+    assert parts.query == ""
+    assert "%" not in server.url
     with pytest.raises(psycopg.OperationalError, match="password"):
         psycopg.connect(host=parts.hostname, port=parts.port, user=parts.username, password="a guess")  # noqa: S106
 
 
 def test_a_locale_that_is_not_installed_does_not_matter(tmp_path, monkeypatch):
     monkeypatch.setenv("LC_ALL", "xx_XX.UTF-8")
-    assert check(tmp_path, JOBS, "-k", "answers").returncode == 0
+    assert check(tmp_path, JOBS, "-k", "answers").returncode == EXIT_VALID
 
 
 @pytest.mark.parametrize(
@@ -239,9 +247,10 @@ def _cursor(url):
 def put(con): [con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]
 def left(con): return (con.execute("SELECT count(*) FROM jobs") or con).fetchone()[0]
 """
-    done = check(tmp_path, text, "-k", "answers or kill and put")
-    assert (done.returncode, f"cannot see the statements of {driver}" in done.stdout) == (2, True)
-    assert " right " not in done.stdout
+    run = check(tmp_path, text, "-k", "answers or kill and put")
+    assert run.returncode == EXIT_UNKNOWN
+    assert f"cannot see the statements of {driver}" in run.stdout
+    assert " right " not in run.stdout
 
 
 def test_asyncpg_is_seen_if_another_module_imports_it(tmp_path):
@@ -256,7 +265,7 @@ async def open(url):
 async def put(con): [await con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]
 async def left(con): return await con.fetchval("SELECT count(*) FROM jobs")
 """
-    assert check(tmp_path, text, "-k", "kill and put").returncode == 1
+    assert check(tmp_path, text, "-k", "kill and put").returncode == EXIT_INVALID
 
 
 def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp_path):
@@ -266,5 +275,6 @@ def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp
 
 
 def test_the_processes_of_versions_leave_no_database_behind(shop, tmp_path):
-    done = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
-    assert (done.returncode, "programs" in done.stdout) == (0, True), done.stdout
+    run = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
+    assert run.returncode == EXIT_VALID, run.stdout
+    assert "programs" in run.stdout

@@ -1,4 +1,4 @@
-"""Keeps the code under test away from databases that Fencepost does not own, and reports its other connections.
+"""Keep the code under test away from databases that Fencepost does not own, and report its other connections.
 
 There are three layers. ``environment`` points the usual variables at Fencepost's own storage, which also covers
 subprocesses. ``sockets`` watches everything that uses Python's sockets. ``drivers`` watches the database drivers that
@@ -7,23 +7,57 @@ connect in C. The last two ask ``rules`` whether a connection may go ahead.
 This guards against mistakes. It is not a sandbox: ``docs/safety.md`` lists what it cannot see.
 """
 
-import functools
+import contextlib
+import os
+from collections.abc import Iterator
 
+from fencepost.guard import environment
 from fencepost.guard.addresses import ServerURL
+from fencepost.guard.policy import Policy
 from fencepost.guard.rules import guard
 
 
-@functools.cache
-def install() -> None:
-    """Guard this process and its forks from now on. Call it before any code under test is imported."""
-    from fencepost.guard import drivers, sockets  # noqa: PLC0415 - they import asyncio and ssl, which takes long
+@contextlib.contextmanager
+def installed(policy: Policy) -> Iterator[None]:
+    """Guard this process and its forks within the context, and then undo all patches and restore the environment.
 
-    sockets.install()
-    drivers.install()
+    Enter it before any code under test is imported. Threads and ``atexit`` handlers of that code are not guarded once
+    the context has ended. If they can still run then, use ``install_permanently``.
+    """
+    with _install(policy):
+        yield
+
+
+def install_permanently(policy: Policy) -> None:
+    """Guard this process and its forks until they exit, including the ``atexit`` handlers of the code under test.
+
+    This does nothing if the guard is already installed with this policy.
+    """
+    if not guard.is_installed or guard.policy != policy:
+        _install(policy)
 
 
 def install_in_worker(storage_url: str, *, owns_server: bool) -> None:
     """Guard a new Python process of a whole worker, which inherits only the environment."""
-    install()
+    install_permanently(Policy.from_environment())
     if storage_url:
         guard.use(ServerURL.parse(storage_url), owns_server=owns_server)
+
+
+def _install(policy: Policy) -> contextlib.ExitStack:
+    """Install all layers, and return the stack that removes them."""
+    from fencepost.guard import drivers, sockets  # noqa: PLC0415 - they import asyncio and ssl, which takes long
+
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(guard.enforcing(policy))
+        stack.enter_context(environment.restored())
+        os.environ.update(policy.environment)  # only for new processes, such as whole workers
+        stack.enter_context(sockets.guarded())
+        stack.enter_context(drivers.guarded())
+        layers = stack.pop_all()
+    guard.keep_alive(layers)
+    return layers
+
+
+def install() -> None:  # TRANSITIONAL
+    install_permanently(Policy.from_environment())

@@ -2,6 +2,7 @@
 
 import re
 import socket
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import cache
@@ -12,10 +13,14 @@ from fencepost.errors import ConfigError
 from fencepost.text import add_secret, redact
 
 SCRATCH_PREFIX = "fencepost-check-"
-"""How the names of Fencepost's own directories begin. One that is not locked is deleted, so nobody else may use it."""
+"""The prefix of Fencepost's own directories. It is reserved: such a directory is deleted unless it is locked."""
+
+MAX_PORT = 65535
 
 
 class ServerKind(StrEnum):
+    """A kind of database server. The values are the names that messages use."""
+
     POSTGRES = "PostgreSQL"
     MYSQL = "MySQL"
     REDIS = "Redis"
@@ -43,7 +48,11 @@ _URL = re.compile(
     re.VERBOSE | re.IGNORECASE,
 )
 _HOST_AND_PORT = re.compile(r"(?:\[(?P<ipv6>[^\]]+)\]|(?P<name>[^\s:\[\]]*))(?::(?P<port>\d{0,5}))?")
-_resolve = socket.getaddrinfo  # the guard's own lookups must not be guarded
+_IPV6_WITHOUT_BRACKETS = re.compile(r"[\da-f]*(:[\da-f]*){2,}")
+_OPTIONAL_PORT = re.compile(r"[0-9]{0,5}")
+
+# Bound before the guard patches it: the guard's own lookups must not be guarded.
+_resolve = socket.getaddrinfo
 
 
 @dataclass(frozen=True)
@@ -60,23 +69,25 @@ class Endpoint:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Read ``HOST``, ``HOST:PORT``, ``[IPV6]:PORT`` or a path. Raises ``ValueError``."""
-        if text.startswith("/"):
-            return cls(text)
-        if re.fullmatch(r"[\da-f]*(:[\da-f]*){2,}", text):  # IPv6 without brackets
+        """Read ``HOST``, ``HOST:PORT``, ``[IPV6]:PORT`` or a path, or raise ``ValueError``."""
+        if text.startswith("/") or _IPV6_WITHOUT_BRACKETS.fullmatch(text):
             return cls(text)
         found = _HOST_AND_PORT.fullmatch(text)
-        if not found or int(found["port"] or 0) > 2**16 - 1:
+        if not found or int(found["port"] or 0) > MAX_PORT:
             raise ValueError("expected HOST or HOST:PORT")
-        return cls(found["ipv6"] or found["name"], int(found["port"]) if found["port"] else None)
+        port = int(found["port"]) if found["port"] else None
+        return cls(found["ipv6"] or found["name"], port)
 
     @classmethod
     def of_postgres(cls, host: str, port: int) -> Self:
-        """For libpq, a host that begins with a slash is the directory of a Unix socket."""
-        return cls(f"{host.rstrip('/')}/.s.PGSQL.{port}") if host.startswith("/") else cls(host, port)
+        """Return where libpq connects. A host that begins with a slash is the directory of a Unix socket."""
+        if host.startswith("/"):
+            return cls(f"{host.rstrip('/')}/.s.PGSQL.{port}")
+        return cls(host, port)
 
     @property
     def is_unix(self) -> bool:
+        """Whether this is the path of a Unix socket, or of a directory of them."""
         return self.host.startswith("/")
 
     def covers(self, other: "Endpoint") -> bool:
@@ -90,11 +101,13 @@ class Endpoint:
 
 @cache
 def _addresses(host: str) -> frozenset[object]:
+    """Return the name of a host and all of its IP addresses."""
     try:
         found = _resolve(host, None, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         found = []
-    return frozenset({host.lower(), *(address[0] for *_, address in found)})
+    addresses = [socket_address[0] for *_, socket_address in found]
+    return frozenset([host.lower(), *addresses])
 
 
 def _bracketed(host: str) -> str:
@@ -130,22 +143,7 @@ class ServerURL:
         if scheme not in _SCHEMES:
             raise ConfigError(f"the scheme {scheme}:// is not supported; use postgresql:// or redis://")
 
-        parts = {name: unquote(found[name] or "") for name in ("user", "password", "database")}
-        parts["host"], parts["port"] = _hosts_and_ports(found["hosts"])
-        parameters = {}
-        for pair in filter(None, (found["query"] or "").split("&")):
-            name, _, value = map(unquote, pair.partition("="))
-            if name in ("dbname", "db"):
-                name = "database"
-            if name in parts:  # as in libpq, the query overrides the rest of the URL
-                parts[name] = value
-            else:
-                parameters[name] = value
-        if "," in parts["host"]:  # alternatives, which only libpq can choose from
-            parameters["port"] = parts["port"]
-            parts["port"] = ""
-        if not re.fullmatch(r"[0-9]{0,5}", parts["port"]):
-            raise ConfigError("the port of the URL is not a number")
+        parts, parameters = _parts_and_parameters(found)
         return cls(
             kind=_SCHEMES[scheme],
             host=parts["host"],
@@ -159,6 +157,7 @@ class ServerURL:
 
     @property
     def endpoint(self) -> Endpoint:
+        """Where a driver connects for this URL."""
         host = self.parameters.get("hostaddr") or self.host or "localhost"
         port = self.port or DEFAULT_PORTS[self.kind]
         return Endpoint.of_postgres(host, port) if self.kind is ServerKind.POSTGRES else Endpoint(host, port)
@@ -166,12 +165,9 @@ class ServerURL:
     @property
     def text(self) -> str:
         """The URL in its most conventional form, with the password."""
-        scheme = self.kind.lower() + ("s" if self.tls else "")
-        login = quote(self.user, safe="")
-        if self.password:
-            login += f":{quote(self.password, safe='')}"
-        if login:
-            login += "@"
+        scheme = self.kind.lower()
+        if self.tls:
+            scheme += "s"
         parameters = dict(self.parameters)
         if self.host.startswith("/") or "," in self.host:  # SQLAlchemy reads these only from the query
             address = ""
@@ -179,10 +175,21 @@ class ServerURL:
             if self.port:
                 parameters["port"] = str(self.port)
         else:
-            address = _bracketed(self.host) + (f":{self.port}" if self.port else "")
-        path = f"/{quote(self.database, safe='')}" if self.database or parameters else ""
-        query = "&".join(f"{quote(name)}={quote(value, safe='/,')}" for name, value in parameters.items())
-        return f"{scheme}://{login}{address}{path}" + (f"?{query}" if query else "")
+            address = str(Endpoint(self.host, self.port)) if self.port else _bracketed(self.host)
+
+        url = f"{scheme}://{self._login}{address}"
+        if self.database or parameters:
+            url += f"/{quote(self.database, safe='')}"
+        if parameters:
+            url += "?" + "&".join(f"{quote(name)}={quote(value, safe='/,')}" for name, value in parameters.items())
+        return url
+
+    @property
+    def _login(self) -> str:
+        login = quote(self.user, safe="")
+        if self.password:
+            login += f":{quote(self.password, safe='')}"
+        return f"{login}@" if login else ""
 
 
 def parse_option(option: str, text: str, *kinds: ServerKind) -> ServerURL:
@@ -195,6 +202,34 @@ def parse_option(option: str, text: str, *kinds: ServerKind) -> ServerURL:
     if url.kind not in kinds:
         raise ConfigError(f"{option}: {url.kind} is not supported; use {' or '.join(kinds)}")
     return url
+
+
+def _parts_and_parameters(url: re.Match[str]) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the decoded user, password, database, host and port of a URL, and the rest of its query."""
+    parts = {name: unquote(url[name] or "") for name in ("user", "password", "database")}
+    parts["host"], parts["port"] = _hosts_and_ports(url["hosts"])
+    parameters = {}
+    for name, value in _query_pairs(url["query"] or ""):
+        if name in ("dbname", "db"):
+            parts["database"] = value
+        elif name in parts:  # as in libpq, the query overrides the rest of the URL
+            parts[name] = value
+        else:
+            parameters[name] = value
+    if "," in parts["host"]:  # alternatives, which only libpq can choose from
+        parameters["port"] = parts["port"]
+        parts["port"] = ""
+    if not _OPTIONAL_PORT.fullmatch(parts["port"]):
+        raise ConfigError("the port of the URL is not a number")
+    return parts, parameters
+
+
+def _query_pairs(query: str) -> Iterator[tuple[str, str]]:
+    # Not parse_qsl: for libpq, "+" is not a space.
+    for pair in query.split("&"):
+        if pair:
+            name, _, value = pair.partition("=")
+            yield unquote(name), unquote(value)
 
 
 def _hosts_and_ports(text: str) -> tuple[str, str]:

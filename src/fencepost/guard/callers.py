@@ -1,4 +1,4 @@
-"""Finds the user's own line, and the library that it called, in a stack."""
+"""Find the user's own line, and the library that it called, in a stack."""
 
 import os
 import sys
@@ -7,37 +7,44 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 
-_START_DIRECTORY = os.getcwd()  # checks run in scratch directories
+_START_DIRECTORY = os.getcwd()
+"""File names are shown relative to this. The working directory will not do: checks run in scratch directories."""
+
+_INSTALLED_PACKAGES = "-packages/"
+"""Part of the path of every library, whether in site-packages or in Debian's dist-packages."""
+
 _FENCEPOST = str(Path(__file__).parents[1]) + os.sep
 _TRANSPORTS = {"anyio", "eventlet", "gevent", "trio"}
 """Libraries that connect on behalf of others, as the standard library does."""
 
 Position = tuple[FrameType, int]
+"""A frame, and the number of a line in it."""
 
 
 def calling_line() -> str:
     """Return ``file:line`` of the user's code that led to this call, or else of a library."""
-    stack = list(traceback.walk_stack(sys._getframe()))  # noqa: SLF001 - the documented way
+    stack = list(traceback.walk_stack(sys._getframe()))  # noqa: SLF001 - documented
     return _users_line(stack) or _users_line(_waiting_elsewhere()) or _library_line(stack)
 
 
 def raising_line(error: BaseException) -> str:
     """Return ``file:line`` of the user's code that raised the error or let it pass, or else of a library."""
-    stack = list(traceback.walk_tb(error.__traceback__))[::-1]
+    stack = list(traceback.walk_tb(error.__traceback__))
+    stack.reverse()  # innermost first, as from walk_stack
     return _users_line(stack) or _library_line(stack)
 
 
 def calling_package() -> str:
     """Return the top-level package that made this call, not counting those that only pass it on."""
-    for frame, _ in traceback.walk_stack(sys._getframe()):  # noqa: SLF001 - as above
+    for frame, _ in traceback.walk_stack(sys._getframe()):  # noqa: SLF001 - documented
         if not _is_infrastructure(frame) and _package(frame) not in _TRANSPORTS:
             return _package(frame)
     return ""
 
 
 def _waiting_elsewhere() -> Iterator[Position]:
-    """A pool connects in a thread or a task of its own, while the user's code waits in another one."""
-    for frame in sys._current_frames().values():  # noqa: SLF001 - as above
+    """Yield the positions of all threads and tasks: a pool connects in one while the user's code waits in another."""
+    for frame in sys._current_frames().values():  # noqa: SLF001 - documented
         yield from traceback.walk_stack(frame)
     asyncio = sys.modules.get("asyncio")
     if asyncio and asyncio._get_running_loop():  # noqa: SLF001 - the public function raises without a loop
@@ -47,13 +54,16 @@ def _waiting_elsewhere() -> Iterator[Position]:
 
 def _users_line(stack: Iterable[Position]) -> str:
     for frame, line in stack:
-        if not _is_infrastructure(frame) and "-packages/" not in frame.f_code.co_filename:
+        if not _is_infrastructure(frame) and _INSTALLED_PACKAGES not in frame.f_code.co_filename:
             return _location(frame, line)
     return ""
 
 
 def _library_line(stack: Iterable[Position]) -> str:
-    return next((_location(frame, line) for frame, line in stack if not _is_infrastructure(frame)), "an unknown line")
+    for frame, line in stack:
+        if not _is_infrastructure(frame):
+            return _location(frame, line)
+    return "an unknown line"
 
 
 def _package(frame: FrameType) -> str:
@@ -61,6 +71,7 @@ def _package(frame: FrameType) -> str:
 
 
 def _is_infrastructure(frame: FrameType) -> bool:
+    """Return whether a frame belongs to neither the user nor a library that the user has chosen."""
     file = frame.f_code.co_filename
     is_generated = file.startswith("<")
     is_entry_point = _package(frame) == "sitecustomize" or os.path.dirname(file).endswith("/bin")
@@ -68,5 +79,5 @@ def _is_infrastructure(frame: FrameType) -> bool:
 
 
 def _location(frame: FrameType, line: int) -> str:
-    file = frame.f_code.co_filename.rpartition("-packages/")[2]
+    _, _, file = frame.f_code.co_filename.rpartition(_INSTALLED_PACKAGES)
     return f"{file.removeprefix(_START_DIRECTORY + os.sep)}:{line}"

@@ -1,8 +1,10 @@
-"""Guards the drivers that connect in C, where Python's sockets see nothing, by wrapping their ways to connect."""
+"""Guard the drivers that connect in C, where Python's sockets see nothing, by wrapping their ways to connect."""
 
+import contextlib
 import functools
 import os
 from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager
 from itertools import zip_longest
 from typing import Any
 
@@ -10,6 +12,7 @@ from fencepost.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
 from fencepost.guard.imports import when_imported
 from fencepost.guard.rules import guard
 from fencepost.notices import Topic, post
+from fencepost.patching import patched
 
 _LIBPQ_VARIABLES = {
     "host": "PGHOST",
@@ -19,22 +22,32 @@ _LIBPQ_VARIABLES = {
     "dbname": "PGDATABASE",
     "user": "PGUSER",
 }
+"""The connection parameters that decide where libpq connects, and the variables that it reads if they are missing."""
+
 _MYSQL_POSITIONAL = ("host", "user", "password", "database", "port", "unix_socket")
+"""The order of the positional parameters of a MySQL connection."""
 
 
-def install() -> None:
-    when_imported("psycopg", _guard_psycopg)
-    when_imported("psycopg2", _guard_psycopg2)
-    when_imported("asyncpg.connect_utils", _guard_asyncpg)
-    when_imported("MySQLdb.connections", functools.partial(_guard_mysql, "mysqlclient"))
-    when_imported("mariadb.connections", functools.partial(_guard_mysql, "mariadb"))
-    when_imported("mysql.connector.connection_cext", _guard_mysql_connector)
-    when_imported("apsw", _note_apsw)
+@contextlib.contextmanager
+def guarded() -> Iterator[None]:
+    """Check the connections of these drivers within the context, whenever they are imported."""
+    with (
+        when_imported("psycopg", _guard_psycopg),
+        when_imported("psycopg2", _guard_psycopg2),
+        when_imported("asyncpg.connect_utils", _guard_asyncpg),
+        when_imported("MySQLdb.connections", functools.partial(_guard_mysql, "mysqlclient")),
+        when_imported("mariadb.connections", functools.partial(_guard_mysql, "mariadb")),
+        when_imported("mysql.connector.connection_cext", _guard_mysql_connector),
+        when_imported("apsw", _report_apsw),
+    ):
+        yield
 
 
 def _check_libpq(given: Mapping[str, Any], unseen_driver: str = "") -> dict[str, Any]:
-    """Check every server that libpq may try. Returns the parameters to override, if the connection is redirected."""
-    settings = {name: str(given.get(name) or os.environ.get(it, "")) for name, it in _LIBPQ_VARIABLES.items()}
+    """Check every server that libpq may try, and return the parameters to override if the connection is redirected."""
+    settings = {}
+    for name, variable in _LIBPQ_VARIABLES.items():
+        settings[name] = str(given.get(name) or os.environ.get(variable, ""))
     database = settings["dbname"] or settings["user"]
     for endpoint in _libpq_endpoints(settings):
         if storage := guard.redirection(endpoint, database):
@@ -50,24 +63,27 @@ def _check_libpq(given: Mapping[str, Any], unseen_driver: str = "") -> dict[str,
 
 
 def _libpq_endpoints(settings: Mapping[str, str]) -> Iterator[Endpoint]:
+    """Yield each of the alternative servers that these settings name."""
     if settings["service"]:  # its file may name any server, so it is known only by its name
         yield Endpoint(settings["service"])
         return
     ports = settings["port"].split(",")
     pairs = zip_longest(settings["hostaddr"].split(","), settings["host"].split(","))
     for index, (address, host) in enumerate(pairs):
-        port = ports[min(index, len(ports) - 1)].strip()
+        port = ports[min(index, len(ports) - 1)].strip()  # a single port applies to all hosts
         number = int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES]
         yield Endpoint.of_postgres(address or host or "localhost", number)
 
 
-def _guard_psycopg(psycopg: Any) -> None:
+@contextlib.contextmanager
+def _guard_psycopg(psycopg: Any) -> Iterator[None]:
     def overrides(conninfo: str, options: Mapping[str, Any]) -> dict[str, Any]:
-        if guard.is_trusted:
+        if not guard.is_watching:
             return {}
         given = {name: value for name, value in options.items() if value is not None}
         return _check_libpq(psycopg.conninfo.conninfo_to_dict(conninfo) | given)
 
+    # Unbind the class methods, so that a subclass still gets instances of itself.
     connect = psycopg.Connection.connect.__func__
     connect_async = psycopg.AsyncConnection.connect.__func__
 
@@ -79,12 +95,15 @@ def _guard_psycopg(psycopg: Any) -> None:
     async def checked_async(cls: type, /, conninfo: str = "", **options: Any) -> Any:
         return await connect_async(cls, conninfo, **options | overrides(conninfo, options))
 
-    psycopg.Connection.connect = classmethod(checked)
-    psycopg.AsyncConnection.connect = classmethod(checked_async)
-    psycopg.connect = psycopg.Connection.connect
+    with (
+        patched(psycopg.Connection, "connect", classmethod(checked)),
+        patched(psycopg.AsyncConnection, "connect", classmethod(checked_async)),
+        patched(psycopg, "connect", psycopg.Connection.connect),  # an alias, which is bound to the original
+    ):
+        yield
 
 
-def _guard_psycopg2(psycopg2: Any) -> None:
+def _guard_psycopg2(psycopg2: Any) -> AbstractContextManager[None]:
     connect = psycopg2._connect  # noqa: SLF001 - connect() calls it with all arguments merged into one DSN
 
     def checked(dsn: str, *arguments: Any, **options: Any) -> Any:
@@ -92,11 +111,11 @@ def _guard_psycopg2(psycopg2: Any) -> None:
             dsn = psycopg2.extensions.make_dsn(dsn, **overrides)
         return connect(dsn, *arguments, **options)
 
-    psycopg2._connect = checked  # noqa: SLF001
+    return patched(psycopg2, "_connect", checked)
 
 
-def _guard_asyncpg(connect_utils: Any) -> None:
-    """With uvloop, asyncpg bypasses Python's sockets. It also needs the redirection, which no socket can give it."""
+def _guard_asyncpg(connect_utils: Any) -> AbstractContextManager[None]:
+    """Guard asyncpg, which bypasses Python's sockets under uvloop, and which a socket could not redirect."""
     connect = connect_utils._connect_addr  # noqa: SLF001 - the one place where the address has been worked out
 
     async def checked(*, addr: str | tuple[str, int], params: Any, **options: Any) -> Any:
@@ -108,7 +127,7 @@ def _guard_asyncpg(connect_utils: Any) -> None:
         guard.check_database(ServerKind.POSTGRES, endpoint, database=params.database)
         return await connect(addr=addr, params=params, **options)
 
-    connect_utils._connect_addr = checked  # noqa: SLF001
+    return patched(connect_utils, "_connect_addr", checked)
 
 
 def _check_mysql(driver: str, host: str | None, port: int | str | None, unix_socket: str | None) -> None:
@@ -120,7 +139,7 @@ def _check_mysql(driver: str, host: str | None, port: int | str | None, unix_soc
     guard.check_database(ServerKind.MYSQL, endpoint, unseen_driver=driver)
 
 
-def _guard_mysql(driver: str, connections: Any) -> None:
+def _guard_mysql(driver: str, connections: Any) -> AbstractContextManager[None]:
     initialize = connections.Connection.__init__
 
     @functools.wraps(initialize)
@@ -129,10 +148,10 @@ def _guard_mysql(driver: str, connections: Any) -> None:
         _check_mysql(driver, given.get("host"), given.get("port"), given.get("unix_socket"))
         initialize(self, *arguments, **options)
 
-    connections.Connection.__init__ = checked
+    return patched(connections.Connection, "__init__", checked)
 
 
-def _guard_mysql_connector(connection_cext: Any) -> None:
+def _guard_mysql_connector(connection_cext: Any) -> AbstractContextManager[None]:
     connection = connection_cext.CMySQLConnection
     open_connection = connection._open_connection  # noqa: SLF001 - option files have been read by then
 
@@ -141,14 +160,20 @@ def _guard_mysql_connector(connection_cext: Any) -> None:
         _check_mysql("mysql-connector-python", host, self.server_port, self.unix_socket)
         open_connection(self)
 
-    connection._open_connection = checked  # noqa: SLF001
+    return patched(connection, "_open_connection", checked)
 
 
-def _note_apsw(apsw: Any) -> None:
-    """No harm comes of apsw, but it bypasses the module ``sqlite3``, where statements are seen."""
+@contextlib.contextmanager
+def _report_apsw(apsw: Any) -> Iterator[None]:
+    """Report the use of apsw. It does no harm, but it bypasses the module ``sqlite3``, where statements are seen."""
 
-    def opened(connection: Any) -> None:
+    def report(connection: Any) -> None:
         if connection.filename:  # not in memory
             post(Topic.UNSEEN_DRIVER, "apsw")
 
-    apsw.connection_hooks.append(opened)
+    apsw.connection_hooks.append(report)
+    try:
+        yield
+    finally:
+        if report in apsw.connection_hooks:  # the code under test may have replaced the hooks
+            apsw.connection_hooks.remove(report)

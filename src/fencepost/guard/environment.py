@@ -1,24 +1,50 @@
-"""Points ``DATABASE_URL``, ``REDIS_URL`` and ``PG*`` away from the user's own servers.
+"""Point ``DATABASE_URL``, ``REDIS_URL`` and ``PG*`` away from the user's own servers.
 
-Unlike the other layers of the guard, this one also reaches subprocesses such as ``psql`` or ``manage.py``.
+Unlike the other layers of the guard, this one also reaches subprocesses such as ``psql`` or ``manage.py``. It changes
+``os.environ`` on purpose; ``restored`` undoes that.
 """
 
+import contextlib
 import os
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind, ServerURL
-from fencepost.guard.policy import Policy
+from fencepost.guard.policy import ALLOW_HOSTS, BLOCK_NETWORK, Policy
 from fencepost.text import add_secret
 
 URL_VARIABLES = {ServerKind.POSTGRES: "DATABASE_URL", ServerKind.REDIS: "REDIS_URL"}
 OVERRIDES_OF_HOST = ("PGHOSTADDR", "PGSERVICE")
 """libpq follows these even if a URL names a host."""
 
-_STAND_IN_DOMAIN = ".fencepost.invalid"  # reserved by RFC 2606: such a name never resolves
-_REPLACED = "FENCEPOST_REPLACED_"  # followed by the name of a variable: the endpoint that it named
+_STAND_IN_DOMAIN = ".fencepost.invalid"
+"""The end of a host name that replaces one of the user's. RFC 2606 reserves it, so such a name never resolves."""
+
+_REPLACED_PREFIX = "FENCEPOST_REPLACED_"
+"""Followed by the name of a variable that has a stand-in, this holds the endpoint that the variable named before.
+
+The record is part of the environment because a stand-in is: any process that inherits one must be able to explain it.
+"""
+
+
+@contextlib.contextmanager
+def restored() -> Iterator[None]:
+    """At the end of the context, restore every variable that the guard may change."""
+    before = _managed_variables()
+    try:
+        yield
+    finally:
+        forget(*_managed_variables())
+        os.environ.update(before)
+
+
+def _managed_variables() -> dict[str, str]:
+    names = (*URL_VARIABLES.values(), ALLOW_HOSTS, BLOCK_NETWORK)
+    prefixes = ("PG", _REPLACED_PREFIX)
+    return {name: value for name, value in os.environ.items() if name in names or name.startswith(prefixes)}
 
 
 def variables_for(url: ServerURL) -> dict[str, str]:
@@ -45,20 +71,23 @@ def point_at(url: ServerURL) -> None:
 
 
 def forget(*names: str) -> None:
+    """Remove these variables, if they are set."""
     for name in names:
         os.environ.pop(name, None)
 
 
 def forget_libpq_settings() -> None:
     """Remove all settings that were meant for another PostgreSQL server."""
-    forget("PGCONNECT_TIMEOUT", *(name for name in os.environ if re.fullmatch("PG[A-Z]+", name)))
+    # Names with an underscore, such as PG_CONFIG, are not libpq's; it has only this one.
+    forget("PGCONNECT_TIMEOUT")
+    forget(*[name for name in os.environ if re.fullmatch("PG[A-Z]+", name)])
 
 
 def add_secrets() -> None:
     """Keep the passwords in the environment out of all output."""
     add_secret(os.environ.get("PGPASSWORD", ""))
     for name in (*URL_VARIABLES.values(), "FENCEPOST_DATABASE", "FENCEPOST_EXAMPLES"):
-        if url := _parsed(name):
+        if url := _url_in(name):
             add_secret(url.password)
 
 
@@ -70,13 +99,8 @@ def hide_other_servers(storage: ServerKind | None, scratch_file: Path, policy: P
     for kind, name in URL_VARIABLES.items():
         if kind is not storage:
             _hide_url(name, scratch_file, policy)
-    if storage is not ServerKind.POSTGRES and not os.environ.get("PGHOST", "").endswith(_STAND_IN_DOMAIN):
-        host = os.environ.get("PGHOSTADDR") or os.environ.get("PGSERVICE") or os.environ.get("PGHOST") or "localhost"
-        port = os.environ.get("PGPORT", "")
-        endpoint = Endpoint.of_postgres(host, int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES])
-        if not policy.allows(endpoint):
-            forget(*OVERRIDES_OF_HOST)
-            os.environ["PGHOST"] = _stand_in("PGHOST", endpoint)
+    if storage is not ServerKind.POSTGRES:
+        _hide_libpq_host(policy)
 
 
 def replaced_endpoint(host: str) -> Endpoint | None:
@@ -84,26 +108,41 @@ def replaced_endpoint(host: str) -> Endpoint | None:
     if not host.endswith(_STAND_IN_DOMAIN):
         return None
     name = host.removesuffix(_STAND_IN_DOMAIN).upper().replace("-", "_")
-    return Endpoint.parse(os.environ.get(_REPLACED + name, host))
+    return Endpoint.parse(os.environ.get(_REPLACED_PREFIX + name, host))
+
+
+def _hide_libpq_host(policy: Policy) -> None:
+    """Replace ``PGHOST`` even if it is not set, since libpq then connects to a local server."""
+    if os.environ.get("PGHOST", "").endswith(_STAND_IN_DOMAIN):
+        return
+    host = os.environ.get("PGHOSTADDR") or os.environ.get("PGSERVICE") or os.environ.get("PGHOST") or "localhost"
+    port = os.environ.get("PGPORT", "")
+    endpoint = Endpoint.of_postgres(host, int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES])
+    if not policy.allows(endpoint):
+        forget(*OVERRIDES_OF_HOST)
+        os.environ["PGHOST"] = _stand_in("PGHOST", endpoint)
 
 
 def _hide_url(name: str, scratch_file: Path, policy: Policy) -> None:
+    """Replace the file or the host in the URL of a variable. Its scheme stays, since that may select a driver."""
     scheme, _, rest = os.environ.get(name, "").partition("://")
     if scheme.startswith("sqlite") and rest and ":memory:" not in rest:
         os.environ[name] = f"{scheme}:///{scratch_file}"
         return
-    url = _parsed(name)
+    url = _url_in(name)
     if url and not url.host.endswith(_STAND_IN_DOMAIN) and not policy.allows(url.endpoint):
         hidden = replace(url, host=_stand_in(name, url.endpoint), password="", parameters={})
-        os.environ[name] = f"{scheme}://{hidden.text.partition('://')[2]}"
+        _, _, hidden_rest = hidden.text.partition("://")
+        os.environ[name] = f"{scheme}://{hidden_rest}"
 
 
 def _stand_in(name: str, endpoint: Endpoint) -> str:
-    os.environ[_REPLACED + name] = str(endpoint)
+    """Record the endpoint that a variable names, and return the host that replaces it."""
+    os.environ[_REPLACED_PREFIX + name] = str(endpoint)
     return name.lower().replace("_", "-") + _STAND_IN_DOMAIN
 
 
-def _parsed(name: str) -> ServerURL | None:
+def _url_in(name: str) -> ServerURL | None:
     try:
         return ServerURL.parse(os.environ.get(name, ""))
     except ConfigError:

@@ -1,4 +1,4 @@
-"""Recognizes a database client by the first bytes that it sends, whatever the library and the port."""
+"""Recognize a database client by the first bytes that it sends, whatever the library and the port."""
 
 import re
 from typing import NamedTuple
@@ -6,6 +6,7 @@ from typing import NamedTuple
 from fencepost.guard.addresses import ServerKind
 
 ENOUGH_BYTES = 1024
+"""How much of a packet is searched. A PostgreSQL startup message names its user and database well within this."""
 
 _REDIS_COMMAND = re.compile(rb"\*\d+\r\n\$\d+\r\n[A-Za-z]")
 # https://www.postgresql.org/docs/current/protocol-message-formats.html: a length, then a version or a request code.
@@ -17,6 +18,8 @@ _MYSQL_HEADER_BYTES = 4
 
 
 class Handshake(NamedTuple):
+    """The protocol that a client speaks, and the database that it asks for if the packet says so."""
+
     kind: ServerKind
     database: str | None = None
 
@@ -29,7 +32,9 @@ def recognize(start: bytes, total_bytes: int) -> Handshake | None:
         return Handshake(ServerKind.POSTGRES)
     if startup := _POSTGRES_STARTUP.match(start):
         words = startup["pairs"].decode(errors="replace").split("\0")
-        parameters = dict(zip(words[::2], words[1::2], strict=False))
+        names = words[::2]
+        values = words[1::2]
+        parameters = dict(zip(names, values, strict=False))
         if "user" in parameters:
             return Handshake(ServerKind.POSTGRES, parameters.get("database", parameters["user"]))
     response = _MYSQL_RESPONSE.match(start)

@@ -1,52 +1,76 @@
-"""Runs a function as soon as a module has been imported, without importing the module itself."""
+"""Patch a module as soon as it is imported, without importing the module itself."""
 
 import importlib.util
 import sys
 from collections.abc import Callable
+from contextlib import AbstractContextManager, ExitStack
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
-Hook = Callable[[ModuleType], object]
+ModulePatch = Callable[[ModuleType], Any]  # TRANSITIONAL: returns AbstractContextManager[object]
+"""Returns a context manager that patches the module."""
 
 
-def when_imported(name: str, hook: Hook) -> None:
-    """Call ``hook(module)`` before the import of this module returns; at once if it is imported already."""
-    if module := sys.modules.get(name):
-        hook(module)
+def when_imported(name: str, patch: ModulePatch) -> AbstractContextManager[object]:
+    """Enter ``patch(module)`` before the import of a module returns, or now if the module is already imported.
+
+    Like ``open``, this takes effect at once and belongs in a ``with`` statement, whose end undoes everything.
+    """
+    hook = _ImportHook(name, patch)
+    module = sys.modules.get(name)
+    if module is None:
+        sys.meta_path.insert(0, hook)
     else:
-        sys.meta_path.insert(0, _Finder(name, hook))
+        hook.apply_patch(module)
+    return hook
 
 
-class _Finder:
-    """Lets the other finders find the module, and then stands between the import system and its loader."""
+class _ImportHook(AbstractContextManager["_ImportHook"]):
+    """A finder that lets the other finders find one module, and then wraps the loader that they return."""
 
-    def __init__(self, name: str, hook: Hook) -> None:
+    def __init__(self, name: str, patch: ModulePatch) -> None:
         self._name = name
-        self._hook = hook
+        self._patch = patch
+        self._applied_patches = ExitStack()
+        self._is_active = True
         self._is_searching = False
+
+    def __exit__(self, *_: object) -> None:
+        self._is_active = False  # a module keeps its loader, and so can still reach this hook
+        if self in sys.meta_path:
+            sys.meta_path.remove(self)
+        self._applied_patches.close()
+
+    def apply_patch(self, module: ModuleType) -> None:
+        if self._is_active:
+            context = self._patch(module)
+            if isinstance(context, AbstractContextManager):  # TRANSITIONAL: the condition
+                self._applied_patches.enter_context(context)
 
     def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
         if name != self._name or self._is_searching:
             return None
-        self._is_searching = True
+        self._is_searching = True  # the search below asks every finder, including this one
         try:
             spec = importlib.util.find_spec(name)
         finally:
             self._is_searching = False
         if spec and spec.loader:
-            spec.loader = _Loader(spec.loader, self._hook)  # type: ignore[assignment]  # it delegates the rest
+            spec.loader = _NotifyingLoader(spec.loader, self.apply_patch)  # type: ignore[assignment]  # it delegates
         return spec
 
 
-class _Loader:
-    def __init__(self, loader: Any, hook: Hook) -> None:
+class _NotifyingLoader:
+    """Behaves as another loader, and calls a function with each module that it has executed."""
+
+    def __init__(self, loader: Any, notify: Callable[[ModuleType], None]) -> None:
         self._loader = loader
-        self._hook = hook
+        self._notify = notify
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._loader, name)
 
     def exec_module(self, module: ModuleType) -> None:
         self._loader.exec_module(module)
-        self._hook(module)
+        self._notify(module)

@@ -10,6 +10,7 @@ from fencepost.guard.addresses import Endpoint
 
 ALLOW_HOSTS = "FENCEPOST_ALLOW_HOSTS"
 BLOCK_NETWORK = "FENCEPOST_BLOCK_NETWORK"
+_FALSE_VALUES = ("", "0", "false", "no")
 
 
 @dataclass(frozen=True)
@@ -21,27 +22,41 @@ class Policy:
 
     @classmethod
     def of(cls, allow_hosts: Iterable[str] = (), *, block_network: bool = False) -> Self:
-        """Combine these options with those in the environment."""
-        hosts = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)
-        hosts.append(os.environ.get(ALLOW_HOSTS, ""))
+        """Combine these options with those in the environment. Each string may list several hosts, with commas."""
+        lists = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)
+        lists.append(os.environ.get(ALLOW_HOSTS, ""))
+        hosts = [host.strip() for host in ",".join(lists).split(",")]
         try:
-            allowed = [Endpoint.parse(host.strip()) for host in ",".join(hosts).split(",") if host.strip()]
+            endpoints = [Endpoint.parse(host) for host in hosts if host]
         except ValueError as error:
             raise ConfigError(f"--allow-host: {error}") from None
-        blocks = block_network or os.environ.get(BLOCK_NETWORK, "").lower() not in ("", "0", "false", "no")
-        return cls(tuple(dict.fromkeys(allowed)), blocks)
+        without_duplicates = tuple(dict.fromkeys(endpoints))
+        environment_blocks = os.environ.get(BLOCK_NETWORK, "").lower() not in _FALSE_VALUES
+        return cls(without_duplicates, block_network or environment_blocks)
+
+    @classmethod
+    def from_environment(cls) -> Self:
+        """Return the policy that a new process has inherited."""
+        return cls.of()
 
     @property
     def environment(self) -> dict[str, str]:
-        return {ALLOW_HOSTS: ",".join(map(str, self.allowed)), BLOCK_NETWORK: str(int(self.block_network))}
+        """The variables that pass this policy to a new process."""
+        return {
+            ALLOW_HOSTS: ",".join(map(str, self.allowed)),
+            BLOCK_NETWORK: "1" if self.block_network else "0",
+        }
 
     @property
     def arguments(self) -> list[str]:
         """The options that give this policy on the command line."""
-        arguments = [word for endpoint in self.allowed for word in ("--allow-host", str(endpoint))]
+        arguments = []
+        for endpoint in self.allowed:
+            arguments += ["--allow-host", str(endpoint)]
         if self.block_network:
             arguments.append("--block-network")
         return arguments
 
     def allows(self, endpoint: Endpoint) -> bool:
+        """Return whether ``--allow-host`` covers this endpoint."""
         return any(allowed.covers(endpoint) for allowed in self.allowed)

@@ -1,10 +1,10 @@
-"""Decides whether a connection may go ahead."""
+"""Decide whether a connection may go ahead."""
 
 import contextlib
 import shlex
 import threading
-from collections.abc import Iterator
-from functools import cached_property
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 from typing import NoReturn
 
 from fencepost.errors import ConfigError
@@ -13,77 +13,145 @@ from fencepost.guard.addresses import SCRATCH_PREFIX, Endpoint, ServerKind, Serv
 from fencepost.guard.callers import calling_line
 from fencepost.guard.policy import Policy
 from fencepost.notices import Topic, post
+from fencepost.patching import patched
 from fencepost.text import add_secret
 
 _STORAGE_OPTIONS = {ServerKind.POSTGRES: "postgresql", ServerKind.REDIS: "redis"}
+"""The value of ``STORAGE`` with which a check file asks for each kind of server."""
+
+
+@dataclass
+class _Installation:
+    """Everything that the guard learns while it is installed."""
+
+    policy: Policy
+    storage: ServerURL | None = None
+    import_storage: ServerURL | None = None
+    owns_server: bool = False
+    listeners: set[Endpoint] = field(default_factory=set)
+    names_by_address: dict[str, str] = field(default_factory=dict)
+    layers: contextlib.ExitStack | None = None
 
 
 class _ThreadState(threading.local):
-    trusted = False
+    is_trusted = False
 
 
 class Guard:
-    """What this process may connect to. Forks inherit it, and then move on to storages of their own."""
+    """What this process may connect to. Forks inherit it, and then move on to storages of their own.
+
+    There is one instance, ``guard``, because what it protects exists once per process: the audit hooks, the socket
+    class, the drivers and the environment. Their patches are called by the code under test, which cannot pass a guard
+    along, and two guards would each refuse the storage of the other.
+
+    Outside of ``fencepost.guard.installed``, the guard checks no connection and remembers nothing that it is given.
+    """
 
     def __init__(self) -> None:
-        self.storage: ServerURL | None = None
-        self.import_storage: ServerURL | None = None  # what the environment named while the file was imported
-        self.listening: set[Endpoint] = set()  # the servers of the code under test itself
-        self._owns_server = False
+        self._installation: _Installation | None = None
         self._in_setup = False
         self._thread = _ThreadState()
 
-    @cached_property
-    def policy(self) -> Policy:
-        return Policy.of()
+    def enforcing(self, policy: Policy) -> contextlib.AbstractContextManager[None]:
+        """Apply a policy within the context, starting without a storage. This patches no driver and no socket."""
+        return patched(self, "_installation", _Installation(policy))
 
-    def use(self, storage: ServerURL, *, owns_server: bool) -> None:
-        """From now on, the code under test has this storage. On a server of the user's, that is one database."""
-        if storage != self.storage:
-            add_secret(storage.password)
-            environment.point_at(storage)
-        self.storage = storage
-        self._owns_server = owns_server
+    def keep_alive(self, layers: contextlib.ExitStack) -> None:
+        """Hold on to the patches: the garbage collector would finalize their generators, and so undo them."""
+        if self._installation:
+            self._installation.layers = layers
 
     @property
-    def is_trusted(self) -> bool:
-        return self._thread.trusted
+    def is_installed(self) -> bool:
+        """Whether a policy is being enforced."""
+        return self._installation is not None
 
-    @contextlib.contextmanager
-    def trusted(self) -> Iterator[None]:
-        """Within the context, the connections of this thread are Fencepost's own."""
-        before = self._thread.trusted
-        self._thread.trusted = True
-        try:
-            yield
-        finally:
-            self._thread.trusted = before
+    @property
+    def is_watching(self) -> bool:
+        """Whether the connections of the current thread are checked."""
+        return self._installation is not None and not self._thread.is_trusted
 
-    @contextlib.contextmanager
-    def setup(self) -> Iterator[None]:
-        """Within the context, no fault is injected, so any driver may use the storage."""
-        before = self._in_setup
-        self._in_setup = True
-        try:
-            yield
-        finally:
-            self._in_setup = before
+    @property
+    def policy(self) -> Policy:
+        """What the user has allowed or forbidden."""
+        return self._installation.policy if self._installation else Policy()
+
+    @property
+    def storage(self) -> ServerURL | None:
+        """The server and the database that the code under test should use now."""
+        return self._installation.storage if self._installation else None
+
+    @property
+    def import_storage(self) -> ServerURL | None:
+        """The storage that the environment named while the check file was imported."""
+        return self._installation.import_storage if self._installation else None
+
+    @import_storage.setter
+    def import_storage(self, storage: ServerURL | None) -> None:
+        if self._installation:
+            self._installation.import_storage = storage
+
+    def use(self, storage: ServerURL, *, owns_server: bool) -> None:
+        """Give this storage to the code under test. Unless Fencepost owns the server, that is only one database."""
+        if not self._installation:
+            return
+        if storage != self._installation.storage:
+            add_secret(storage.password)
+            environment.point_at(storage)
+        self._installation.storage = storage
+        self._installation.owns_server = owns_server
+
+    def trusted(self) -> contextlib.AbstractContextManager[None]:
+        """Treat the connections of the current thread as Fencepost's own within the context."""
+        return patched(self._thread, "is_trusted", value=True)
+
+    def setup(self) -> contextlib.AbstractContextManager[None]:
+        """Let any driver use the storage within the context, in which no fault is injected."""
+        return patched(self, "_in_setup", value=True)
+
+    def add_listener(self, endpoint: Endpoint) -> None:
+        """Allow connections to a server that the code under test has started itself."""
+        if self._installation:
+            self._installation.listeners.add(endpoint)
+
+    def is_listener(self, endpoint: Endpoint) -> bool:
+        """Return whether the code under test has bound a socket to this endpoint."""
+        if not self._installation:
+            return False
+        listeners = tuple(self._installation.listeners)  # another thread may be adding one
+        return any(listener.covers(endpoint) for listener in listeners)
+
+    def remember_name(self, name: str, addresses: Iterable[str]) -> None:
+        """Record the IP addresses that a host name resolved to: the user knows, and allows, hosts by their name."""
+        if self._installation:
+            self._installation.names_by_address.update(dict.fromkeys(addresses, name))
+
+    def name_of(self, host: str) -> str:
+        """Return the name that resolved to an IP address, or else the host itself."""
+        return self._installation.names_by_address.get(host, host) if self._installation else host
 
     def redirection(self, endpoint: Endpoint, database: str) -> ServerURL | None:
-        """The storage to connect to instead, if the code remembers the URL that it saw during its import."""
+        """Return the storage to connect to instead, if the code remembers the URL that it saw during its import."""
         imported = self.import_storage
-        if self.is_trusted or not imported or imported == self.storage:
+        if not self.is_watching or imported is None or imported == self.storage:
             return None
-        return self.storage if imported.endpoint.covers(endpoint) and imported.database == database else None
+        if imported.endpoint.covers(endpoint) and imported.database == database:
+            return self.storage
+        return None
 
     def is_storage(self, endpoint: Endpoint) -> bool:
-        return any(url and url.endpoint.covers(endpoint) for url in (self.storage, self.import_storage))
+        """Return whether this endpoint leads to the server of the current storage, or to that of the import."""
+        return any(storage.endpoint.covers(endpoint) for storage in self._storages())
 
     def check_database(
         self, kind: ServerKind, endpoint: Endpoint, *, database: str | None = None, unseen_driver: str = ""
     ) -> None:
-        """Raise ``ConfigError`` unless the server is Fencepost's or allowed. ``database`` is None if unknown."""
-        if self.is_trusted:
+        """Raise ``ConfigError`` unless a database server is Fencepost's or allowed.
+
+        ``database`` is None if it is unknown. ``unseen_driver`` names the driver that connects, if Fencepost cannot see
+        its statements.
+        """
+        if not self.is_watching:
             return
         is_ours = self.is_storage(endpoint) and self._is_own_database(database)
         if not is_ours and not self._is_local(endpoint):
@@ -94,12 +162,14 @@ class Guard:
             post(Topic.UNSEEN_DRIVER, unseen_driver)
 
     def check_other(self, endpoint: Endpoint, *, report: bool = True) -> None:
-        """Report a connection to something that is no database; with ``--block-network``, raise ``ConfigError``."""
-        if self.is_trusted or self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint):
+        """Report a connection to something that is not a database; with ``--block-network``, raise ``ConfigError``."""
+        if not self.is_watching:
+            return
+        if self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint):
             return
         advice = f"List the function that connects in EFFECTS to stub it, or pass {_allow_option(endpoint)}."
         if self.policy.block_network:
-            _refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network). {advice}")
+            self.refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network). {advice}")
         if report:
             post(
                 Topic.WARNING,
@@ -107,42 +177,48 @@ class Guard:
                 f" {advice} --block-network refuses such connections.",
             )
 
-    def refuse_database(self, kind: ServerKind | None, endpoint: Endpoint, database: str | None = None) -> NoReturn:
+    def refuse_database(
+        self, kind: ServerKind | None, endpoint: Endpoint, database: str | None = None, *, can_be_allowed: bool = True
+    ) -> NoReturn:
+        """Refuse a connection to a database. ``can_be_allowed`` says whether ``--allow-host`` would lift this."""
         endpoint = environment.replaced_endpoint(endpoint.host) or endpoint
-        what = f"{kind or 'the server'} at {endpoint}"
+        refused = f"{kind or 'the server'} at {endpoint}"
         if database:
-            what = f"database {database} of {what}"
+            refused = f"database {database} of {refused}"
+        advice = self._how_to_reach_storage(kind)
+        if can_be_allowed:
+            advice += f" To use that server on purpose, pass {_allow_option(endpoint)}."
+        self.refuse(f"{calling_line()}: refused a connection to {refused}, which Fencepost does not own. {advice}")
+
+    def refuse(self, message: str) -> NoReturn:
+        """End the run with this message, and raise it as a ``ConfigError``."""
+        post(Topic.REFUSED, message)  # the code under test may swallow the exception, or retry for minutes
+        raise ConfigError(message)
+
+    def _how_to_reach_storage(self, kind: ServerKind | None) -> str:
         if kind is ServerKind.MYSQL:
-            advice = "Fencepost does not support MySQL; use SQLite or PostgreSQL in the check file."
-        elif self.storage and kind in (None, self.storage.kind):
-            advice = f"Connect to the URL that open() receives, or to {environment.URL_VARIABLES[self.storage.kind]}."
-        else:
-            names = [_STORAGE_OPTIONS[kind]] if kind else _STORAGE_OPTIONS.values()
-            advice = f"Set STORAGE = {' or '.join(map(repr, names))} in the check file to get a temporary server."
-        _refuse(
-            f"{calling_line()}: refused a connection to {what}, which Fencepost does not own. {advice}"
-            f" To use that server on purpose, pass {_allow_option(endpoint)}."
-        )
+            return "Fencepost does not support MySQL; use SQLite or PostgreSQL in the check file."
+        if self.storage and kind in (None, self.storage.kind):
+            return f"Connect to the URL that open() receives, or to {environment.URL_VARIABLES[self.storage.kind]}."
+        options = [_STORAGE_OPTIONS[kind]] if kind else _STORAGE_OPTIONS.values()
+        return f"Set STORAGE = {' or '.join(map(repr, options))} in the check file to get a temporary server."
+
+    def _storages(self) -> list[ServerURL]:
+        return [storage for storage in (self.storage, self.import_storage) if storage is not None]
 
     def _is_own_database(self, database: str | None) -> bool:
-        if database is None or self._owns_server:
+        if database is None or (self._installation and self._installation.owns_server):
             return True
-        return any(url and url.database == database for url in (self.storage, self.import_storage))
+        return any(storage.database == database for storage in self._storages())
 
     def _is_local(self, endpoint: Endpoint) -> bool:
-        """Whether the code under test has started this server itself."""
-        if endpoint.is_unix and f"/{SCRATCH_PREFIX}" in endpoint.host:
-            return True
-        return any(own.covers(endpoint) for own in tuple(self.listening))
+        """Return whether the code under test has started this server itself."""
+        is_in_scratch_directory = endpoint.is_unix and f"/{SCRATCH_PREFIX}" in endpoint.host
+        return is_in_scratch_directory or self.is_listener(endpoint)
 
 
 def _allow_option(endpoint: Endpoint) -> str:
     return f"--allow-host {shlex.quote(str(endpoint))}"
-
-
-def _refuse(message: str) -> NoReturn:
-    post(Topic.REFUSED, message)  # the exception may be swallowed, or retried for minutes
-    raise ConfigError(message)
 
 
 guard = Guard()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.guard.test_sockets import NOTES, check, listener
+from tests.guard.support import EXIT_UNKNOWN, NOTES_IN_FILES, check, listener
 
 
 @pytest.mark.parametrize(
@@ -15,8 +15,6 @@ from tests.guard.test_sockets import NOTES, check, listener
 )
 def test_a_mysql_server_is_refused(code, tmp_path):
     with listener() as (port, _):
-        done = check(tmp_path, f"PORT = {port}\n{code}\n{NOTES}")
-    assert (done.returncode, f"mine.py:2: refused a connection to MySQL at 127.0.0.1:{port}" in done.stdout) == (
-        2,
-        True,
-    )
+        run = check(tmp_path, f"PORT = {port}\n{code}\n{NOTES_IN_FILES}")
+    assert run.returncode == EXIT_UNKNOWN
+    assert f"mine.py:2: refused a connection to MySQL at 127.0.0.1:{port}" in run.stdout

@@ -10,7 +10,8 @@ import pytest
 
 from fencepost import client, worker
 
-SECTOR = 4096
+SECTOR_BYTES = 4096
+F_FULLFSYNC = 51  # as on macOS
 
 
 def test_a_torn_sector_does_not_corrupt_the_queue(tmp_path):
@@ -26,8 +27,10 @@ def test_a_torn_sector_does_not_corrupt_the_queue(tmp_path):
         torn = bytearray(path.read_bytes())
         con.execute("COMMIT")
     committed = path.read_bytes()
-    last = max(at for at in range(0, len(torn), SECTOR) if torn[at : at + SECTOR] != committed[at : at + SECTOR])
-    torn[last : last + SECTOR] = bytes(len(torn[last : last + SECTOR]))
+    sectors = [slice(offset, offset + SECTOR_BYTES) for offset in range(0, len(torn), SECTOR_BYTES)]
+    changed_sectors = [sector for sector in sectors if torn[sector] != committed[sector]]
+    last = changed_sectors[-1]
+    torn[last] = bytes(len(torn[last]))
     (tmp_path / "torn.db").write_bytes(torn)
     with contextlib.closing(sqlite3.connect(tmp_path / "torn.db")) as con:
         assert con.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
@@ -46,7 +49,7 @@ def test_macos_is_asked_for_a_full_sync(connect, write, tmp_path, monkeypatch):
     with contextlib.closing(connect(tmp_path / "data.db")) as con, monkeypatch.context() as macos:
         assert con.execute("PRAGMA fullfsync").fetchone() == (1,)
         macos.setattr(sys, "platform", "darwin")
-        macos.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
+        macos.setattr(fcntl, "F_FULLFSYNC", F_FULLFSYNC, raising=False)
         macos.setattr(fcntl, "fcntl", lambda _descriptor, command: commands.append(command))
         write(con)
-    assert commands == [51]
+    assert commands == [F_FULLFSYNC]

@@ -1,8 +1,7 @@
-"""A power cut for real: the queue lies on an ext4 of its own, and the device is copied while the queue is at work. What
-the copy holds is what a cut leaves on a disk that has lost nothing it was given.
-"""
+"""A real power loss: the queue is on an ext4 of its own, whose device is copied while the queue is in use.
 
-from __future__ import annotations
+The copy is what a power loss leaves on a disk that has kept every block that it was given.
+"""
 
 import os
 import shutil
@@ -23,8 +22,8 @@ def sh(*command):
 if sys.argv[1] == "no sync":
     worker._sync_folder = lambda con: None
 sh("mount", "--make-rprivate", "/")
-for folder in ("disk", "after"):
-    os.mkdir(folder)
+for directory in ("disk", "after"):
+    os.mkdir(directory)
 with open("device", "wb") as device:
     device.truncate(32 << 20)
 sh("mkfs.ext4", "-q", "-F", "device")
@@ -46,20 +45,24 @@ finally:
 """
 
 
-def can_mount(folder: Path) -> bool:
-    """Whether there are mount namespaces and loop devices, and whether we may use them."""
+def can_mount(directory):
+    """Return whether this user can mount a loop device in a new mount namespace."""
     if os.getuid() != 0 or not shutil.which("mkfs.ext4") or not shutil.which("unshare"):
         return False
-    (folder / "try").write_bytes(bytes(1 << 20))
+    (directory / "try").write_bytes(bytes(1 << 20))
     command = "mkfs.ext4 -q -F try && mkdir tried && mount -o loop try tried && umount tried"
-    return subprocess.run(["unshare", "-m", "sh", "-c", command], cwd=folder, capture_output=True).returncode == 0  # noqa: PLW1510, S603, S607
+    return (
+        subprocess.run(["unshare", "-m", "sh", "-c", command], cwd=directory, capture_output=True).returncode
+        == EXIT_VALID
+    )  # noqa: PLW1510, S603, S607
 
 
 @pytest.mark.parametrize(("sync", "lost"), [("sync", [0] * 5), ("no sync", [1] * 5)])
-def test_what_returned_is_there_after_a_power_cut(sync: str, lost: list[int], tmp_path: Path) -> None:
+def test_only_the_directory_sync_makes_acknowledged_jobs_survive_a_power_loss(sync, lost, tmp_path):
     if not can_mount(tmp_path):
         pytest.skip("only root can mount an ext4 of its own, where there are loop devices")
     command = ["unshare", "-m", sys.executable, "-c", PROGRAM, sync]
-    path = os.environ | {"PYTHONPATH": str(ROOT / "src")}
-    done = subprocess.run(command, cwd=tmp_path, env=path, capture_output=True, text=True, check=False)  # noqa: S603
-    assert (done.stderr, [int(line) for line in done.stdout.split()]) == ("", lost)
+    environment = os.environ | {"PYTHONPATH": str(ROOT / "src")}
+    run = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)  # noqa: S603
+    assert run.stderr == ""
+    assert [int(line) for line in run.stdout.split()] == lost
