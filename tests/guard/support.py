@@ -1,9 +1,13 @@
 """What the tests of the guard share. They connect only to servers that they have started themselves."""
 
 import contextlib
+import socket
 import socketserver
 import ssl
+import subprocess
 import threading
+from collections.abc import Iterator
+from pathlib import Path
 
 import trustme
 
@@ -28,7 +32,7 @@ EXIT_UNKNOWN = 2
 
 
 @contextlib.contextmanager
-def listener(*, tls=False):
+def listener(*, tls: bool = False) -> Iterator[tuple[int, list[bytes]]]:
     """Listen on a free port. Yield the port, and a list that receives the first packet of each connection."""
     received = []
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -36,12 +40,12 @@ def listener(*, tls=False):
         trustme.CA().issue_cert("localhost").configure_cert(context)
 
     class Handler(socketserver.BaseRequestHandler):
-        def handle(self):
+        def handle(self) -> None:
             with contextlib.suppress(OSError), self.unwrapped() as connection:
                 if packet := connection.recv(1000):
                     received.append(packet)
 
-        def unwrapped(self):
+        def unwrapped(self) -> socket.socket:
             return context.wrap_socket(self.request, server_side=True) if tls else self.request
 
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler) as server:
@@ -52,7 +56,7 @@ def listener(*, tls=False):
             server.shutdown()
 
 
-def check(directory, text, *options):
+def check(directory: Path, text: str, *options: str) -> subprocess.CompletedProcess[str]:
     """Write the check file ``mine.py``, and run a short ``fencepost gate`` on it."""
     (directory / "mine.py").write_text(text)
     return gate(directory, "mine.py", "--seed", 1, "--effort", 0.1, *options)

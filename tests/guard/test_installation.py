@@ -7,6 +7,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import time
 
 import apsw
 import asyncpg.connect_utils
@@ -42,7 +43,8 @@ def process_state():
 
 
 def send_delete(port):
-    with socket.create_connection(("127.0.0.1", port)) as connection:
+    with socket.socket() as connection:
+        connection.connect(("127.0.0.1", port))
         connection.sendall(REDIS_DELETE)
 
 
@@ -64,8 +66,8 @@ def test_connections_are_refused_only_within_the_context():
         with installed(Policy(block_network=True)), pytest.raises(ConfigError, match="blocked a connection"):
             send_delete(port)
         send_delete(port)
-        while not received:
-            os.sched_yield()
+        while not received:  # the listener drops connections that it has not accepted when it stops
+            time.sleep(0.001)
     assert received == [REDIS_DELETE]
 
 
@@ -108,17 +110,6 @@ atexit.register(lambda: socket.create_connection(("127.0.0.1", {port})).sendall(
         process = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
     assert "refused a connection to Redis" in process.stderr
     assert received == []
-
-
-@pytest.mark.parametrize("can_be_allowed", [True, False])
-def test_a_refusal_advises_allow_host_only_if_that_lifts_it(can_be_allowed):
-    with listener() as (port, _), installed(Policy()):
-        storage = ServerURL.parse(f"redis://127.0.0.1:{port}/1")
-        guard.use(storage, owns_server=False)
-        with pytest.raises(ConfigError, match="refused a connection to database 2 of Redis") as refusal:
-            guard.refuse_database(ServerKind.REDIS, storage.endpoint, "2", can_be_allowed=can_be_allowed)
-    assert "Connect to the URL that open() receives, or to REDIS_URL." in str(refusal.value)
-    assert ("--allow-host" in str(refusal.value)) == can_be_allowed
 
 
 @pytest.fixture

@@ -1,6 +1,5 @@
 """A run leaves the user's own PostgreSQL as it was. The tests start a server that plays that part."""
 
-import contextlib
 import signal
 import subprocess
 import sys
@@ -10,7 +9,8 @@ from urllib.parse import urlsplit
 import psycopg
 import pytest
 
-from fencepost.storage.postgres_server import Server
+from fencepost.storage.postgres.own_server import OwnPostgresServer
+from fencepost.storage.resources import Resources
 from tests.cli.test_gate import COMMAND, environment
 from tests.guard import support
 from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
@@ -50,9 +50,9 @@ LINE_OF_THE_DELETE = 9
 
 @pytest.fixture(scope="module")
 def server():
-    with contextlib.ExitStack() as stack:
-        started = Server(stack)
-        with psycopg.connect(started.url, autocommit=True) as con:
+    with Resources() as resources:
+        started = OwnPostgresServer(resources)
+        with psycopg.connect(started.url.text, autocommit=True) as con:
             con.execute(f"CREATE ROLE dev SUPERUSER LOGIN PASSWORD '{PASSWORD}'")
             con.execute("CREATE DATABASE shop")
         yield started
@@ -61,7 +61,7 @@ def server():
 @pytest.fixture
 def shop(server):
     """The URL of the user's database. Afterwards, its order and its session must be there, and nothing else."""
-    url = replace(server.address, user="dev", password=PASSWORD, database="shop")
+    url = replace(server.url, user="dev", password=PASSWORD, database="shop")
     with psycopg.connect(url.text, autocommit=True) as con:
         con.execute("DROP TABLE IF EXISTS orders, jobs; CREATE TABLE orders AS SELECT 1 AS id")
         yield url
@@ -211,10 +211,10 @@ def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, mo
 
 
 def test_our_own_server_has_a_plain_url_and_needs_its_password(server):
-    parts = urlsplit(server.url)
+    parts = urlsplit(server.url.text)
     assert parts.hostname == "127.0.0.1"
     assert parts.query == ""
-    assert "%" not in server.url
+    assert "%" not in server.url.text
     with pytest.raises(psycopg.OperationalError, match="password"):
         psycopg.connect(host=parts.hostname, port=parts.port, user=parts.username, password="a guess")  # noqa: S106
 

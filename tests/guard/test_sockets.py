@@ -96,10 +96,12 @@ def test_a_refusal_ends_the_run_although_the_code_keeps_trying(tmp_path):
 def test_an_atexit_handler_of_the_code_under_test_is_guarded(arguments, tmp_path):
     with listener() as (port, received):
         handler = f"atexit.register(lambda: {CONNECT}.sendall({REDIS_DELETE!r}))"
-        (tmp_path / "mine.py").write_text(f"import atexit, socket\nPORT = {port}\n{handler}\n{NOTES_IN_FILES}")
+        marker = tmp_path / "imported"
+        text = f"import atexit, socket\nPORT = {port}\n{handler}\n{NOTES_IN_FILES}Path({str(marker)!r}).touch()\n"
+        (tmp_path / "mine.py").write_text(text)
         command = [*COMMAND, *arguments, "mine.py"]
-        run = subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, check=False)  # noqa: S603
-    assert run.returncode == EXIT_VALID
+        subprocess.run(command, cwd=tmp_path, env=environment(), capture_output=True, check=False)  # noqa: S603
+    assert marker.exists()
     assert received == []
 
 

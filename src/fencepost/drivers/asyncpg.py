@@ -1,7 +1,7 @@
 """Makes each statement that asyncpg sends a failpoint."""
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.polling import polling
@@ -20,8 +20,7 @@ class AsyncpgInterceptor:
     @contextmanager
     def installed(self) -> Iterator[None]:
         """Patch asyncpg from its import to the end of the context."""
-        with ExitStack() as patches:
-            when_imported("asyncpg", lambda _module: patches.enter_context(intercept_asyncpg(self._around_request)))
+        with when_imported("asyncpg", lambda _module: intercept_asyncpg(self._around_request)):
             yield
 
     @contextmanager

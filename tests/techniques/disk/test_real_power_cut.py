@@ -50,11 +50,9 @@ def can_mount(directory):
     if os.getuid() != 0 or not shutil.which("mkfs.ext4") or not shutil.which("unshare"):
         return False
     (directory / "try").write_bytes(bytes(1 << 20))
-    command = "mkfs.ext4 -q -F try && mkdir tried && mount -o loop try tried && umount tried"
-    return (
-        subprocess.run(["unshare", "-m", "sh", "-c", command], cwd=directory, capture_output=True).returncode
-        == EXIT_VALID
-    )  # noqa: PLW1510, S603, S607
+    script = "mkfs.ext4 -q -F try && mkdir tried && mount -o loop try tried && umount tried"
+    command = ["unshare", "-m", "sh", "-c", script]
+    return subprocess.run(command, cwd=directory, capture_output=True, check=False).returncode == 0  # noqa: S603
 
 
 @pytest.mark.parametrize(("sync", "lost"), [("sync", [0] * 5), ("no sync", [1] * 5)])

@@ -15,7 +15,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from fencepost.engine.process import Process
-from fencepost.storage.files import Files, scratch_directory
+from fencepost.storage.directory import restore_directory, snapshot_directory
+from fencepost.storage.scratch import scratch_directory
 from fencepost.techniques.disk.crash_states import crash_states
 from fencepost.techniques.disk.events import ROOT_DIRECTORY, AllSynced, FileChanged, FileSynced, Name, NamesChanged
 from fencepost.techniques.disk.recorder import record
@@ -250,12 +251,12 @@ def without_times(snapshot):
     """Return the mode, the content and all hard links of each path."""
     links = defaultdict(set)
     for path, entry in snapshot.items():
-        links[entry.number].add(path)
-    return {path: (entry.mode, entry.content, links[entry.number]) for path, entry in snapshot.items()}
+        links[entry.inode].add(path)
+    return {path: (entry.mode, entry.content, links[entry.inode]) for path, entry in snapshot.items()}
 
 
 def times(snapshot):
-    return {path: entry.changed_ns for path, entry in snapshot.items()}
+    return {path: entry.mtime_ns for path, entry in snapshot.items()}
 
 
 def sectors(content):
@@ -287,7 +288,7 @@ class History:
                 self.unsynced_files.clear()
 
     def add_entry(self, entry):
-        file = entry.number
+        file = entry.inode
         self.latest_content[file] = entry.content
         self.sizes[file].add(len(entry.content))
         for offset, sector in sectors(entry.content).items():
@@ -297,12 +298,12 @@ class History:
             self.unsynced_files.add(file)
 
     def assert_explains(self, snapshot, loss):
-        directories = [entry.number for entry in snapshot.values() if stat.S_ISDIR(entry.mode)]
+        directories = [entry.inode for entry in snapshot.values() if stat.S_ISDIR(entry.mode)]
         assert len(set(directories)) == len(directories), loss
         for path, entry in snapshot.items():
-            file = entry.number
+            file = entry.inode
             parent, _, basename = path.rpartition("/")
-            directory = snapshot[parent].number if parent else ROOT_DIRECTORY
+            directory = snapshot[parent].inode if parent else ROOT_DIRECTORY
             assert (Name(directory, basename), file) in self.names, loss
             assert file in self.unsynced_files or entry.content == self.latest_content[file], loss
             assert len(entry.content) in self.sizes[file], loss
@@ -317,7 +318,7 @@ def test_replaying_a_recording_gives_the_real_files(program):
     with scratch_directory() as scratch:
         for event in record_program(program, scratch / "storage"):
             disk.apply(event)
-        real = Files().save(scratch / "storage")
+        real = snapshot_directory(scratch / "storage")
     assert without_times(disk.after_power_loss({})) == without_times(real)
 
 
@@ -327,9 +328,9 @@ def test_restoring_a_snapshot_gives_the_same_directory(program):
     with scratch_directory() as scratch:
         directory = scratch / "storage"
         record_program(program, directory)
-        snapshot = Files().save(directory)
-        Files().load(directory, snapshot)
-        restored = Files().save(directory)
+        snapshot = snapshot_directory(directory)
+        restore_directory(directory, snapshot)
+        restored = snapshot_directory(directory)
     assert without_times(restored) == without_times(snapshot)
     assert times(restored) == times(snapshot)
 

@@ -45,4 +45,4 @@ class Confinement:
         return self._url.database.encode()
 
     def _refuse(self, database: str) -> NoReturn:
-        guard.refuse_database(self._url.kind, self._url.endpoint, database)
+        guard.refuse_database(self._url.kind, self._url.endpoint, database, can_be_allowed=False)

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.storage.files import Kept
+from fencepost.storage.directory import Entry
 
 FileId = int
 """Identifies a file, a directory or a symbolic link. Unlike a name or an inode number, it is never reused."""
@@ -26,9 +26,9 @@ NameUpdates = Mapping[Name, FileId | None]
 
 @dataclass(frozen=True)
 class FileChanged:
-    """A file is new, or has new content or permissions. The inode number of ``entry`` is its ``FileId``."""
+    """A file is new, or has new content or permissions. ``entry.inode`` holds its ``FileId``."""
 
-    entry: Kept
+    entry: Entry
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from fencepost.engine.process import Process
 from fencepost.errors import Unsupported
-from fencepost.storage.files import Files, Kept
+from fencepost.storage.directory import Entry, snapshot_directory
 from fencepost.techniques.disk.events import (
     ROOT_DIRECTORY,
     AllSynced,
@@ -72,7 +72,7 @@ class _Recorder:
         self._device = status.st_dev
         self._ids_by_inode = {status.st_ino: ROOT_DIRECTORY}
         self._unused_ids = itertools.count(ROOT_DIRECTORY + 1)
-        self._entries: dict[FileId, Kept] = {}
+        self._entries: dict[FileId, Entry] = {}
         self._names: dict[Name, FileId | None] = {}
         self._is_setting_up = True
 
@@ -98,24 +98,24 @@ class _Recorder:
         """Record how the directory differs from the last stop."""
         names: dict[Name, FileId] = {}
         ids_by_path = {"": ROOT_DIRECTORY}
-        for path, entry in Files().save(self._directory).items():
+        for path, entry in snapshot_directory(self._directory).items():
             parent, _, basename = path.rpartition("/")
             file = self._record_file(entry, syscalls)
             ids_by_path[path] = file
             names[Name(ids_by_path[parent], basename)] = file
         self._record_names(names)
 
-    def _record_file(self, entry: Kept, syscalls: str = "") -> FileId:
+    def _record_file(self, entry: Entry, syscalls: str = "") -> FileId:
         """Record how a file, directory or symbolic link differs from the last stop, and return its id."""
-        file = self._ids_by_inode.setdefault(entry.number, next(self._unused_ids))
-        new = entry._replace(number=file)
+        file = self._ids_by_inode.setdefault(entry.inode, next(self._unused_ids))
+        new = entry._replace(inode=file)
         old = self._entries.get(file)
         self._entries[file] = new
         if old is None or old.mode != new.mode or old.content != new.content:
             self.events.append(FileChanged(new))
-        elif old.changed_ns != new.changed_ns and "utimensat(" in syscalls:
+        elif old.mtime_ns != new.mtime_ns and "utimensat(" in syscalls:
             is_explicit = "tv_sec" in syscalls  # otherwise the process has asked for the current time
-            self.events.append(FileTouched(file, new.changed_ns if is_explicit else None))
+            self.events.append(FileTouched(file, new.mtime_ns if is_explicit else None))
         return file
 
     def _record_names(self, names: Mapping[Name, FileId]) -> None:
@@ -206,7 +206,7 @@ class _Recorder:
         if status.st_dev != self._device:
             return None
         if stat.S_ISREG(status.st_mode):
-            self._record_file(Kept(status.st_mode, link.read_bytes(), status.st_mtime_ns, status.st_ino))
+            self._record_file(Entry(status.st_mode, link.read_bytes(), status.st_mtime_ns, status.st_ino))
         return self._ids_by_inode.get(status.st_ino)
 
 

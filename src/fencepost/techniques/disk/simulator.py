@@ -12,7 +12,8 @@ from collections import deque
 from collections.abc import Callable
 from typing import assert_never
 
-from fencepost.storage.files import Image, Kept
+from fencepost.storage.directory import DirectorySnapshot, Entry
+from fencepost.storage.files import Image, Kept  # TRANSITIONAL
 from fencepost.techniques.disk.events import (
     ROOT_DIRECTORY,
     AllSynced,
@@ -55,7 +56,7 @@ STEP_NS = 1000
 class SimulatedFile:
     """A file, directory or symbolic link: its last synced state, and the writes since then."""
 
-    def __init__(self, entry: Kept) -> None:
+    def __init__(self, entry: Entry) -> None:
         self.synced = entry
         self.current = entry
         self.mtime_ns: int | None = None
@@ -67,9 +68,9 @@ class SimulatedFile:
         """Return the writes that a power loss can undo, in order."""
         return [write for write in self.writes if write not in self.durable_writes]
 
-    def change(self, entry: Kept, step: Step) -> None:
+    def change(self, entry: Entry, step: Step) -> None:
         """Give the file a new state, with one write for each unit that differs."""
-        file = entry.number
+        file = entry.inode
         old = self.current
         self.current = entry
         if old.mode != entry.mode:
@@ -94,7 +95,7 @@ class SimulatedFile:
             if not isinstance(write, SectorWrite) or write.unit.offset in pages:
                 self.durable_writes.add(write)
 
-    def after_power_loss(self, cutoffs: Cutoffs) -> Kept:
+    def after_power_loss(self, cutoffs: Cutoffs) -> Entry:
         """Return the state of the file if its writes have reached the disk up to these cutoffs."""
         mode = self.synced.mode
         size = len(self.synced.content)
@@ -113,7 +114,7 @@ class SimulatedFile:
                     if offset < len(sectors):  # otherwise the write that made room for this sector is lost
                         sectors[offset : offset + SECTOR_BYTES] = write.data
         assert self.mtime_ns is not None  # noqa: S101 - a file gets a time no later than its first name
-        return Kept(mode, bytes(sectors[:size]), self.mtime_ns, self.synced.number)
+        return Entry(mode, bytes(sectors[:size]), self.mtime_ns, self.synced.inode)
 
 
 class SimulatedDisk:
@@ -122,7 +123,7 @@ class SimulatedDisk:
     def __init__(self, start_ns: int = 0) -> None:
         self.step: Step = 0
         self._start_ns = start_ns
-        self._files = {ROOT_DIRECTORY: SimulatedFile(Kept(stat.S_IFDIR, b"", start_ns, ROOT_DIRECTORY))}
+        self._files = {ROOT_DIRECTORY: SimulatedFile(Entry(stat.S_IFDIR, b"", start_ns, ROOT_DIRECTORY))}
         self._paths = {ROOT_DIRECTORY: ""}
         self._durable_names: dict[Name, FileId | None] = {}
         self._name_writes: list[NameWrite] = []
@@ -172,13 +173,13 @@ class SimulatedDisk:
         """Return the path of a name, relative to the recorded directory."""
         return os.path.join(self._paths[name.directory], name.basename)
 
-    def after_power_loss(self, cutoffs: Cutoffs) -> Image:
+    def after_power_loss(self, cutoffs: Cutoffs) -> DirectorySnapshot:
         """Return the content of the directory if the writes have reached the disk up to these cutoffs."""
         names = dict(self._durable_names)
         for write in self._name_writes_implied_by(lambda write: survives(write, cutoffs)):
             names.update(write.updates)
 
-        snapshot: dict[str, Kept] = {}
+        snapshot: dict[str, Entry] = {}
         unvisited = deque([(ROOT_DIRECTORY, "")])
         while unvisited:
             directory, prefix = unvisited.popleft()
@@ -194,12 +195,12 @@ class SimulatedDisk:
     def _now_ns(self) -> int:
         return self._start_ns + self.step * STEP_NS
 
-    def _change_file(self, entry: Kept) -> None:
-        if entry.number not in self._files:
+    def _change_file(self, entry: Entry) -> None:
+        if entry.inode not in self._files:
             # A file is created empty, but a symbolic link is created together with its target.
             initial = entry if stat.S_ISLNK(entry.mode) else entry._replace(content=b"")
-            self._files[entry.number] = SimulatedFile(initial)
-        file = self._files[entry.number]
+            self._files[entry.inode] = SimulatedFile(initial)
+        file = self._files[entry.inode]
         self.step += 1
         if file.current.content != entry.content:
             file.mtime_ns = self._now_ns()
@@ -249,7 +250,9 @@ def _round_up(number: int, multiple: int) -> int:
 class Disk:  # TRANSITIONAL
     def __init__(self, start_ns: int) -> None:
         self.disk = SimulatedDisk(start_ns)
-        self.files = self.disk.after_power_loss
+
+    def files(self, cutoffs: Cutoffs) -> Image:
+        return {name: Kept(*entry) for name, entry in self.disk.after_power_loss(cutoffs).items()}
 
     def apply(self, _what: str, event: Event) -> None:
         self.disk.apply(event)

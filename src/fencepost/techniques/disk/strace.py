@@ -18,7 +18,7 @@ import psutil
 from fencepost.engine.process import Process
 from fencepost.errors import Unsupported
 from fencepost.program import tools  # TRANSITIONAL
-from fencepost.storage.files import Files
+from fencepost.storage.files import FileStorage
 
 PR_SET_PTRACER = 0x59616D61
 """The option of prctl(2) that names who may trace this process."""
@@ -47,7 +47,7 @@ class Message(enum.Enum):
 
 def require_strace(storage: object) -> None:
     """Raise ``Unsupported`` if strace is missing, or would not see the disk of this storage."""
-    if not isinstance(storage, Files):
+    if not isinstance(storage, FileStorage):
         raise Unsupported("its storage is a server")
     if not shutil.which("strace"):
         raise Unsupported("needs strace")

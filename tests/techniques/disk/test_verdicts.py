@@ -1,16 +1,14 @@
-"""A word on the disk, kept in right and in wrong ways: neither SQLite nor tables are needed for a verdict."""
+"""The verdicts of ``syscalls`` and ``power_cut`` on a word that is stored in a file in correct and incorrect ways."""
 
-from __future__ import annotations
-
-import shutil
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-from fencepost.runner import Check, Result, Runner
+from fencepost.runner import Check, Runner
+from tests.techniques.disk.support import needs_strace
 
-SYSTEM = '''
+# A check file that ends in the middle of ``write``. Each of the constants below is a way to continue it.
+CHECK_FILE = '''
 import mmap
 import os
 import shutil
@@ -50,7 +48,7 @@ def read(file):
 
 
 def write(file, word):
-    """How a word is written."""
+    """Store the word."""
 '''
 REPLACED = """
     file.with_suffix(".new").write_text(word)
@@ -66,16 +64,17 @@ SYNCED = """
         os.fsync(new.fileno())
     os.replace(file.with_suffix(".new"), file)
 """
-FOLDER_SYNCED = """
-    folder = os.open(file.parent, os.O_RDONLY)
-    os.fsync(folder)
-    os.close(folder)
+DIRECTORY_SYNCED = """
+    directory = os.open(file.parent, os.O_RDONLY)
+    os.fsync(directory)
+    os.close(directory)
 """
-SILENT = f"""
+IGNORES_ERRORS = """
     with suppress(OSError):
-        {"; ".join(REPLACED.split(chr(10) + "    ")[1:])}
+        file.with_suffix(".new").write_text(word)
+        os.replace(file.with_suffix(".new"), file)
 """
-SILENT_RENAME = """
+IGNORES_RENAME_ERRORS = """
     file.with_suffix(".new").write_text(word)
     with suppress(OSError):
         os.rename(file.with_suffix(".new"), file{})
@@ -84,7 +83,7 @@ SILENT_RENAME = """
 ALL_SYNCED = """
     os.sync()
 """
-BY_A_COPY = """
+THROUGH_A_DUPLICATE = """
     new = os.open(file.with_suffix(".new"), os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
     copy = os.dup(new)
     os.writev(new, [word.encode()])
@@ -93,7 +92,7 @@ BY_A_COPY = """
     os.close(new)
     os.replace(file.with_suffix(".new"), file)
 """
-IN_MEMORY = """
+THROUGH_MMAP = """
     new = file.with_suffix(".new")
     new.write_text("?")
     with __builtins__["open"](new, "r+b") as opened, mmap.mmap(opened.fileno(), 1) as memory:
@@ -101,16 +100,19 @@ IN_MEMORY = """
         {}
     new.replace(file)
 """
-NAME_OF_A_FOLDER = """
+AS_DIRECTORY_NAME = """
     file.mkdir(exist_ok=True)
     before = next(file.iterdir(), None)
-    before.rename(file / word) if before else (file / word).mkdir()
+    if before:
+        before.rename(file / word)
+    else:
+        (file / word).mkdir()
 {}
 
 def read(file):
-    return next((each.name for each in file.iterdir()), "") if file.exists() else ""
+    return next((child.name for child in file.iterdir()), "") if file.exists() else ""
 """
-FOLDER_MADE_AGAIN = """
+IN_RECREATED_DIRECTORY = """
     shutil.rmtree(file, ignore_errors=True)
     (file / "a" / "b").mkdir(parents=True)
     (file / "a" / "b" / "c").write_text(word)
@@ -119,7 +121,7 @@ FOLDER_MADE_AGAIN = """
 def read(file):
     return (file / "a" / "b" / "c").read_text() if file.exists() else ""
 """
-WHERE_A_LINK_LEADS = """
+AS_LINK_TARGET = """
     new = file.with_suffix(".new")
     new.unlink(missing_ok=True)
     new.symlink_to(word)
@@ -129,7 +131,7 @@ WHERE_A_LINK_LEADS = """
 def read(file):
     return os.readlink(file) if file.is_symlink() else ""
 """
-PERMISSIONS = """
+AS_PERMISSIONS = """
     file.touch(0o400 if word == "a" else 0o600)
     file.chmod(0o400 if word == "a" else 0o600)
 {}
@@ -138,93 +140,91 @@ def read(file):
     return {{0o400: "a", 0o600: "b"}}[file.stat().st_mode & 0o700] if file.exists() else ""
 """
 
-needs_strace = pytest.mark.skipif(not shutil.which("strace"), reason="there is no strace")
+LOST_CALLS = "calls that a cut can take back"
 
 
-def results(folder: Path, write: str, technique: str = "syscalls", part: str = "write", seeds: int = 6) -> list[Result]:
-    """What the technique says of writing a word in this way, each time with another seed."""
-    (folder / "word.py").write_text(SYSTEM + write)
-    with Runner(folder / "word.py") as runner:
-        checks = [check for check in runner.checks if (check.technique, check.part) == (technique, part)]
-        return [runner.run(replace(check, seed=seed)) for check in checks for seed in range(seeds)]
-
-
-@needs_strace
-def test_a_file_that_is_replaced_is_right(tmp_path: Path) -> None:
-    said = results(tmp_path, REPLACED)
-    assert {(result.verdict, result.headline) for result in said} == {("right", "")}
-    assert all(result.did["system calls cut"] > 5 for result in said)
+def run_check(directory, write, technique="syscalls", part="write", seeds=6):
+    """Run one check on this way to write a word, and return its result for each seed."""
+    (directory / "word.py").write_text(CHECK_FILE + write)
+    with Runner(directory / "word.py") as runner:
+        (check,) = [check for check in runner.checks if check.technique == technique and check.part == part]
+        return [runner.run(replace(check, seed=seed)) for seed in range(seeds)]
 
 
 @needs_strace
-def test_a_file_that_is_written_in_place_is_lost_in_a_death_and_on_a_full_disk(tmp_path: Path) -> None:
-    said = results(tmp_path, IN_PLACE)
-    assert {result.verdict for result in said} == {"wrong"}
-    assert {"is killed" in "".join(result.program) for result in said} == {True, False}
+def test_a_file_that_is_replaced_passes(tmp_path):
+    results = run_check(tmp_path, REPLACED)
+    assert {(result.verdict, result.headline) for result in results} == {("right", "")}
+    assert all(result.did["system calls cut"] > 5 for result in results)
 
 
 @needs_strace
-@pytest.mark.parametrize("write", [SILENT, SILENT_RENAME.format(""), SILENT_RENAME.format(", src_dir_fd=0")])
-def test_an_error_of_the_disk_must_not_count_as_done(write: str, tmp_path: Path) -> None:
-    assert {result.verdict for result in results(tmp_path, write)} == {"wrong"}
+def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tmp_path):
+    results = run_check(tmp_path, IN_PLACE)
+    assert {result.verdict for result in results} == {"wrong"}
+    assert {"is killed" in "".join(result.program) for result in results} == {True, False}
 
 
 @needs_strace
 @pytest.mark.parametrize(
-    ("write", "promise", "verdict", "lost"),
+    "write", [IGNORES_ERRORS, IGNORES_RENAME_ERRORS.format(""), IGNORES_RENAME_ERRORS.format(", src_dir_fd=0")]
+)
+def test_ignoring_a_disk_error_fails(write, tmp_path):
+    assert {result.verdict for result in run_check(tmp_path, write)} == {"wrong"}
+
+
+@needs_strace
+@pytest.mark.parametrize(
+    ("write", "guarantee", "verdict", "lost"),
     [
         (REPLACED, "atomic", "wrong", {}),  # the new name may be on the disk before what is in the file
-        (SYNCED, "atomic", "right", {"calls that a cut can take back": 10}),
-        (SYNCED, "durable", "wrong", {"calls that a cut can take back": 10}),
-        (SYNCED + FOLDER_SYNCED, "durable", "right", {}),
-        (IN_PLACE, "nothing", "right", {"calls that a cut can take back": 10}),
+        (SYNCED, "atomic", "right", {LOST_CALLS: 10}),
+        (SYNCED, "durable", "wrong", {LOST_CALLS: 10}),
+        (SYNCED + DIRECTORY_SYNCED, "durable", "right", {}),
+        (IN_PLACE, "nothing", "right", {LOST_CALLS: 10}),
     ],
 )
-def test_a_power_cut_leaves_what_was_synced(
-    write: str, promise: str, verdict: str, lost: dict[str, int], tmp_path: Path
-) -> None:
-    for result in results(tmp_path, f"{write}\nPOWER_CUT = {promise!r}\n", "power_cut", "1"):
+def test_a_power_loss_leaves_what_was_synced(write, guarantee, verdict, lost, tmp_path):
+    for result in run_check(tmp_path, f"{write}\nPOWER_CUT = {guarantee!r}\n", "power_cut", "1"):
         assert result.verdict == verdict, result.headline
-        assert {word: count for word, count in result.did.items() if "take back" in word} == lost
+        assert {key: count for key, count in result.did.items() if key == LOST_CALLS} == lost
         assert bool(result.did["of them broken"]) == (write in (REPLACED, IN_PLACE))
 
 
 @needs_strace
 @pytest.mark.parametrize(
-    ("write", "promise", "verdict"),
+    ("write", "guarantee", "verdict"),
     [
-        (BY_A_COPY.format("os.fsync(copy)") + ALL_SYNCED, "durable", "right"),
-        (BY_A_COPY.format("os.sync()"), "atomic", "right"),
-        (BY_A_COPY.format("os.sync()"), "durable", "wrong"),
-        (BY_A_COPY.format("pass") + ALL_SYNCED, "atomic", "wrong"),
-        (IN_MEMORY.format("memory.flush()"), "atomic", "right"),
-        (IN_MEMORY.format("pass"), "atomic", "wrong"),
-        (NAME_OF_A_FOLDER.format(ALL_SYNCED), "durable", "right"),
-        (NAME_OF_A_FOLDER.format(""), "durable", "wrong"),
-        (FOLDER_MADE_AGAIN.format(ALL_SYNCED), "nothing", "right"),
-        (FOLDER_MADE_AGAIN.format(ALL_SYNCED), "atomic", "wrong"),
-        (WHERE_A_LINK_LEADS.format(ALL_SYNCED), "durable", "right"),
-        (WHERE_A_LINK_LEADS.format(""), "durable", "wrong"),
-        (PERMISSIONS.format(ALL_SYNCED), "durable", "right"),
-        (PERMISSIONS.format(""), "durable", "wrong"),
+        (THROUGH_A_DUPLICATE.format("os.fsync(copy)") + ALL_SYNCED, "durable", "right"),
+        (THROUGH_A_DUPLICATE.format("os.sync()"), "atomic", "right"),
+        (THROUGH_A_DUPLICATE.format("os.sync()"), "durable", "wrong"),
+        (THROUGH_A_DUPLICATE.format("pass") + ALL_SYNCED, "atomic", "wrong"),
+        (THROUGH_MMAP.format("memory.flush()"), "atomic", "right"),
+        (THROUGH_MMAP.format("pass"), "atomic", "wrong"),
+        (AS_DIRECTORY_NAME.format(ALL_SYNCED), "durable", "right"),
+        (AS_DIRECTORY_NAME.format(""), "durable", "wrong"),
+        (IN_RECREATED_DIRECTORY.format(ALL_SYNCED), "nothing", "right"),
+        (IN_RECREATED_DIRECTORY.format(ALL_SYNCED), "atomic", "wrong"),
+        (AS_LINK_TARGET.format(ALL_SYNCED), "durable", "right"),
+        (AS_LINK_TARGET.format(""), "durable", "wrong"),
+        (AS_PERMISSIONS.format(ALL_SYNCED), "durable", "right"),
+        (AS_PERMISSIONS.format(""), "durable", "wrong"),
     ],
 )
-def test_a_power_cut_is_understood_however_it_is_written(
-    write: str, promise: str, verdict: str, tmp_path: Path
-) -> None:
-    for result in results(tmp_path, f"{write}\nPOWER_CUT = {promise!r}\n", "power_cut", "1", seeds=2):
+def test_a_power_loss_is_simulated_however_the_word_is_stored(write, guarantee, verdict, tmp_path):
+    for result in run_check(tmp_path, f"{write}\nPOWER_CUT = {guarantee!r}\n", "power_cut", "1", seeds=2):
         assert result.verdict == verdict, result.headline
 
 
 @needs_strace
-def test_a_call_that_touches_no_file_is_said_to_do_so(tmp_path: Path) -> None:
-    said = results(tmp_path, WHERE_A_LINK_LEADS.format(""), part="read", seeds=1)
-    assert [result.headline for result in said] == ["read touches no file"]
+def test_a_call_that_touches_no_file_is_skipped(tmp_path):
+    results = run_check(tmp_path, AS_LINK_TARGET.format(""), part="read", seeds=1)
+    assert [result.headline for result in results] == ["read touches no file"]
 
 
-def test_nothing_is_tried_without_strace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_check_is_skipped_without_strace(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert {(result.headline, *result.did) for result in results(tmp_path, REPLACED)} == {("needs strace",)}
+    assert {(result.headline, *result.did) for result in run_check(tmp_path, REPLACED)} == {("needs strace",)}
 
 
 TWO_PAGES = """
