@@ -14,7 +14,7 @@ import pytest
 ROOT = Path(__file__).parents[3]
 PROGRAM = """
 import contextlib, os, sqlite3, subprocess, sys
-import worker
+from fencepost import worker
 
 def sh(*command):
     subprocess.run(command, check=True, capture_output=True)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.runner import Check, Runner
+from fencepost.runner import Check, Runner, Status
 from tests.techniques.disk.support import needs_strace
 
 # A check file that ends in the middle of ``write``. Each of the constants below is a way to continue it.
@@ -154,15 +154,15 @@ def run_check(directory, write, technique="syscalls", part="write", seeds=6):
 @needs_strace
 def test_a_file_that_is_replaced_passes(tmp_path):
     results = run_check(tmp_path, REPLACED)
-    assert {(result.verdict, result.headline) for result in results} == {("right", "")}
-    assert all(result.did["system calls cut"] > 5 for result in results)
+    assert {(result.status, result.message) for result in results} == {(Status.PASSED, "")}
+    assert all(result.stats.by_key()["system calls cut"] > 5 for result in results)
 
 
 @needs_strace
 def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tmp_path):
     results = run_check(tmp_path, IN_PLACE)
-    assert {result.verdict for result in results} == {"wrong"}
-    assert {"is killed" in "".join(result.program) for result in results} == {True, False}
+    assert {result.status for result in results} == {Status.FAILED}
+    assert {"is killed" in "".join(result.reproducer) for result in results} == {True, False}
 
 
 @needs_strace
@@ -170,61 +170,61 @@ def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tm
     "write", [IGNORES_ERRORS, IGNORES_RENAME_ERRORS.format(""), IGNORES_RENAME_ERRORS.format(", src_dir_fd=0")]
 )
 def test_ignoring_a_disk_error_fails(write, tmp_path):
-    assert {result.verdict for result in run_check(tmp_path, write)} == {"wrong"}
+    assert {result.status for result in run_check(tmp_path, write)} == {Status.FAILED}
 
 
 @needs_strace
 @pytest.mark.parametrize(
-    ("write", "guarantee", "verdict", "lost"),
+    ("write", "guarantee", "status", "lost"),
     [
-        (REPLACED, "atomic", "wrong", {}),  # the new name may be on the disk before what is in the file
-        (SYNCED, "atomic", "right", {LOST_CALLS: 10}),
-        (SYNCED, "durable", "wrong", {LOST_CALLS: 10}),
-        (SYNCED + DIRECTORY_SYNCED, "durable", "right", {}),
-        (IN_PLACE, "nothing", "right", {LOST_CALLS: 10}),
+        (REPLACED, "atomic", Status.FAILED, {}),  # the new name may be on the disk before what is in the file
+        (SYNCED, "atomic", Status.PASSED, {LOST_CALLS: 10}),
+        (SYNCED, "durable", Status.FAILED, {LOST_CALLS: 10}),
+        (SYNCED + DIRECTORY_SYNCED, "durable", Status.PASSED, {}),
+        (IN_PLACE, "nothing", Status.PASSED, {LOST_CALLS: 10}),
     ],
 )
-def test_a_power_loss_leaves_what_was_synced(write, guarantee, verdict, lost, tmp_path):
+def test_a_power_loss_leaves_what_was_synced(write, guarantee, status, lost, tmp_path):
     for result in run_check(tmp_path, f"{write}\nPOWER_CUT = {guarantee!r}\n", "power_cut", "1"):
-        assert result.verdict == verdict, result.headline
-        assert {key: count for key, count in result.did.items() if key == LOST_CALLS} == lost
-        assert bool(result.did["of them broken"]) == (write in (REPLACED, IN_PLACE))
+        assert result.status is status, result.message
+        assert {key: count for key, count in result.stats.by_key().items() if key == LOST_CALLS} == lost
+        assert bool(result.stats.by_key().get("of them broken")) == (write in (REPLACED, IN_PLACE))
 
 
 @needs_strace
 @pytest.mark.parametrize(
-    ("write", "guarantee", "verdict"),
+    ("write", "guarantee", "status"),
     [
-        (THROUGH_A_DUPLICATE.format("os.fsync(copy)") + ALL_SYNCED, "durable", "right"),
-        (THROUGH_A_DUPLICATE.format("os.sync()"), "atomic", "right"),
-        (THROUGH_A_DUPLICATE.format("os.sync()"), "durable", "wrong"),
-        (THROUGH_A_DUPLICATE.format("pass") + ALL_SYNCED, "atomic", "wrong"),
-        (THROUGH_MMAP.format("memory.flush()"), "atomic", "right"),
-        (THROUGH_MMAP.format("pass"), "atomic", "wrong"),
-        (AS_DIRECTORY_NAME.format(ALL_SYNCED), "durable", "right"),
-        (AS_DIRECTORY_NAME.format(""), "durable", "wrong"),
-        (IN_RECREATED_DIRECTORY.format(ALL_SYNCED), "nothing", "right"),
-        (IN_RECREATED_DIRECTORY.format(ALL_SYNCED), "atomic", "wrong"),
-        (AS_LINK_TARGET.format(ALL_SYNCED), "durable", "right"),
-        (AS_LINK_TARGET.format(""), "durable", "wrong"),
-        (AS_PERMISSIONS.format(ALL_SYNCED), "durable", "right"),
-        (AS_PERMISSIONS.format(""), "durable", "wrong"),
+        (THROUGH_A_DUPLICATE.format("os.fsync(copy)") + ALL_SYNCED, "durable", Status.PASSED),
+        (THROUGH_A_DUPLICATE.format("os.sync()"), "atomic", Status.PASSED),
+        (THROUGH_A_DUPLICATE.format("os.sync()"), "durable", Status.FAILED),
+        (THROUGH_A_DUPLICATE.format("pass") + ALL_SYNCED, "atomic", Status.FAILED),
+        (THROUGH_MMAP.format("memory.flush()"), "atomic", Status.PASSED),
+        (THROUGH_MMAP.format("pass"), "atomic", Status.FAILED),
+        (AS_DIRECTORY_NAME.format(ALL_SYNCED), "durable", Status.PASSED),
+        (AS_DIRECTORY_NAME.format(""), "durable", Status.FAILED),
+        (IN_RECREATED_DIRECTORY.format(ALL_SYNCED), "nothing", Status.PASSED),
+        (IN_RECREATED_DIRECTORY.format(ALL_SYNCED), "atomic", Status.FAILED),
+        (AS_LINK_TARGET.format(ALL_SYNCED), "durable", Status.PASSED),
+        (AS_LINK_TARGET.format(""), "durable", Status.FAILED),
+        (AS_PERMISSIONS.format(ALL_SYNCED), "durable", Status.PASSED),
+        (AS_PERMISSIONS.format(""), "durable", Status.FAILED),
     ],
 )
-def test_a_power_loss_is_simulated_however_the_word_is_stored(write, guarantee, verdict, tmp_path):
+def test_a_power_loss_is_simulated_however_the_word_is_stored(write, guarantee, status, tmp_path):
     for result in run_check(tmp_path, f"{write}\nPOWER_CUT = {guarantee!r}\n", "power_cut", "1", seeds=2):
-        assert result.verdict == verdict, result.headline
+        assert result.status is status, result.message
 
 
 @needs_strace
 def test_a_call_that_touches_no_file_is_skipped(tmp_path):
     results = run_check(tmp_path, AS_LINK_TARGET.format(""), part="read", seeds=1)
-    assert [result.headline for result in results] == ["read touches no file"]
+    assert [result.message for result in results] == ["read touches no file"]
 
 
 def test_the_check_is_skipped_without_strace(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert {(result.headline, *result.did) for result in run_check(tmp_path, REPLACED)} == {("needs strace",)}
+    assert {(result.message, *result.stats.by_key()) for result in run_check(tmp_path, REPLACED)} == {("needs strace",)}
 
 
 TWO_PAGES = """
@@ -250,23 +250,23 @@ def put(path, value=(1, 2)):
 
 @needs_strace
 @pytest.mark.parametrize(
-    ("write", "verdict"),
+    ("write", "status"),
     [
-        ("memory[4096] = value; memory.flush(0, 4096)", "wrong"),
-        ("memory[4096] = value; memory.flush(4096, 1)", "right"),
-        ("memory[4096] = value; mmap.mmap(plain, 4096, offset=4096).flush()", "right"),
-        ("memory[4096] = value; mmap.mmap(plain, 4096).flush()", "wrong"),
-        ("os.pwrite(plain, data, 4096); os.pwrite(synced, b'x', 0)", "wrong"),
-        ("os.pwrite(plain, data, 4096); os.write(synced, b'x')", "wrong"),
-        ("os.pwrite(plain, data, 4096); os.pwritev(plain, [b'x'], 0, os.RWF_DSYNC)", "wrong"),
-        ("os.pwrite(synced, data, 4096)", "right"),
-        ("os.lseek(synced, 4096, 0); os.writev(synced, [data])", "right"),
-        ("os.pwritev(plain, [data], 4096, os.RWF_DSYNC)", "right"),
+        ("memory[4096] = value; memory.flush(0, 4096)", Status.FAILED),
+        ("memory[4096] = value; memory.flush(4096, 1)", Status.PASSED),
+        ("memory[4096] = value; mmap.mmap(plain, 4096, offset=4096).flush()", Status.PASSED),
+        ("memory[4096] = value; mmap.mmap(plain, 4096).flush()", Status.FAILED),
+        ("os.pwrite(plain, data, 4096); os.pwrite(synced, b'x', 0)", Status.FAILED),
+        ("os.pwrite(plain, data, 4096); os.write(synced, b'x')", Status.FAILED),
+        ("os.pwrite(plain, data, 4096); os.pwritev(plain, [b'x'], 0, os.RWF_DSYNC)", Status.FAILED),
+        ("os.pwrite(synced, data, 4096)", Status.PASSED),
+        ("os.lseek(synced, 4096, 0); os.writev(synced, [data])", Status.PASSED),
+        ("os.pwritev(plain, [data], 4096, os.RWF_DSYNC)", Status.PASSED),
     ],
 )
-def test_a_ranged_sync_covers_only_its_pages(write, verdict, tmp_path):
+def test_a_ranged_sync_covers_only_its_pages(write, status, tmp_path):
     (tmp_path / "pages.py").write_text(TWO_PAGES.format(write))
     with Runner(tmp_path / "pages.py") as runner:
         result = runner.run(Check("power_cut", "1", effort=0.1))
-    assert result.verdict == verdict, result.headline
-    assert result.did["disks after a power cut"]
+    assert result.status is status, result.message
+    assert result.stats.by_key()["disks after a power cut"]
