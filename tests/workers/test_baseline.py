@@ -45,8 +45,8 @@ def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_pat
     creates_table = 'connect().execute("CREATE TABLE created_by_the_import (id)")\n'
     with runner_for(tmp_path, SQLITE_QUEUE + creates_table + MARKING_WORKER) as runner:
         result = runner.run(Check("killed", "the start of job a #1"))
-    assert result.headline == "job 'a' is never done"
-    assert result.program[-1] == "# done: a 0 x, b 1 x"
+    assert result.message == "job 'a' is never done"
+    assert result.reproducer[-1] == "# done: a 0 x, b 1 x"
 
 
 @pytest.mark.parametrize(

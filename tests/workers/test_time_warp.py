@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import pytest
 
-from fencepost.runner import Check
+from fencepost.runner import Check, Status
 from fencepost.workers.time_warp import FAST_POLL_S, TimeWarp
 from fencepost.workers.warped_waits import follow_time_warp
 from tests.workers.check_files import REDIS_QUEUE, runner_for
@@ -175,25 +175,27 @@ def test_the_patches_are_undone_at_the_end_of_the_context(tmp_path):
 @pytest.mark.parametrize(
     ("pause", "status"),
     [
-        pytest.param("for _ in range(600): time.sleep(0.01)", "right", id="counted sleeps"),
+        pytest.param("for _ in range(600): time.sleep(0.01)", Status.PASSED, id="counted sleeps"),
         pytest.param(
             "until = time.time() + 6\n        while time.time() < until: time.sleep(0.05)",
-            "right",
+            Status.PASSED,
             id="time of day",
         ),
-        pytest.param("for _ in range(2): queue.blpop('nothing', timeout=3)", "right", id="long server timers"),
-        pytest.param("for _ in range(55): queue.blpop('nothing', timeout=0.1)", "right", id="short server timers"),
-        pytest.param("select.select([], [], [], 6)", "right", id="not warped"),
+        pytest.param("for _ in range(2): queue.blpop('nothing', timeout=3)", Status.PASSED, id="long server timers"),
+        pytest.param(
+            "for _ in range(55): queue.blpop('nothing', timeout=0.1)", Status.PASSED, id="short server timers"
+        ),
+        pytest.param("select.select([], [], [], 6)", Status.PASSED, id="not warped"),
         pytest.param(
             "while time.monotonic() < time.clock_gettime(time.CLOCK_MONOTONIC) + 1: time.sleep(0.1)",
-            "right",
+            Status.PASSED,
             id="only after a jump",
         ),
-        pytest.param("time.sleep(600)", "wrong", id="too late"),
+        pytest.param("time.sleep(600)", Status.FAILED, id="too late"),
     ],
 )
 def test_a_worker_may_take_a_few_seconds_to_recover_a_job(pause, status, tmp_path):
     with runner_for(tmp_path, REDIS_QUEUE + RECOVERING_WORKER.format(pause=pause)) as runner:
         result = runner.run(Check("stopped", "the start of job a #1"))
-    assert result.verdict == status, result
-    assert result.did == {"workers disturbed": 1}
+    assert result.status is status, result
+    assert result.stats.by_key() == {"workers disturbed": 1}

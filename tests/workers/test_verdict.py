@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.runner import Runner
+from fencepost.runner import Runner, Status
 from tests.workers.check_files import (
     IGNORE_SIGTERM,
     LEASING_WORKER,
@@ -127,18 +127,18 @@ async def worker():  # after an error it does the job again, although the first 
 )
 def test_a_faulty_worker_fails(worker, messages, tmp_path):
     with runner_for(tmp_path, SQLITE_QUEUE + worker) as runner:
-        checks = {f"{check.technique}[{check.part}]": check for check in runner.checks}
+        checks = {check.name: check for check in runner.checks}
         for name, message in messages.items():
             result = runner.run(checks[name])
-            assert result.verdict == "wrong", (name, result)
-            assert message in result.headline, name
-            assert "worker()" in "".join(result.program)
+            assert result.status is Status.FAILED, (name, result)
+            assert message in result.message, name
+            assert "worker()" in "".join(result.reproducer)
 
 
 def test_a_popped_job_is_lost_with_the_result_of_the_command(tmp_path):
     with runner_for(tmp_path, REDIS_QUEUE + POPPING_WORKER) as runner:
         check = next(check for check in runner.checks if check.technique == "unanswered")
-        assert runner.run(check).headline == "job 'a' is never done"
+        assert runner.run(check).message == "job 'a' is never done"
 
 
 def test_a_job_that_a_running_worker_has_forgotten_is_delayed(tmp_path):
@@ -152,7 +152,7 @@ def test_a_lost_result_raises_the_error_of_the_driver(driver, error, tmp_path):
     with runner_for(tmp_path, RETRYING_POSTGRES_WORKER.format(driver=driver, error=error)) as runner:
         checks = [check for check in runner.checks if check.technique == "unanswered"]
         assert [check.part for check in checks] == ["DELETE FROM jobs WHERE #1", "DELETE FROM jobs WHERE #2"]
-        assert runner.run(checks[1]).headline == "job 'b' is done 2 times"
+        assert runner.run(checks[1]).message == "job 'b' is done 2 times"
 
 
 def test_a_leftover_is_a_warning_that_is_shown_once(tmp_path):
@@ -181,8 +181,8 @@ def test_the_shipped_loop_passes():
         checks = [check for check in runner.checks if check.technique == "together" or "COMMIT" in check.part]
         results = [runner.run(check) for check in checks]
     assert {check.technique for check in checks} == {"killed", "stopped", "held_up", "together"}
-    assert {(result.verdict, result.headline) for result in results} == {("right", "")}
-    assert all(sum(result.did.values()) for result in results)
+    assert {(result.status, result.message) for result in results} == {(Status.PASSED, "")}
+    assert all(result.stats.tried_anything for result in results)
 
 
 def test_chaos_stops_the_shipped_loop(tmp_path):

@@ -84,7 +84,7 @@ class Deployment:
     ) -> None:
         self.launcher = launcher
         self.clock = clock or DeploymentClock(launcher.directory)
-        self.board = Board.open(launcher.directory)
+        self.board = self.clock.board
         self.times_done: Counter[str] = Counter()  # by job
         self.successor_delays_s: list[float] = []  # how far the clock was moved before each worker after the first
         self._settle_s = settle_s
