@@ -13,6 +13,28 @@ from tests.workers.check_files import (
     runner_for,
 )
 
+LATE_ASYNCPG_WORKER = """
+from fencepost import did
+
+STORAGE = "postgresql"
+
+async def run(sql):
+    import asyncpg
+    con = await asyncpg.connect()
+    return await con.fetchval(sql)
+
+async def make():
+    await run("CREATE TABLE jobs (name text)")
+
+async def put(job):
+    await run(f"INSERT INTO jobs VALUES ('{job}')")
+
+async def worker():
+    while job := await run("SELECT name FROM jobs"):
+        did(job)
+        await run(f"DELETE FROM jobs WHERE name = '{job}'")
+"""
+
 
 def test_the_first_checks_are_those_where_a_job_has_just_been_taken(tmp_path):
     worker = marking_worker("""con.execute("INSERT INTO jobs (status) VALUES ('a worker')")""")
@@ -39,6 +61,11 @@ def test_a_driver_that_is_not_intercepted_is_reported_as_skipped(tmp_path):
     queue = SQLITE_QUEUE.replace("sqlite3.connect", "__import__('_sqlite3').connect")
     outcome = run_fencepost(tmp_path, queue + LEASING_WORKER, "gate", "mine.py", "-k", "storage")
     assert "no statement is seen" in outcome.output
+
+
+def test_a_driver_that_is_imported_only_by_the_running_worker_is_intercepted(tmp_path):
+    with runner_for(tmp_path, LATE_ASYNCPG_WORKER) as runner:
+        assert "DELETE FROM jobs WHERE #1" in {check.part for check in runner.checks}
 
 
 def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_path):

@@ -20,7 +20,7 @@ from fencepost.program.effects import stub_effects
 from fencepost.program.inside import abort_worker, did
 from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE, Board
 
-DriverFailpoints = Callable[[Board], AbstractContextManager[None]]
+DriverFailpoints = Callable[[Board], AbstractContextManager[object]]
 """Patches a driver so that a failpoint follows each of its statements."""
 
 

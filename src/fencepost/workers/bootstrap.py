@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -86,10 +87,7 @@ def _sqlite_follows_clock() -> Iterator[None]:
 def _once_imported(driver: str) -> DriverFailpoints:
     """Return the failpoints of a driver in a form that does not import it."""
 
-    @contextlib.contextmanager
-    def failpoints(board: Board) -> Iterator[None]:
-        with contextlib.ExitStack() as stack:
-            when_imported(driver, lambda _module: stack.enter_context(DRIVERS[driver](board)))
-            yield
+    def failpoints(board: Board) -> AbstractContextManager[object]:
+        return when_imported(driver, lambda _module: DRIVERS[driver](board))
 
     return failpoints
