@@ -2,13 +2,16 @@
 
 ``shipped`` is worker_postgres.py. ``held`` and ``marked`` are the loops that people copy. ``held`` does each job
 within a transaction: if the worker dies, it is free again. ``marked`` marks it as running: then nobody takes it back.
-In the second half, a million jobs that are done stand before the others.
+In the second half, a million jobs that are done precede the others.
+
+It starts a temporary server, unless FENCEPOST_DATABASE has the URL of one.
 """
 
 import argparse
 import asyncio
 import importlib
 import logging
+import os
 import time
 from collections.abc import Callable, Generator
 from concurrent.futures import ProcessPoolExecutor
@@ -16,16 +19,23 @@ from dataclasses import replace
 from multiprocessing import get_context
 from statistics import median
 from threading import Barrier
-from typing import Any, LiteralString
+from typing import Any, LiteralString, NamedTuple
 
 import psycopg
 
 from fencepost import worker_postgres
-from fencepost.storage import postgres_server
+from fencepost.guard.addresses import ServerKind, parse_option
+from fencepost.storage.postgres.external_server import ExternalPostgresServer
+from fencepost.storage.postgres.own_server import OwnPostgresServer
+from fencepost.storage.postgres.server import PostgresServer
+from fencepost.storage.resources import Resources
 
 procrastinate: Any = importlib.import_module("procrastinate")
 logging.getLogger("procrastinate").setLevel(logging.ERROR)  # it warns of an App in the file that is run
-READY, DONE, TURNS = 200_000, 1_000_000, 3
+READY = 200_000  # more jobs than the workers can do
+DONE = 1_000_000
+ROUNDS = 3  # the systems take turns, so that a slow moment of the machine does not hit just one
+WORKER_COUNTS = (1, 4, 16)
 
 FILL = """INSERT INTO jobs (id, qty, status, attempts, max_attempts, token, available_at, deadline)
 SELECT n, 1, CASE WHEN n <= %s THEN 'done' ELSE 'pending' END, 0, 3, 0, 0, 2000000 FROM generate_series(1, %s) AS n"""
@@ -92,13 +102,22 @@ def do_procrastinate(url: str) -> Generator[None]:
             yield
 
 
-SYSTEMS: dict[str, tuple[Callable[[str], None], LiteralString, Callable[[str], Generator[None]]]] = {
-    "held": (make_copied, FILL_COPIED, do_held),
-    "marked": (make_copied, FILL_COPIED, do_marked),
-    "shipped": (lambda url: worker_postgres.open_queue(url).close(), FILL, do_shipped),
-    "procrastinate": (make_procrastinate, FILL_PROCRASTINATE, do_procrastinate),
+class System(NamedTuple):
+    """A queue to measure."""
+
+    create_tables: Callable[[str], None]
+    fill: LiteralString
+    """Inserts jobs. The parameters are how many are done, and how many there are in all."""
+    do_jobs: Callable[[str], Generator[None]]
+    """Yields after each job."""
+
+
+SYSTEMS = {
+    "held": System(make_copied, FILL_COPIED, do_held),
+    "marked": System(make_copied, FILL_COPIED, do_marked),
+    "shipped": System(lambda url: worker_postgres.open_queue(url).close(), FILL, do_shipped),
+    "procrastinate": System(make_procrastinate, FILL_PROCRASTINATE, do_procrastinate),
 }
-"""How each makes its tables, how they are filled, and a worker that does a job at each step."""
 
 
 def main() -> None:
@@ -106,32 +125,47 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=3, metavar="S", help="how long each; 3 if not given")
     options = parser.parse_args()
     print(f"{'workers':>7} {'done before':>12}" + "".join(f"{name:>20}" for name in SYSTEMS))
-    for done in (0, DONE):
-        urls = {name: prepare(name, done) for name in SYSTEMS}
-        for workers in (1, 4, 16):
-            turns = [[rate(*each, workers, options.seconds / TURNS) for each in urls.items()] for _ in range(TURNS)]
-            first, *others = map(median, zip(*turns, strict=True))
-            cells = [f"{first:.0f}", *(f"{each:.0f} ({each / first:.2f})" for each in others)]
-            print(f"{workers:>7} {done:>12,}" + "".join(f"{cell:>20}" for cell in cells), flush=True)
+    with Resources() as resources:
+        server = choose_server(resources)
+        for done in (0, DONE):
+            urls = {name: prepare(server, name, done) for name in SYSTEMS}
+            for workers in WORKER_COUNTS:
+                first, *others = median_rates(urls, workers, options.seconds)
+                cells = [f"{first:.0f}", *(f"{other:.0f} ({other / first:.2f})" for other in others)]
+                print(f"{workers:>7} {done:>12,}" + "".join(f"{cell:>20}" for cell in cells), flush=True)
 
 
-def prepare(name: str, done: int) -> str:
-    """The URL of a new database, with jobs that are done and others that are ready."""
-    database = f"fencepost_bench_{name}"  # the server may be somebody's own, with databases of the shorter names
-    with postgres_server.connected() as con:
+def choose_server(resources: Resources) -> PostgresServer:
+    if url := os.environ.get("FENCEPOST_DATABASE"):
+        return ExternalPostgresServer(parse_option("FENCEPOST_DATABASE", url, ServerKind.POSTGRES))
+    return OwnPostgresServer(resources)
+
+
+def prepare(server: PostgresServer, name: str, done: int) -> str:
+    """Create a database with jobs that are done and others that are ready, and return its URL."""
+    database = f"fencepost_bench_{name}"  # the user's server may have databases with the shorter names
+    with server.connect() as con:
         con.execute(f"DROP DATABASE IF EXISTS {database} WITH (FORCE)")
         con.execute(f"CREATE DATABASE {database}")
-    url = replace(postgres_server.address(), database=database).text
-    make, fill, _ = SYSTEMS[name]
-    make(url)
+    url = replace(server.url, database=database).text
+    SYSTEMS[name].create_tables(url)
     with psycopg.connect(url, autocommit=True) as con:
-        con.execute(fill, (done, done + READY))
+        con.execute(SYSTEMS[name].fill, (done, done + READY))
         con.execute("VACUUM ANALYZE")
     return url
 
 
+def median_rates(urls: dict[str, str], workers: int, seconds: float) -> list[float]:
+    """Measure each system for so many seconds in all, and return its jobs per second."""
+    rates: dict[str, list[float]] = {name: [] for name in urls}
+    for _ in range(ROUNDS):
+        for name, url in urls.items():
+            rates[name].append(rate(name, url, workers, seconds / ROUNDS))
+    return [median(rates[name]) for name in urls]
+
+
 def rate(name: str, url: str, workers: int, seconds: float) -> float:
-    """Jobs a second."""
+    """Return how many jobs a second these workers do together."""
     context = get_context("spawn")
     with context.Manager() as manager, ProcessPoolExecutor(workers, context) as pool:
         all_ready = manager.Barrier(workers)
@@ -140,14 +174,14 @@ def rate(name: str, url: str, workers: int, seconds: float) -> float:
 
 
 def work(name: str, url: str, all_ready: Barrier, seconds: float) -> int:
-    """In a process: do jobs for so long; how many."""
-    *_, jobs = SYSTEMS[name]
-    each, count = jobs(url), 0
-    next(each)
+    """Do jobs for so many seconds, and return how many."""
+    jobs = SYSTEMS[name].do_jobs(url)
+    next(jobs)  # connects and warms up
+    count = 0
     all_ready.wait()
     end = time.monotonic() + seconds
     while time.monotonic() < end:
-        next(each)
+        next(jobs)
         count += 1
     return count
 

@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from tests.cli.helpers import COMMAND, environment, gate, result_file, run, written
-from tests.storage.test_redis_given import LIST
+from tests.storage.redis.test_external_server import LIST
 from tests.target.test_loader import RACY
 
 HOSTILE = "r\xf6d \x1b[31m\n```\n# A heading\n::error::a command ##[error]another"

@@ -229,6 +229,7 @@ class Redis:
             server = self._start_server(directory.parent / "server")
         else:
             server = BorrowedDatabase(self._external_server)
+            self._resources.callback(server.admin.close)
         self._acquired = server
         self._clock_sync = ClockSync(server.url, self._instruments.clock, server.clock)
         self._interceptor.server = WatchedServer(server.url.endpoint, server.confine, self._clock_sync.sync)

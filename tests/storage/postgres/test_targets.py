@@ -1,13 +1,10 @@
-"""Small systems that keep their state in PostgreSQL: the right ones are called right, and the wrong ones wrong."""
-
-from __future__ import annotations
+"""Small targets on PostgreSQL: the correct ones pass, and the faulty ones fail."""
 
 from importlib.util import find_spec
-from pathlib import Path
 
 import pytest
 
-from fencepost.runner import Check, Result, Runner
+from fencepost.runner import Check, Runner, Status
 
 QUEUE = """
 from datetime import UTC, datetime, timedelta
@@ -46,7 +43,7 @@ def nack(q, ticket):
     free = "UPDATE jobs SET free_at = now(), token = token + 1 WHERE id = %s AND token = %s"
     return q.execute(free, ticket).rowcount == 1
 """
-WAIT = """
+AGES_ITS_ROWS = """
 def wait(url, seconds):
     with psycopg.connect(url) as con:
         con.execute("UPDATE jobs SET free_at = free_at - %s", [timedelta(seconds=seconds)])
@@ -95,7 +92,8 @@ def add(url):
         con.execute('INSERT INTO "my own".adds DEFAULT VALUES')
         return con.execute('SELECT count(*) FROM "my own".adds').fetchone()[0]
 """
-"""It opens a connection for each call."""
+"""Opens a connection for each call. The next three are appended to it."""
+
 LISTENS = """
 
 _add = add
@@ -105,7 +103,7 @@ def add(url):
         assert not [*con.notifies(timeout=0.01)]
     return _add(url)
 """
-SHARED = """
+KEEPS_CONNECTION = """
 
 _open = open
 
@@ -120,8 +118,8 @@ def close(con):
 def add(con):
     return con.execute('INSERT INTO "my own".adds DEFAULT VALUES RETURNING id').fetchone()[0]
 """
-"""It keeps its connection."""
-MAKER = """
+
+CREATES_OBJECTS = """
 
 def add(url):
     with psycopg.connect(url) as con:
@@ -143,7 +141,6 @@ def observe(url):
         (found,) = con.execute("SELECT latest(), (TABLE shown), (TABLE kept)").fetchall()
         return found[0] if len({*found}) == 1 else found
 """
-"""It makes schemas, types, tables, functions and views with each call."""
 
 WORKER = """
 import os
@@ -166,66 +163,7 @@ def worker():
             con.execute("DELETE FROM jobs WHERE id = %s", [number])
 """
 
-
-def judged(text: str, folder: Path, technique: str, part: str) -> Result:
-    """The result of this check of the system."""
-    (folder / "system.py").write_text(text)
-    with Runner(folder / "system.py") as runner:
-        return runner.run(Check(technique, part, seed=1))
-
-
-@pytest.mark.skipif(not find_spec("libfaketime"), reason="libfaketime is for x86-64 and Linux")
-@pytest.mark.parametrize(
-    ("old", "new", "verdict"),
-    [
-        ("now()", "now()", "right"),
-        ("now()", "CURRENT_TIMESTAMP", "right"),
-        ('(text) VALUES (%s)", [', '(free_at, text) VALUES (%s, %s)", [datetime.now(UTC), ', "right"),
-        ("    row = ", "    q.execute('SELECT pg_sleep(0.01)')\n    row = ", "right"),  # it must end
-        ("MINUTE =", WAIT + "MINUTE =", "right"),  # it makes its rows older, and the server's clock goes on as it likes
-        ("minutes=1", "seconds=58", "wrong"),
-        ("minutes=1", "seconds=62", "wrong"),
-    ],
-)
-def test_the_time_of_the_server_goes_with_pythons(old: str, new: str, verdict: str, tmp_path: Path) -> None:
-    assert old in QUEUE
-    assert judged(QUEUE.replace(old, new), tmp_path, "replay", "1-of-1").verdict == verdict
-
-
-def test_all_that_a_system_makes_is_brought_back(tmp_path: Path) -> None:
-    result = judged(COUNTER + MAKER, tmp_path, "replay", "1-of-1")
-    assert (result.verdict, result.headline) == ("right", "")
-    assert result.did["steps"] == result.did["of"] == 3
-
-
-@pytest.mark.parametrize(("options", "verdict"), [("", "right"), ("-csynchronous_commit=off", "wrong")])
-def test_each_call_may_open_a_connection(options: str, verdict: str, tmp_path: Path) -> None:
-    text = COUNTER.replace('OPTIONS = ""', f"OPTIONS = {options!r}")
-    assert judged(text, tmp_path, "server", "add").verdict == verdict
-
-
-def test_a_worker_may_make_tables_before_and_after_it_is_started(tmp_path: Path) -> None:
-    """So the tables are not the same when the next check begins, which must not use the connection of the last one."""
-    (tmp_path / "system.py").write_text(WORKER)
-    with Runner(tmp_path / "system.py") as runner:
-        checks = [check for check in runner.checks if check.technique == "killed"][:2]
-        assert [runner.run(check).verdict for check in checks] == ["right", "right"]
-
-
-def test_a_call_may_listen_for_some_time(tmp_path: Path) -> None:
-    result = judged(COUNTER + LISTENS, tmp_path, "replay", "1-of-1")
-    assert (result.verdict, result.headline) == ("right", "")
-
-
-def test_a_copy_that_takes_the_answers_of_the_other_is_found(tmp_path: Path) -> None:
-    """Both ask on one connection at the same time; one of them may wait for ever."""
-    (tmp_path / "system.py").write_text(COUNTER.replace("OPTIONS", "FORKS = True\nOPTIONS", 1) + SHARED)
-    with Runner(tmp_path / "system.py") as runner:
-        found = (runner.run(Check("forks", "at the same time", seed, patience_s=2)) for seed in range(5))
-        assert any(result.verdict == "wrong" for result in found)
-
-
-SLOW_CLOCK = """
+SLEEPS_IN_SQL = """
 import psycopg, time
 from fencepost import Call, Model
 
@@ -241,8 +179,77 @@ def hour(q): return q.execute("SELECT pg_sleep(0.01)") and time.gmtime().tm_hour
 """
 
 
-def test_the_clock_goes_back_also_if_the_last_statement_had_to_wait(tmp_path: Path) -> None:
-    (tmp_path / "mine.py").write_text(SLOW_CLOCK)
-    with Runner(tmp_path / "mine.py") as runner:
-        result = runner.run(Check("replay", "1-of-1"))
-    assert (result.verdict, result.headline, result.did.get("steps")) == ("right", "", 1)
+def runner_for(directory, source):
+    file = directory / "target.py"
+    file.write_text(source)
+    return Runner(file)
+
+
+def run_check(directory, source, technique, part, seed=1):
+    with runner_for(directory, source) as runner:
+        return runner.run(Check(technique, part, seed=seed))
+
+
+@pytest.mark.skipif(not find_spec("libfaketime"), reason="libfaketime exists only for Linux on x86-64")
+@pytest.mark.parametrize(
+    ("old", "new", "status"),
+    [
+        pytest.param("now()", "now()", Status.PASSED, id="now"),
+        pytest.param("now()", "CURRENT_TIMESTAMP", Status.PASSED, id="current_timestamp"),
+        pytest.param(
+            '(text) VALUES (%s)", [',
+            '(free_at, text) VALUES (%s, %s)", [datetime.now(UTC), ',
+            Status.PASSED,
+            id="time from Python",
+        ),
+        pytest.param(
+            "    row = ", "    q.execute('SELECT pg_sleep(0.01)')\n    row = ", Status.PASSED, id="pg_sleep ends"
+        ),
+        pytest.param("MINUTE =", AGES_ITS_ROWS + "MINUTE =", Status.PASSED, id="own wait function"),
+        pytest.param("minutes=1", "seconds=58", Status.FAILED, id="lease too short"),
+        pytest.param("minutes=1", "seconds=62", Status.FAILED, id="lease too long"),
+    ],
+)
+def test_the_servers_clock_follows_pythons(old, new, status, tmp_path):
+    assert old in QUEUE
+    assert run_check(tmp_path, QUEUE.replace(old, new), "replay", "1-of-1").status is status
+
+
+def test_the_clock_is_restored_even_if_the_last_statement_had_to_wait(tmp_path):
+    result = run_check(tmp_path, SLEEPS_IN_SQL, "replay", "1-of-1", seed=0)
+    assert result.status is Status.PASSED, result.message
+    assert result.stats.by_key()["steps"] == 1
+
+
+def test_schemas_types_functions_and_views_are_restored(tmp_path):
+    result = run_check(tmp_path, COUNTER + CREATES_OBJECTS, "replay", "1-of-1")
+    assert result.status is Status.PASSED, result.message
+    assert result.stats.by_key()["steps"] == 3
+    assert result.stats.by_key()["of"] == 3
+
+
+@pytest.mark.parametrize(("options", "status"), [("", Status.PASSED), ("-csynchronous_commit=off", Status.FAILED)])
+def test_each_call_may_open_a_connection(options, status, tmp_path):
+    source = COUNTER.replace('OPTIONS = ""', f"OPTIONS = {options!r}")
+    assert run_check(tmp_path, source, "server", "add").status is status
+
+
+def test_a_call_may_listen_with_a_timeout(tmp_path):
+    result = run_check(tmp_path, COUNTER + LISTENS, "replay", "1-of-1")
+    assert result.status is Status.PASSED, result.message
+
+
+def test_a_worker_may_create_tables_before_and_after_it_starts(tmp_path):
+    """The second check then begins with another schema, and must not use the connection of the first."""
+    with runner_for(tmp_path, WORKER) as runner:
+        first, second, *_ = [check for check in runner.checks if check.technique == "killed"]
+        assert runner.run(first).status.found_nothing
+        assert runner.run(second).status.found_nothing
+
+
+def test_a_fork_that_takes_the_results_of_its_parent_is_found(tmp_path):
+    """Both use one connection at the same time, and one of them may wait forever."""
+    source = COUNTER.replace("OPTIONS", "FORKS = True\nOPTIONS", 1) + KEEPS_CONNECTION
+    with runner_for(tmp_path, source) as runner:
+        results = (runner.run(Check("forks", "at the same time", seed, patience_s=2)) for seed in range(5))
+        assert any(result.status is Status.FAILED for result in results)

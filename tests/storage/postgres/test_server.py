@@ -1,0 +1,53 @@
+"""Fencepost's own use of a PostgreSQL server."""
+
+import contextlib
+import select
+
+import psutil
+import psycopg
+import pytest
+
+from fencepost.drivers.postgres import Session
+from fencepost.errors import ConfigError
+from fencepost.runner import Check, Runner, RunSettings, Status
+from fencepost.storage.postgres.databases import Databases
+
+COUNTER = """
+import psycopg
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute("CREATE TABLE IF NOT EXISTS adds ()")
+    return con
+def add(con): con.execute("INSERT INTO adds DEFAULT VALUES")
+def count(con): return con.execute("SELECT count(*) FROM adds").fetchone()[0]
+"""
+
+
+def test_the_users_server_is_never_crashed(server, url, tmp_path):
+    (tmp_path / "mine.py").write_text(COUNTER)
+    settings = RunSettings(database=server.url.text)
+    with contextlib.closing(psycopg.connect(url)) as bystander, Runner(tmp_path / "mine.py", settings) as runner:
+        result = runner.run(Check("server", "add", seed=1))
+        assert result.status is Status.PASSED
+        assert result.stats.by_key()["broken calls"] > 0
+        bystander.execute("SELECT 1")  # killing any backend would have ended this session
+
+
+def test_a_connection_that_leads_to_another_database_is_not_used(server, url):
+    """A pooler may map every name to one database."""
+    with (
+        psycopg.connect(url) as connection,
+        pytest.raises(ConfigError, match="refusing to change database fencepost_test"),
+    ):
+        Databases(server).require_ours(connection, f"{server.run_name}_check")
+
+
+def test_a_backend_that_has_sent_its_result_is_not_blocked(url):
+    """Otherwise the server's clock would run, and a lease would expire too early."""
+    with contextlib.closing(psycopg.connect(url)) as connection:
+        backend = psutil.Process(connection.info.backend_pid)
+        connection.pgconn.send_query(b"SELECT 1")
+        select.select([connection], [], [])
+        while backend.status() != psutil.STATUS_SLEEPING:
+            pass
+        assert not Session(connection, backend.pid).is_blocked()

@@ -1,0 +1,80 @@
+"""The Redis server that Fencepost starts, its clock, and Fencepost's own connection to it."""
+
+from pathlib import Path
+
+import pytest
+import redis
+
+from fencepost.drivers.clock import START, VirtualClock
+from fencepost.drivers.instruments import Instruments
+from fencepost.errors import ConfigError
+from fencepost.storage import server_process
+from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.redis import Redis
+from fencepost.storage.redis.connection import RedisError
+from fencepost.storage.redis.own_server import OwnRedisServer
+
+
+def test_acknowledged_writes_survive_a_kill(server):
+    server.admin.pipeline(*(["RPUSH", "a", number] for number in range(1000)))
+    server.restart()
+    assert server.admin.execute("LLEN", "a") == 1000
+
+
+def test_an_error_reply_is_raised_and_leaves_the_connection_usable(server):
+    server.admin.execute("SET", "a", "b")
+    with pytest.raises(RedisError, match="WRONGTYPE"):
+        server.admin.execute("LLEN", "a")
+    assert server.admin.pipeline(["GET", "a"], ["GET", "b"]) == [b"b", None]
+
+
+def test_another_port_is_tried_if_the_first_is_taken(server, tmp_path, resources, monkeypatch):
+    free_port = server_process._free_port
+    taken = [server.url.port]
+    monkeypatch.setattr(server_process, "_free_port", lambda: taken.pop() if taken else free_port())
+    second = OwnRedisServer(tmp_path / "second", resources)
+    assert not taken
+    assert second.url.port != server.url.port
+
+
+def test_a_killed_server_leaves_no_files_of_libfaketime(tmp_path, resources):
+    faketime = Faketime(provide_libfaketime(resources), tmp_path, VirtualClock())
+    server = OwnRedisServer(tmp_path, resources, faketime)
+    server.process.stop()
+    assert server.clock is not None
+    assert list(Path("/dev/shm").glob(f"*faketime_*_{server.process.pid}")) == []  # noqa: S108 - libfaketime's choice
+
+
+def start_storage(instruments, resources, directory):
+    """Return an empty storage and an intercepted client of it, with Python's clock frozen."""
+    storage = Redis(instruments, resources, None)
+    for interceptor in storage.interceptors():
+        resources.enter_context(interceptor.installed())
+    resources.enter_context(instruments.clock.frozen())
+    storage.restore(directory, None)
+    return storage, resources.enter_context(redis.Redis.from_url(storage.address(directory)))
+
+
+def test_an_expired_key_is_back_after_restoring_an_earlier_time(tmp_path, resources):
+    instruments = Instruments()
+    directory = tmp_path / "storage"
+    storage, client = start_storage(instruments, resources, directory)
+    client.set("book", "ann", ex=60)
+    snapshot = storage.snapshot(directory)
+
+    instruments.clock.advance(100)
+    assert client.exists("book") == 0
+
+    instruments.clock.move_to(START)
+    storage.restore(directory, snapshot)
+    assert client.exists("book") == 1
+
+
+def test_without_libfaketime_an_expiring_key_cannot_be_checked(tmp_path, resources, monkeypatch):
+    monkeypatch.setattr("fencepost.storage.redis.storage.provide_libfaketime", lambda _resources: None)
+    instruments = Instruments()
+    _, client = start_storage(instruments, resources, tmp_path / "storage")
+    client.set("book", "ann", ex=60)
+    instruments.clock.advance(100)
+    with pytest.raises(ConfigError, match="the clock of this server cannot be set"):
+        client.exists("book")
