@@ -1,14 +1,25 @@
-"""Keeps the code under test within the database that Fencepost has borrowed on the user's server."""
+"""Keeps the code under test within the database that Fencepost has borrowed on the user's server.
 
+This guards against mistakes. ``docs/safety.md`` lists what it cannot see.
+"""
+
+import re
 import socket
 import weakref
+from itertools import pairwise
 from typing import NoReturn
 
 from fencepost.guard.addresses import ServerURL
+from fencepost.guard.callers import calling_line
 from fencepost.guard.rules import guard
 from fencepost.program.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
 
 SERVER_WIDE_COMMANDS = (b"FLUSHALL", b"SWAPDB")
+
+# Only a literal name can be recognized, not one that the script computes. `server` is Valkey's alias of `redis`.
+_CALL_THAT_LEAVES_DATABASE = re.compile(
+    rb"""\b(?:redis|server)\.p?call\s*\(\s*['"](SELECT|MOVE|SWAPDB|FLUSHALL)['"]""", re.IGNORECASE
+)
 
 
 class Confinement:
@@ -24,25 +35,60 @@ class Confinement:
         if not commands:
             return packet
         for command in commands:
-            self._confine_command(connection, command)
+            self._check_connection(connection, command)
+            self._check_command(command)
         return encode_commands(*commands)
 
-    def _confine_command(self, connection: socket.socket, command: RedisCommand) -> None:
+    def _check_connection(self, connection: socket.socket, command: RedisCommand) -> None:
+        """Require the connection to be in the borrowed database, and redirect a SELECT that means that one."""
         name = command[0].upper()
         if name == b"SELECT":
-            command[-1] = self._own_database(command[-1])
+            database = command[-1].decode(errors="replace")
+            # The code under test may remember the database that it had during its import.
+            if database != self._url.database and not guard.redirection(self._url.endpoint, database):
+                self._refuse_connection(database)
+            command[-1] = self._url.database.encode()
             self._selected.add(connection)
-        elif name in SERVER_WIDE_COMMANDS:
-            self._refuse(f"0 to 15 ({name.decode()})")
         elif name not in HANDSHAKE_COMMANDS and connection not in self._selected:
-            self._refuse("0")
+            self._refuse_connection("0")
 
-    def _own_database(self, requested: bytes) -> bytes:
-        """Return the number of the borrowed database if that is meant: the code may remember that of its import."""
-        database = requested.decode(errors="replace")
-        if database != self._url.database and not guard.redirection(self._url.endpoint, database):
-            self._refuse(database)
-        return self._url.database.encode()
+    def _check_command(self, command: RedisCommand) -> None:
+        """Refuse a command that reaches from the borrowed database into another."""
+        name = command[0].upper()
+        if name in SERVER_WIDE_COMMANDS:
+            self._refuse_command(name.decode())
+        if any(database != self._url.database.encode() for database in _destination_databases(command)):
+            self._refuse_command(name.decode())
+        if call := _CALL_THAT_LEAVES_DATABASE.search(_script_source(command)):
+            self._refuse_command(f"a script with {call[1].upper().decode()}")
 
-    def _refuse(self, database: str) -> NoReturn:
+    def _refuse_connection(self, database: str) -> NoReturn:
         guard.refuse_database(self._url.kind, self._url.endpoint, database, can_be_allowed=False)
+
+    def _refuse_command(self, description: str) -> NoReturn:
+        guard.refuse(
+            f"{calling_line()}: refused {description}, which can reach a database of Redis at {self._url.endpoint} that"
+            " Fencepost does not own. Run without --database to get a temporary server with all of its databases."
+        )
+
+
+def _destination_databases(command: RedisCommand) -> list[bytes]:
+    """Return the databases that a MOVE or a COPY names."""
+    match command[0].upper(), command[1:]:
+        case b"MOVE", [_key, database, *_]:
+            return [database]
+        case b"COPY", [_source, _destination, *options]:
+            return [value for option, value in pairwise(options) if option.upper() == b"DB"]
+        case _:
+            return []
+
+
+def _script_source(command: RedisCommand) -> bytes:
+    """Return the Lua source that a command runs or loads; empty for any other command."""
+    match command[0].upper(), command[1:]:
+        case b"EVAL" | b"EVAL_RO", [source, *_]:
+            return source
+        case b"SCRIPT" | b"FUNCTION", [subcommand, *_, source] if subcommand.upper() == b"LOAD":
+            return source
+        case _:
+            return b""
