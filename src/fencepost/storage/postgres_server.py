@@ -1,21 +1,13 @@
-"""TRANSITIONAL: the old names, for the old engine and for tests that have not been migrated."""
+"""TRANSITIONAL: the old names, for the old engine."""
 
 import sqlite3
-from contextlib import AbstractContextManager, ExitStack
+from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.exercises.postgres_rows import PostgresRows, RowsUnavailable
 from fencepost.guard.addresses import ServerKind
 from fencepost.storage.own_server import given
 from fencepost.storage.postgres import Postgres
-from fencepost.storage.postgres.own_server import OwnPostgresServer
-from fencepost.storage.resources import Resources
-
-
-class Server:
-    def __init__(self, stack: ExitStack) -> None:
-        self.address = OwnPostgresServer(stack.enter_context(Resources())).url
-        self.url = self.address.text
 
 
 class _Rows(AbstractContextManager["_Rows"]):
