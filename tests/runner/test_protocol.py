@@ -26,7 +26,6 @@ FINDING = Finding(
         Result(Status.FAILED, "get()  # 1, must be 2", ["put(2)", "get()"], FINDING),
         Refusal("two\nlines", ["# why"]),
     ],
-    ids=lambda message: type(message).__name__,
 )
 def test_a_message_is_one_line_that_decodes_to_an_equal_message(message):
     line = encode(message)

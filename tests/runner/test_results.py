@@ -18,8 +18,8 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
     ("module", "function", "status"),
     [
         ("target.loader", "Target.clauses_on", 2),
-        ("reproducer.render", "of_subject", 1),
-        ("reproducer.render", "inlined", 1),
+        ("reproducer.writer", "ReproducerWriter._program", 1),
+        ("reproducer.calls", "inline", 1),
         ("runner.child", "undisturbed", 1),
         ("engine.inferred", "Undisturbed.complain", 2),
     ],

@@ -46,7 +46,7 @@ def _measure_in_turns(options: BenchOptions, pragmas: dict[str, str]) -> list[Me
     try:
         for turn in range(turns):
             for file, process, total in zip(options.files, processes, totals, strict=True):
-                future = process.submit(measure_turn, file, options.directory, pragmas, seed=turn)
+                future = process.submit(measure_turn, file, options.directory, pragmas, options.policy, seed=turn)
                 total.extend(future.result())
             if sys.stdout.isatty():
                 print(f"\r{turn * TURN_S:.0f} of {options.seconds:g} s", end="\r", flush=True)

@@ -8,7 +8,7 @@ from inspect import Parameter
 from typing import ForwardRef
 
 from fencepost.errors import ConfigError
-from fencepost.reproducer.inliner import can_be_written
+from fencepost.reproducer.literals import is_literal
 from fencepost.target.arguments import BY_TYPE, of_type
 from fencepost.target.functions import signature_of
 from fencepost.target.operations import NOT_CALLED
@@ -133,4 +133,4 @@ def _examples(parameter: Parameter) -> tuple[object, ...]:
     annotation = types_by_name.get(str(parameter.annotation), parameter.annotation)
     is_unknown = annotation is Parameter.empty or isinstance(annotation, str | ForwardRef)
     values = BY_TYPE[str] if is_unknown else of_type(annotation)
-    return tuple(value for value in values if can_be_written(value))
+    return tuple(value for value in values if is_literal(value))

@@ -11,16 +11,19 @@ from itertools import islice
 from pathlib import Path
 
 from fencepost import guard
-from fencepost.drivers.sqlite import pin
+from fencepost.drivers.pragmas import pinned_pragmas
 from fencepost.engine.instance import arguments_of, without_ticket
 from fencepost.errors import ConfigError
+from fencepost.guard.policy import Policy
 from fencepost.model.base import WAIT, Call, Model, Raised, Ticket
 from fencepost.model.explore import random_writes
 from fencepost.model.history import Operation
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.model.linearizability import final_states
+from fencepost.program.data_files import DATABASE_NAME
 from fencepost.target.functions import function_of
 from fencepost.target.loader import Target, load_calls
+from fencepost.transitional import instruments  # TRANSITIONAL
 
 TURN_S = 0.5
 CALLS_PER_SEQUENCE = 30  # enough for the first calls on a handle, which prepare statements, not to be the median
@@ -42,21 +45,22 @@ class Measurement:
         self.requested_pragmas = other.requested_pragmas
 
 
-def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], *, seed: int) -> Measurement:
+def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy: Policy, *, seed: int) -> Measurement:
     """Time random call sequences for one turn, each on a new storage below ``directory``, with ``pragmas`` pinned."""
     deadline = time.monotonic() + TURN_S
     rng = random.Random(seed)
     measurement = Measurement()
     try:
-        guard.install()
+        guard.install_permanently(policy)
         target = _load(file)
         target.begin()
         if target.power_cut == "durable":
             pragmas = dict.fromkeys(pragmas, "")  # only watch them: the file claims that its own values are durable
-        measurement.requested_pragmas = pin(pragmas)
-        while time.monotonic() < deadline:
-            with tempfile.TemporaryDirectory(prefix="fencepost-", dir=directory) as storage:
-                _time_sequence(target, os.path.join(storage, "queue.db"), rng, measurement)
+        with pinned_pragmas(instruments.sqlite, pragmas) as requested:
+            while time.monotonic() < deadline:
+                with tempfile.TemporaryDirectory(prefix="fencepost-", dir=directory) as storage:
+                    _time_sequence(target, os.path.join(storage, DATABASE_NAME), rng, measurement)
+        measurement.requested_pragmas = requested
     except ConfigError:
         raise
     except Exception as error:  # noqa: BLE001 - the parent could not unpickle an exception of the library's own class

@@ -8,7 +8,7 @@ from importlib import metadata
 from pathlib import Path
 
 from fencepost.report.outcomes import Outcome, representative_failures
-from fencepost.reproducer.render import alone
+from fencepost.reproducer.standalone import standalone
 from fencepost.results import Finding, Status
 from fencepost.target.source import Source
 from fencepost.text import markdown_code, markdown_text
@@ -26,7 +26,7 @@ def _format_issue(outcome: Outcome) -> list[str]:
     result = outcome.result
     finding = result.finding or Finding()
     lines = ["", f"# {markdown_text(finding.title or result.message)}", ""]
-    lines += [*markdown_code(alone(result.reproducer)), ""]
+    lines += [*markdown_code(standalone(result.reproducer)), ""]
     if finding.script:
         lines += ["This shows it:", "", *markdown_code(finding.script), ""]
     versions = [f"{name} {version}" for name, version in _versions(outcome.path).items()]

@@ -8,7 +8,7 @@ from jinja2 import StrictUndefined, Template
 
 from fencepost.report.outcomes import Outcome, Run, group_duplicates
 from fencepost.report.table import STATUS_LABELS, caveats, tabulate
-from fencepost.reproducer.render import alone
+from fencepost.reproducer.standalone import standalone
 from fencepost.results import Finding
 
 TEMPLATE = Path(__file__).with_name("report.html")
@@ -31,7 +31,7 @@ class Article:
 
     @property
     def standalone_reproducer(self) -> list[str]:
-        return self.finding.script or alone(self.outcome.result.reproducer)
+        return self.finding.script or standalone(self.outcome.result.reproducer)
 
     @property
     def clients(self) -> list[int]:

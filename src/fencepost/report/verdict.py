@@ -60,6 +60,3 @@ def _why_nothing_was_injected(result: Result) -> str:
     if result.status is Status.SKIPPED:
         return result.message
     return "no statement or file access was seen"
-
-
-GRAVITY = ("right", "advice", "known", "unknown", "wrong")  # TRANSITIONAL: use Status.worst

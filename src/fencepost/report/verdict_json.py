@@ -10,7 +10,7 @@ from pathlib import Path
 
 from fencepost.report.outcomes import Outcome, Run, failing_statuses
 from fencepost.report.table import Row, caveats, tabulate
-from fencepost.reproducer.render import alone
+from fencepost.reproducer.standalone import standalone
 from fencepost.results import Finding, JsonObject, Status
 
 FILE_NAME = "verdict.json"
@@ -102,7 +102,7 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "variants": finding.variants,
         "hints": finding.hints,
         "followed": finding.followed_variant,
-        "program": alone(result.reproducer),
+        "program": standalone(result.reproducer),
         "script": finding.script,
         "harm": finding.severity,
         "undisturbed": finding.without_fault,

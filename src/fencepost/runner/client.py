@@ -56,8 +56,6 @@ class Runner:
 
     def __init__(self, path: Path, settings: RunSettings | None = None, context: RunnerContext | None = None) -> None:
         require_linux()
-        if isinstance(settings, str):  # TRANSITIONAL
-            settings = RunSettings(exercise=settings)  # type: ignore[unreachable]
         self._context = context or RunnerContext()
         self._inbox = Inbox()
         self._captured_output = tempfile.TemporaryFile()  # noqa: SIM115 - closed by ``close``
