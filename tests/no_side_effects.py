@@ -59,7 +59,7 @@ def reporting_changes(label: str) -> Iterator[None]:
         print(f"{label} changes sys.meta_path")
 
 
-def import_every_module(excluded: list[str]) -> None:
+def import_every_module() -> None:
     """Import the whole package, one module at a time."""
     importing = ""
 
@@ -72,9 +72,8 @@ def import_every_module(excluded: list[str]) -> None:
         package = importlib.import_module("fencepost")
     for module in pkgutil.walk_packages(package.__path__, "fencepost."):
         importing = module.name
-        if not module.name.startswith(tuple(excluded)):  # TRANSITIONAL
-            with reporting_changes(module.name):
-                importlib.import_module(module.name)
+        with reporting_changes(module.name):
+            importlib.import_module(module.name)
 
 
 def use_instruments() -> None:
@@ -89,6 +88,6 @@ def use_instruments() -> None:
 
 if __name__ == "__main__":
     if sys.argv[1] == "imports":
-        import_every_module(sys.argv[2:])
+        import_every_module()
     else:
         use_instruments()

@@ -6,22 +6,6 @@ from pathlib import Path
 
 SCRIPT = Path(__file__).with_name("no_side_effects.py")
 
-# TRANSITIONAL: the prefixes of modules that still patch on import, or import one that does.
-NOT_CONVERTED = [
-    "fencepost.transitional",
-    "fencepost.__main__",
-    "fencepost.chaos",
-    "fencepost.cli.",
-    "fencepost.engine.",
-    "fencepost.exercises.",
-    "fencepost.registry",
-    "fencepost.report.",
-    "fencepost.runner.",
-    "fencepost.target.loader",
-    "fencepost.techniques.",
-    "fencepost.workers.checks",
-]
-
 
 def side_effects(*arguments):
     # With -P, the directories of the tests do not hide modules of the same name.
@@ -31,7 +15,7 @@ def side_effects(*arguments):
 
 
 def test_importing_any_module_patches_nothing():
-    assert side_effects("imports", *NOT_CONVERTED) == []
+    assert side_effects("imports") == []
 
 
 def test_uninstalling_the_instruments_restores_everything():

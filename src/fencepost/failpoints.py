@@ -10,7 +10,6 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from enum import Enum, auto
 from threading import get_ident
-from typing import Any
 
 from fencepost.patching import patched
 
@@ -125,18 +124,3 @@ def at_failpoint(number: int, action: FailpointAction) -> AbstractContextManager
 def on_blocked(action: Callable[[], object]) -> AbstractContextManager[None]:
     """Run ``action`` each time that this thread waits within the context."""
     return patched(current_listener(), "on_blocked", action)
-
-
-# TRANSITIONAL: everything below, and the import of Any.
-replaced = patched
-LOOK_S = 0.002
-
-
-def watched(action: Callable[[str], object]) -> AbstractContextManager[None]:
-    return on_failpoint(lambda failpoint: action(failpoint.text))
-
-
-def looking(look: Callable[[], object], call: Any) -> Any:
-    from fencepost.drivers.polling import await_polling  # noqa: PLC0415
-
-    return await_polling(call, look)

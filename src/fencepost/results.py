@@ -234,34 +234,3 @@ class Result:
             "stats": Stats({Stat(**stat): count for stat, count in data["stats"]}),
         }
         return cls(**data | decoded)
-
-    # TRANSITIONAL: the rest of this class
-    @property
-    def verdict(self) -> str:
-        words = {Status.WARNING: "advice", Status.KNOWN: "known", Status.ERROR: "unknown", Status.FAILED: "wrong"}
-        return words.get(self.status, "right")
-
-    @property
-    def headline(self) -> str:
-        return "" if self.status is Status.TIMED_OUT else self.message
-
-    @property
-    def timed_out(self) -> str:
-        return self.message if self.status is Status.TIMED_OUT else ""
-
-    @property
-    def program(self) -> list[str]:
-        return self.reproducer or self.output
-
-    @property
-    def did(self) -> dict[str, int]:
-        return self.stats.by_key()
-
-    @property
-    def script(self) -> list[str]:
-        return self.finding.script if self.finding else []
-
-    @property
-    def lanes(self) -> list[tuple[int, str]]:
-        rows = self.finding.timeline if self.finding else []
-        return [(-1 if row.client is None else row.client, row.text) for row in rows]

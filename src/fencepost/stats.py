@@ -31,15 +31,6 @@ class Stat:
         noun, space, rest = self.key.partition(" ")
         return noun.removesuffix("s") + space + rest
 
-    # TRANSITIONAL
-    @classmethod
-    def named(cls, key: str) -> "Stat":
-        """Return the stat that the old engine means by this phrase."""
-        known = [TOTAL, SCENARIOS, STEPS]
-        known.append(cls("processes killed", singular="process killed"))
-        known.append(cls("copies of the process", singular="copy of the process"))
-        return next((stat for stat in known if stat.key == key), cls(key))
-
 
 TOTAL = Stat("of", is_trial=False)
 """How many scenarios or steps there were to choose from."""

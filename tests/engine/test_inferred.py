@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from fencepost.engine.normalize import plain, shared
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fencepost.engine.normalize import plain, shared
 from fencepost.errors import ConfigError
 from fencepost.model.base import same
 from fencepost.runner import Check, Result, Runner

@@ -52,8 +52,6 @@ def defined_names(path):
 def test_only_the_modules_of_different_storages_define_the_same_name():
     modules_by_name = defaultdict(set)
     for path in Path(program.__file__).parent.glob("*.py"):
-        if path.stem == "tools":  # TRANSITIONAL
-            continue
         for name in defined_names(path):
             modules_by_name[name].add(path.stem)
     duplicates = {name: modules for name, modules in modules_by_name.items() if len(modules) > 1}

@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-
 from fencepost.reproducer.render import alone
+
 from fencepost.runner import Check, Runner
 
 INBOX = (Path(__file__).parents[2] / "examples" / "inbox.py").read_text()

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-
 from fencepost.reproducer.render import alone
+
 from fencepost.runner import Check, Result, Runner
 
 INBOX = Path(__file__).parents[2] / "examples" / "inbox.py"

@@ -7,9 +7,9 @@ import sys
 from pathlib import Path
 
 import pytest
+from fencepost.reproducer.render import alone
 
 from fencepost.errors import ConfigError
-from fencepost.reproducer.render import alone
 from fencepost.runner import Check, Result, Runner
 
 LIBRARY = """

@@ -1,4 +1,4 @@
-"""``python -m fencepost.chaos.journal_modes``: what a power cut leaves of an SQLite file, for each of its settings."""
+"""``python -m fencepost.chaos.journal_modes``: what a power loss leaves of an SQLite file, for each of its settings."""
 
 import sqlite3
 import tempfile
@@ -6,16 +6,21 @@ from itertools import product
 from pathlib import Path
 
 from fencepost.runner import Check, Runner
+from fencepost.stats import Stats
+from fencepost.techniques.power_cut import BROKEN_DISKS, DISKS, LOST_CALLS, PowerLoss
 
-SYSTEM = """
+JOURNAL_MODES = ("DELETE", "TRUNCATE", "PERSIST", "WAL")
+SYNCHRONOUS_LEVELS = ("OFF", "NORMAL", "FULL", "EXTRA")
+
+CHECK_FILE = """
 import sqlite3
 
 POWER_CUT = "nothing"
 
 def open(path):
     con = sqlite3.connect(path, isolation_level=None)
-    con.execute("PRAGMA journal_mode = {}").fetchall()
-    con.execute("PRAGMA synchronous = {}")
+    con.execute("PRAGMA journal_mode = {journal_mode}").fetchall()
+    con.execute("PRAGMA synchronous = {synchronous}")
     con.execute("CREATE TABLE IF NOT EXISTS notes (number INTEGER PRIMARY KEY, text)")
     return con
 
@@ -30,16 +35,22 @@ def read(con):
 def main() -> None:
     print(f"SQLite {sqlite3.sqlite_version}, 4 calls\n")
     print("journal_mode  synchronous  atomic  durable                disks")
-    for mode, synchronous in product(("DELETE", "TRUNCATE", "PERSIST", "WAL"), ("OFF", "NORMAL", "FULL", "EXTRA")):
-        with tempfile.TemporaryDirectory() as folder:
-            (file := Path(folder, "notes.py")).write_text(SYSTEM.format(mode, synchronous))
-            with Runner(file) as runner:
-                did = runner.run(Check("power_cut", "1")).did
-        lost = did.get("calls that a cut can take back", 0)
-        durable = "yes" if not lost else "all but the last call" if lost == 1 else "no"
-        atomic = "no" if did["of them broken"] else "yes"
-        disks = did["disks after a power cut"]
-        print(f"{mode:<12}  {synchronous:<11}  {atomic:<6}  {durable:<21}  {disks:>5}", flush=True)
+    for journal_mode, synchronous in product(JOURNAL_MODES, SYNCHRONOUS_LEVELS):
+        stats = _simulate_power_losses(journal_mode, synchronous)
+        atomic = "no" if stats[BROKEN_DISKS] else "yes"
+        durable = {0: "yes", 1: "all but the last call"}.get(stats[LOST_CALLS], "no")
+        print(f"{journal_mode:<12}  {synchronous:<11}  {atomic:<6}  {durable:<21}  {stats[DISKS]:>5}", flush=True)
+
+
+def _simulate_power_losses(journal_mode: str, synchronous: str) -> Stats:
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory, "notes.py")
+        path.write_text(CHECK_FILE.format(journal_mode=journal_mode, synchronous=synchronous))
+        with Runner(path) as runner:
+            result = runner.run(Check(PowerLoss.name, "1"))
+    if not result.stats[DISKS]:  # a row of "yes" would be a lie
+        raise SystemExit(f"no power loss was simulated: {result.message}")
+    return result.stats
 
 
 if __name__ == "__main__":

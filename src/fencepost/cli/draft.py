@@ -2,7 +2,6 @@
 
 import inspect
 import pkgutil
-import re
 import sys
 from pathlib import Path
 from typing import cast
@@ -10,11 +9,11 @@ from typing import cast
 from fencepost.cli.drafting import Draft, draft_for
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import DraftOptions
-from fencepost.engine.context import Explored
-from fencepost.engine.inferred import Undisturbed
-from fencepost.errors import ConfigError, Violation
-from fencepost.report.answers import table
-from fencepost.target.loader import load
+from fencepost.engine.exploration import Exploration
+from fencepost.engine.inferred import InferredModel
+from fencepost.errors import ConfigError
+from fencepost.report.answers import answer_table, distinct_answers
+from fencepost.runner.loading import loaded_target
 from fencepost.text import one_line, printable_lines
 
 
@@ -48,7 +47,6 @@ def _write_what_works(draft: Draft, path: Path, class_name: str) -> list[str]:
         try:
             return _tabulate_return_values(path)
         except ConfigError as error:
-            _fill_in_function(error, path)
             path.unlink()
             if error.function is None or error.function not in draft.operations:
                 raise
@@ -57,24 +55,11 @@ def _write_what_works(draft: Draft, path: Path, class_name: str) -> list[str]:
     raise ConfigError(f"{class_name}: nothing is left: {'; '.join(reasons)}")
 
 
-def _fill_in_function(error: ConfigError, path: Path) -> None:  # TRANSITIONAL: until the engine does it
-    line, _, reason = str(error).removeprefix(f"{path}:").partition(": ")
-    if line.isdecimal() and (found := re.match(r"def (\w+)", path.read_text("utf-8").splitlines()[int(line) - 1])):
-        error.function = found[1]
-        error.reason = reason.removeprefix(f"{found[1]} ")
-
-
 def _tabulate_return_values(path: Path) -> list[str]:
     """Load the file and call its operations without faults. Raise ``ConfigError`` if one of them is of no use."""
-    explored = Explored(load(path.absolute()))
-    model = cast(Undisturbed, explored.system.model)
-    try:
-        lines = list(table(explored))
-        model.complain()
-    except Violation as violation:
-        raise ConfigError(violation.headline) from None
-    finally:
-        model.quiet.end()
+    with loaded_target(path) as target:
+        lines = answer_table(distinct_answers(Exploration(target)))
+        cast(InferredModel, target.model).require_useful_calls()
     return lines
 
 

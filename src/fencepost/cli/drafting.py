@@ -9,9 +9,9 @@ from typing import ForwardRef
 
 from fencepost.errors import ConfigError
 from fencepost.reproducer.literals import is_literal
-from fencepost.target.arguments import BY_TYPE, of_type
+from fencepost.target.arguments import EXAMPLES_BY_TYPE, examples_of
 from fencepost.target.functions import signature_of
-from fencepost.target.operations import NOT_CALLED
+from fencepost.target.operations import RESERVED_NAMES
 
 PATH_HINTS = ("path", "file", "dir", "folder", "db", "location", "url")
 """The parameter that says where the data is kept probably has one of these in its name. The likeliest come first."""
@@ -83,7 +83,7 @@ def _public_methods(cls: type) -> Iterator[tuple[str, Callable[..., object]]]:
     bases = [base for base in reversed(cls.__mro__) if base is not object]
     names = dict.fromkeys(name for base in bases for name in vars(base))
     for name in names:
-        if name.startswith("_") or name in NOT_CALLED or keyword.iskeyword(name):
+        if name.startswith("_") or name in RESERVED_NAMES or keyword.iskeyword(name):
             continue
         member = inspect.getattr_static(cls, name)  # getattr would make a static method look like a plain one
         if inspect.isfunction(member):
@@ -129,8 +129,8 @@ def _has_no_default(parameter: Parameter) -> bool:
 def _examples(parameter: Parameter) -> tuple[object, ...]:
     """Return values for a parameter that can be written as literals. There are none if its type says too little."""
     # With ``from __future__ import annotations``, an annotation is only the name of a type.
-    types_by_name = {known_type.__name__: known_type for known_type in BY_TYPE}
+    types_by_name = {known_type.__name__: known_type for known_type in EXAMPLES_BY_TYPE}
     annotation = types_by_name.get(str(parameter.annotation), parameter.annotation)
     is_unknown = annotation is Parameter.empty or isinstance(annotation, str | ForwardRef)
-    values = BY_TYPE[str] if is_unknown else of_type(annotation)
+    values = EXAMPLES_BY_TYPE[str] if is_unknown else examples_of(annotation)
     return tuple(value for value in values if is_literal(value))

@@ -2,18 +2,17 @@
 
 import sys
 from functools import partial
-from pathlib import Path
 
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import ExploreOptions
-from fencepost.engine.context import SHORT, Explored
+from fencepost.engine.exploration import SHORT, Exploration
 from fencepost.errors import ConfigError
 from fencepost.model.explore import Broken, Endless
-from fencepost.report.answers import table
+from fencepost.report.answers import answer_table, distinct_answers
 from fencepost.results import Check, Result, Status, Variants, Verdict
 from fencepost.runner import Runner, RunnerContext
+from fencepost.runner.loading import loaded_target
 from fencepost.runner.variants import WHOLE_REPLAY, best_variant
-from fencepost.target.loader import load_calls
 from fencepost.text import indented, printable_lines
 
 ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the end of the line
@@ -21,36 +20,30 @@ ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the en
 
 def run(options: ExploreOptions) -> int:
     with guarded(options.policy):
-        try:
-            explored = _load_and_explore(options.file)
-        except Endless as error:
-            raise ConfigError(str(error)) from None
-        except Broken as error:
-            print(f"an invariant of the model is broken: {error}")
-            return Verdict.INVALID.exit_status
-        _print_model(explored)
+        with loaded_target(options.file) as target:
+            try:
+                _print_model(Exploration(target))
+            except Endless as error:
+                raise ConfigError(str(error)) from None
+            except Broken as error:
+                print(f"an invariant of the model is broken: {error}")
+                return Verdict.INVALID.exit_status
 
         with Runner(options.file, context=RunnerContext(policy=options.policy)) as runner:
-            if not explored.system.threads:
+            if not target.options.threads:
                 _suggest_threads(runner)
-            if explored.system.model.variants:
+            if target.model.variants:
                 _print_best_variant(runner)
     return Verdict.VALID.exit_status
 
 
-def _load_and_explore(path: Path) -> Explored:
-    explored = Explored(load_calls(path))
-    _ = explored.spaces  # computed on first use, and any error should be raised here
-    return explored
-
-
-def _print_model(explored: Explored) -> None:
-    states = sum(len(space.states) for space in explored.spaces)
-    steps = sum(space.transitions.total() for space in explored.spaces)
+def _print_model(exploration: Exploration) -> None:
+    states = sum(len(space.states) for space in exploration.spaces)
+    steps = sum(space.transitions.total() for space in exploration.spaces)
     print(f"{states:,} states, {steps:,} steps")
-    if invariants := explored.system.model.invariants:
+    if invariants := exploration.target.model.invariants:
         print(f"invariants: {', '.join(invariants)}")
-    print(*printable_lines(table(explored)), sep="\n")
+    print(*printable_lines(answer_table(distinct_answers(exploration))), sep="\n")
 
 
 def _suggest_threads(runner: Runner) -> None:

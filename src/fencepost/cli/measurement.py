@@ -1,5 +1,7 @@
 """Times the calls of one file for ``fencepost bench``. This runs in a process that loads no other file."""
 
+import atexit
+import contextlib
 import os
 import random
 import tempfile
@@ -12,7 +14,7 @@ from pathlib import Path
 
 from fencepost import guard
 from fencepost.drivers.pragmas import pinned_pragmas
-from fencepost.engine.instance import arguments_of, without_ticket
+from fencepost.engine.calling import model_result, real_arguments
 from fencepost.errors import ConfigError
 from fencepost.guard.policy import Policy
 from fencepost.model.base import WAIT, Call, Model, Raised, Ticket
@@ -21,9 +23,9 @@ from fencepost.model.history import Operation
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.model.linearizability import final_states
 from fencepost.program.data_files import DATABASE_NAME
-from fencepost.target.functions import function_of
-from fencepost.target.loader import Target, load_calls
-from fencepost.transitional import instruments  # TRANSITIONAL
+from fencepost.runner.loading import loaded_target
+from fencepost.target.options import PowerCut
+from fencepost.target.target import Target
 
 TURN_S = 0.5
 CALLS_PER_SEQUENCE = 30  # enough for the first calls on a handle, which prepare statements, not to be the median
@@ -53,10 +55,10 @@ def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy:
     try:
         guard.install_permanently(policy)
         target = _load(file)
-        target.begin()
-        if target.power_cut == "durable":
+        target.import_code()
+        if target.options.power_cut is PowerCut.DURABLE:
             pragmas = dict.fromkeys(pragmas, "")  # only watch them: the file claims that its own values are durable
-        with pinned_pragmas(instruments.sqlite, pragmas) as requested:
+        with pinned_pragmas(target.instruments.sqlite, pragmas) as requested:
             while time.monotonic() < deadline:
                 with tempfile.TemporaryDirectory(prefix="fencepost-", dir=directory) as storage:
                     _time_sequence(target, os.path.join(storage, DATABASE_NAME), rng, measurement)
@@ -70,7 +72,10 @@ def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy:
 
 @cache
 def _load(file: Path) -> Target:
-    return load_calls(file)
+    """Load the file once, for all turns of this process."""
+    stack = contextlib.ExitStack()
+    atexit.register(stack.close)
+    return stack.enter_context(loaded_target(file))
 
 
 def _time_sequence(target: Target, path: str, rng: random.Random, measurement: Measurement) -> None:
@@ -78,14 +83,14 @@ def _time_sequence(target: Target, path: str, rng: random.Random, measurement: M
     model = _model_for_benchmark(target.model)
     states = {model.empty}
     tickets: dict[Ticket, object] = {}
-    handle = function_of(target.subject, "open")(path)
+    handle = target.function("open")(path)
     for call in _random_calls(model, rng):
         result, microseconds = _timed_call(target, handle, call, tickets)
         measurement.microseconds.setdefault(call.function, []).append(microseconds)
         states = final_states(model, [Operation(call, result)], states)
         if not states:
             raise ConfigError(f"{target.name}: {call} returns {result!r}; `fencepost gate` says more about that")
-    target.subject.close(handle)
+    target.close(handle)
 
 
 def _model_for_benchmark(model: Model) -> Model:
@@ -105,8 +110,8 @@ def _random_calls(model: Model, rng: random.Random) -> Iterator[Call]:
 
 def _timed_call(target: Target, handle: object, call: Call, tickets: dict[Ticket, object]) -> tuple[object, float]:
     """Make a call, and return its result and its duration in microseconds."""
-    arguments = arguments_of(call, tickets)
-    function = function_of(target.subject, call.function)
+    arguments = real_arguments(call, tickets)
+    function = target.function(call.function)
     started = time.perf_counter()
     try:
         result = function(handle, *arguments)
@@ -114,5 +119,5 @@ def _timed_call(target: Target, handle: object, call: Call, tickets: dict[Ticket
         result = Raised(type(error).__name__)
     microseconds = (time.perf_counter() - started) * 1e6
     if not isinstance(result, Raised):
-        result = without_ticket(target, call, result, tickets)
+        result = model_result(target, call, result, tickets)
     return result, microseconds

@@ -144,7 +144,3 @@ def _with_capabilities_of(real_stat: StatFunction, stat: StatFunction) -> Iterat
                 functions.add(stat)
                 stack.callback(functions.discard, stat)
         yield
-
-
-def begin(folder: str) -> None:  # TRANSITIONAL
-    __import__("fencepost.transitional").transitional.instruments.file_times.track(folder)

@@ -4,7 +4,7 @@ import _sqlite3
 import functools
 import sqlite3
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fencepost.drivers.clock import VirtualClock
 
@@ -49,13 +49,3 @@ def _storage_time(clock: VirtualClock) -> str:
 def _plain_connection() -> sqlite3.Connection:
     """Return a connection that stores nothing, and still has the built-in functions."""
     return _sqlite3.connect(":memory:", check_same_thread=False)
-
-
-def __getattr__(name: str) -> Any:  # TRANSITIONAL
-    if name != "Leading":
-        raise AttributeError(name)
-    return getattr(__import__("fencepost.transitional").transitional, name)
-
-
-if TYPE_CHECKING:  # TRANSITIONAL
-    from fencepost.transitional import Leading as Leading  # noqa: PLC0414

@@ -86,19 +86,3 @@ class SqliteInterceptor:
         if "busy_timeout" in statement.lower():
             set_busy_timeout(database, self.lock_timeout_ms or 0)
         announce(Failpoint(FailpointKind.STATEMENT, statement))
-
-
-# TRANSITIONAL: everything below.
-_forever = contextlib.ExitStack()
-
-
-def watch_connections(patience_ms: int | None, *, sets_time: bool = False) -> None:
-    interceptor = SqliteInterceptor(VirtualClock())
-    _forever.enter_context(interceptor.installed())
-    _forever.enter_context(interceptor.watching(patience_ms, sql_follows_clock=sets_time))
-
-
-def __getattr__(name: str) -> Any:
-    if name not in ("Watch", "pin"):
-        raise AttributeError(name)
-    return getattr(__import__("fencepost.transitional").transitional, name)

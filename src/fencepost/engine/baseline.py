@@ -1,166 +1,150 @@
-"""Two processes in which nobody disturbs the system: they make the same calls, in different places and at different
-times. What their answers share is what the system promises.
+"""Runs a target without faults, to find out what it is meant to do if it has no model.
+
+Two processes make the same calls in different directories, at different times of day, and with different generated
+ids. What their results have in common is what the target guarantees; the rest may be any value of its type.
+
+The processes serve all checks of a target. Each check is a fork of the runner, and inherits the pipes to them.
 """
 
 import contextlib
-import itertools
 import os
 import signal
 import time
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import replace
-from functools import cache, partial
-from multiprocessing.connection import Connection
+from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-from fencepost.drivers.clock import START
-from fencepost.engine.instance import Instance, Snapshot
-from fencepost.engine.normalize import plain, shared
-from fencepost.engine.process import Process, move_into
+from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, Effect, Query, Reply, Request, serve
+from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
+from fencepost.engine.fork import Fork
+from fencepost.engine.normalization import generalize
+from fencepost.engine.snapshots import Prefix
 from fencepost.errors import ConfigError
-from fencepost.failpoints import on_blocked
-from fencepost.model.base import Call, Ticket
+from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.notices import post_internal_error
-from fencepost.storage.scratch import scratch_directory, sweep
-from fencepost.target.functions import function_of
-from fencepost.target.loader import Target
-from fencepost.transitional import Files, ours
+from fencepost.storage.resources import Resources
+from fencepost.storage.scratch import sweep
+from fencepost.target.target import Target
 
-SECOND_START_S = 40 * 86_400 + 1234.5
-CALL_TIMEOUT_S = 20
-FIRST_OPEN_TIMEOUT_S = 300  # it may run the migrations of a large project
-
-WAITS, MOST = (), 5000
-"""The answer of a system that has waited so many times for others."""
-
-Program = tuple[Call, ...]
+SECONDS_PER_DAY = 86_400
+CLOCK_OFFSETS_S = (0, 40 * SECONDS_PER_DAY + 1234.5)
+"""One process for each. Month, day, weekday, minute, second and fraction all differ between the two clocks."""
+TIMEOUT_SLACK_S = 1  # the process starts its timer a little after we start ours
 
 
-class Quiet:
-    """Asks the two processes, which are started when they are first needed."""
+@dataclass(frozen=True)
+class BaselineStep:
+    """What the last call of a prefix does."""
 
-    def __init__(self, system: Target) -> None:
-        self.system, self.processes = system, list[Process]()
+    result: object
+    tickets: frozenset[Ticket]
+    """The tickets that have an object after the call."""
+    state_key: Hashable
+    """Equal for two prefixes if they leave the same state."""
 
-    def end(self) -> None:
-        """Nobody asks any more, or the next question needs new processes."""
-        while self.processes:
-            self.processes.pop().kill()
+
+class Baseline:
+    """Queries the two processes, which are started on demand."""
+
+    def __init__(self, target: Target, resources: Resources) -> None:
+        self._target = target
+        self._resources = resources
+        self._processes: list[Fork] = []
+
+    def step(self, prefix: Prefix) -> BaselineStep:
+        """Return what the last call of a prefix does."""
+        effects: list[Effect] = self._ask(Query(prefix))
+        first, second = effects
+        return BaselineStep(
+            result=generalize(first.result, second.result),
+            tickets=first.tickets,
+            state_key=(first.state_hash, second.state_hash),
+        )
+
+    def observation(self, prefix: Prefix, probes: Sequence[Call]) -> object:
+        """Return what ``observe`` returns after a prefix or, without ``observe``, the results of the probes."""
+        first, second = self._ask(Query(prefix, tuple(probes)))
+        return generalize(first, second)
+
+    def stop(self) -> None:
+        """Kill the processes. The next query starts new ones."""
+        while self._processes:
+            self._processes.pop().kill()
         sweep()
 
-    def revive(self) -> None:
-        """Between checks: replace processes that have ended, or the next check would blame its first question."""
-        ended = [process for process in self.processes if not process.is_running()]
-        for process in ended:
+    def restart_if_dead(self) -> None:
+        """Replace the processes if one has died. Otherwise the next check would blame its first call."""
+        dead = [process for process in self._processes if not process.is_running()]
+        for process in dead:
             try:
-                while process.hear() is not None:  # nobody has listened to its last words
+                while process.receive() is not None:  # its last message may be the exception that ended it
                     pass
-            except Exception as error:  # noqa: BLE001 - whatever has ended it
+            except Exception as error:  # noqa: BLE001 - it can only be logged
                 post_internal_error(error, "in a process that makes the calls without faults")
-        if ended:
-            self.end()
+        if dead:
+            self.stop()
             self._start()
 
     def _start(self) -> None:
-        self.processes = [Process(partial(_serve, self.system, later_s)) for later_s in (0, SECOND_START_S)]
-        ours.update(process.pid for process in self.processes)
+        self._processes = [Fork(partial(serve, self._target, offset_s)) for offset_s in CLOCK_OFFSETS_S]
+        self._resources.services.update(process.pid for process in self._processes)
 
-    def make(self, program: Program) -> tuple[Any, set[Ticket], Hashable]:
-        """The reply of its last call, the tickets that there are then, and a hash of the state that it leaves."""
-        replies, tickets, leaves = zip(*self._ask(program, None), strict=True)
-        return shared(*replies), tickets[0], leaves
-
-    def look(self, program: Program, probes: Sequence[Call]) -> Any:
-        """What ``observe`` sees after it, or what these calls reply."""
-        return shared(*self._ask(program, probes))
-
-    def _ask(self, program: Program, probes: Sequence[Call] | None) -> list[Any]:
-        began = time.monotonic()
-        answers = self._answers(program, probes)
-        if None not in answers and WAITS not in answers:
-            return [answer for (answer,) in answers]
-        self.end()
-        hangs = WAITS in answers or time.monotonic() - began > CALL_TIMEOUT_S - 1
-        *before, last = program or [Call("open")]
-        function = function_of(self.system.subject, "open" if last.function == "wait" else last.function)
-        told = f"{function.line}: {last.function}"
-        told += " does not return" if hangs else " ends its process"
-        raise ConfigError(f"{told}, although nobody disturbs it: {', '.join(map(str, [*before, last]))}")
-
-    def _answers(self, *question: object) -> list[Any]:
-        """What each of them says: None if it has ended."""
-        if not self.processes:  # a check that starts them has them for itself
-            self._start()
-        # A check may be told to end at any moment: but not between a question and its answer, which the next would get.
-        held = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGALRM, signal.SIGUSR1})
-        try:
-            together = [self.processes] if isinstance(self.system.storage, Files) else zip(self.processes, strict=True)
-            answers = list[Any]()
-            asker = os.getpid()
-            for processes in together:  # one after the other on a server, which has one clock for all
-                for process in processes:
-                    with contextlib.suppress(ConnectionError):  # it has ended: what it has sent says why
-                        process.pipe.send((asker, question))
-                answers += [_hear(process, asker) for process in processes]
+    def _ask(self, query: Query) -> list[Any]:
+        """Return the answer of each process. Raise ``ConfigError`` if a call hangs or ends its process."""
+        started = time.monotonic()
+        replies = self._exchange(query)
+        answers = [reply.answer for reply in replies if reply is not None]
+        is_blocked = any(isinstance(answer, Blocked) for answer in answers)
+        if len(answers) == len(replies) and not is_blocked:
             return answers
-        finally:
-            signal.pthread_sigmask(signal.SIG_SETMASK, held)
+        self.stop()
+        timed_out = time.monotonic() - started > CALL_TIMEOUT_S - TIMEOUT_SLACK_S
+        raise self._failure(query.prefix, hangs=is_blocked or timed_out)
+
+    def _exchange(self, query: Query) -> list[Reply | None]:
+        """Return the reply of each process, or None for one that has exited."""
+        if not self._processes:  # if a check has to start them, they end with that check
+            self._start()
+        request = Request(os.getpid(), query)
+        with _check_signals_blocked():
+            if self._target.storage.kind is None:
+                for process in self._processes:
+                    _send(process, request)
+                return [_receive(process, request) for process in self._processes]
+            replies = []
+            for process in self._processes:  # one at a time, because a server has one clock for both
+                _send(process, request)
+                replies.append(_receive(process, request))
+            return replies
+
+    def _failure(self, prefix: Prefix, *, hangs: bool) -> ConfigError:
+        calls = prefix or (Call("open"),)
+        name = calls[-1].function
+        function = self._target.function("open" if name == WAIT else name)
+        symptom = "does not return" if hangs else "ends its process"
+        reason = f"{symptom}, although nobody disturbs it: {', '.join(map(str, calls))}"
+        return ConfigError(f"{function.line}: {name} {reason}", function=function.name, reason=reason)
 
 
-def _hear(process: Process, asker: int) -> Any:
-    """The answer for this process. A check that was killed between question and answer has left its own in the pipe."""
-    while (message := process.hear()) is not None:
-        if message[0] == asker:
-            return message[1]
-    return None
+@contextlib.contextmanager
+def _check_signals_blocked() -> Iterator[None]:
+    """Delay the signals that end a check, which could leave half a message in a pipe that all checks share."""
+    previous = signal.pthread_sigmask(signal.SIG_BLOCK, {DEADLINE_SIGNAL, HANG_SIGNAL})
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous)
 
 
-def _serve(system: Target, later_s: float, pipe: Connection) -> None:
-    """In the process: answer each program, each of which is made once."""
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)  # which ends this process
-    with scratch_directory() as folder:
-        move_into(folder)
-        signal.alarm(FIRST_OPEN_TIMEOUT_S)
-        instance = Instance(system, folder)
-        instance.is_baseline = True
-        with instance:
-            instance.load(Snapshot(time=START + later_s))
-            for _ in range(2):  # some write their settings in another way when they find a file
-                instance.handle()
-                instance.close()
-            instance.snapshots[()] = begin = instance.save()
-            if later_s and system.storage.kind:  # a server may leave out numbers
-                image = system.storage.with_shifted_ids(begin.image)
-                instance.snapshots[()] = replace(begin, image=image)
-            answered = cache(partial(_answer, instance))
-            with contextlib.suppress(EOFError):  # nobody will ask any more
-                while True:
-                    signal.alarm(0)
-                    asker, question = pipe.recv()
-                    signal.alarm(CALL_TIMEOUT_S)
-                    with on_blocked(partial(_wait, pipe, asker, itertools.count())):
-                        try:
-                            answered(*question)
-                        except Exception:  # noqa: BLE001 - a check may have killed the server of both: once more
-                            system.storage.recover()
-                        pipe.send((asker, (answered(*question),)))
+def _send(process: Fork, request: Request) -> None:
+    with contextlib.suppress(ConnectionError):  # it has exited, and ``_receive`` finds out why
+        process.pipe.send(request)
 
 
-def _wait(pipe: Connection, asker: int, times: Iterator[int]) -> None:
-    """The system waits for others, but there is nobody."""
-    if next(times) > MOST:
-        pipe.send((asker, WAITS))
-        os._exit(0)
-
-
-def _answer(instance: Instance, program: Program, probes: Sequence[Call] | None) -> Any:
-    """What ``make`` asks; with ``probes``, what ``look`` asks."""
-    known, snapshot = program in instance.snapshots, instance.after(program)
-    if probes is None:
-        since = round(snapshot.time - instance.snapshots[()].time) if hasattr(instance.system.subject, "WAIT") else 0
-        tickets = {ticket: plain(given) for ticket, given in snapshot.tickets.items()}
-        leaves = hash(repr((instance.system.storage.content(snapshot.image), since, tickets)))
-        return snapshot.made[-1].result if program else None, {*snapshot.tickets}, leaves
-    if known:
-        instance.load(snapshot)
-    return plain(instance.observe()) if instance.observes else tuple(map(instance.call, probes))
+def _receive(process: Fork, request: Request) -> Reply | None:
+    """Return the reply to a request. A check that was killed may have left its own reply in the pipe."""
+    while True:
+        reply: Reply | None = process.receive()
+        if reply is None or reply.sender_pid == request.sender_pid:
+            return reply

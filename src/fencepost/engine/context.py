@@ -1,123 +1,130 @@
-"""What a technique gets to do: a system, a part of the technique's work, chance, and where to count what was tried."""
+"""What a technique receives for one check, and where it reports what it has tried."""
 
-import random
-from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+import math
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
 from itertools import zip_longest
-from math import ceil
 from pathlib import Path
-from typing import Any, TypeVar
+from random import Random
+from typing import TypeVar
 
-from fencepost.engine.instance import Instance
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.deadline import Deadline
+from fencepost.engine.exploration import SHORT, Exploration
+from fencepost.engine.session import Session
 from fencepost.model.base import Call
-from fencepost.model.explore import SCENES, Scenario, StateSpace
-from fencepost.target.loader import Target
+from fencepost.model.explore import Scenario
+from fencepost.settings import RunSettings
+from fencepost.stats import SCENARIOS, TOTAL, Stat, Stats
+from fencepost.target.target import Target
 
-Item = TypeVar("Item")
-
-SHORT, FEW = "short", 50
-"""The part of a technique that tries the shortest situations of all operations: those among the first few states."""
-
-
-class Explored:
-    """A system with the worlds of its model, which are explored when they are first needed."""
-
-    def __init__(self, system: Target) -> None:
-        self.system = system
-
-    @cached_property
-    def spaces(self) -> Sequence[StateSpace]:
-        return [StateSpace(model) for model in self.system.model.worlds]
-
-    @cached_property
-    def short(self) -> Sequence[Scenario]:
-        """A shortest scene for each sort of reply of each operation, found without a look at all states."""
-        few = (StateSpace(model, FEW) for model in self.system.model.worlds)
-        return _firsts((kind[:2], scene) for space in few for kind, scene in space.kinds.items())
-
-    @cached_property
-    def kinds(self) -> Sequence[Scenario]:
-        """One scene of each kind."""
-        return _firsts(each for space in self.spaces for each in space.kinds.items())
-
-    def writes(self, part: str) -> bool:
-        """Whether this part of a technique is an operation that can change the state."""
-        if part == SHORT or part not in self.system.model.operations:
-            return False
-        return any(scene.call.function == part and scene.after != scene.before for scene in self.kinds)
-
-
-def _firsts(scenes: Iterable[tuple[object, Scenario]]) -> Sequence[Scenario]:
-    """The first one of each kind."""
-    return [*(dict(pairs := [*scenes]) | dict(reversed(pairs))).values()]
+ItemT = TypeVar("ItemT")
 
 
 @dataclass
-class Work:
-    """One check. ``part`` is one of those that ``parts`` of its technique named; ``effort`` is 1 for an ordinary run.
-    ``did`` counts what was tried, in words; where that is nothing, nothing was shown. ``shows``: lines to be read.
-    """
+class Coverage:
+    """What a check has tried. Without it, a check that passes has shown nothing."""
 
-    explored: Explored
-    folder: Path
+    stats: Stats = field(default_factory=Stats)
+    disturbed: set[str] = field(default_factory=set)
+    """The operations that have met a fault or a rival during a call."""
+    stage: str = ""
+    """With ``position``, how far the check has come, for the report of a timeout: "round 1 of 16"."""
+    position: str = ""
+    """Where the check is within its stage: "situation 2 of 6"."""
+    stopped_early: bool = False
+    """Whether the technique has noticed the deadline and returned by itself."""
+    gap: str = ""
+    """What the technique could not try, although it has tried something."""
+
+
+@dataclass(kw_only=True)
+class CheckContext:
+    """One check: a part of a technique, in a process and a scratch directory of its own."""
+
+    exploration: Exploration
     part: str
-    chance: random.Random
-    effort: float = 1
-    warnings: int = 0  # how often the runner has said that the time is up
-    did: Counter[str] = field(default_factory=Counter)
-    shows: Sequence[str] = ()
-    disturbed: set[str] = field(default_factory=set)  # the operations that have had a fault or a rival inside a call
-    stage: str = ""  # with ``progress``, how far it has come, in case the time runs out: "round 1 of 16"
-    progress: str = ""  # "situation 2 of 6"
-    untried: str = ""  # what the technique could not do, although it did something
-    stopped_early: bool = False  # the technique has heeded ``warnings``
+    effort: float
+    """Scales how much is tried at random. It is 1 for an ordinary run."""
+    random: Random
+    """The only source of randomness that a technique may use, so that a seed repeats the check."""
+    scratch: Path
+    settings: RunSettings
+    activity: ActivityMonitor
+    deadline: Deadline
+    may_reuse_handles: bool = True
+    coverage: Coverage = field(default_factory=Coverage)
+    output: list[str] = field(default_factory=list)
+    """Lines for the user to read if the check passes."""
+    current_session: Session | None = field(default=None, init=False)
+    """The session whose steps are reported if a call hangs."""
 
-    def count(self, call: Call, word: str, number: int = 1, *, inside: bool = True) -> None:
-        """Count what has happened to this call. ``inside``: while it was running, as opposed to afterwards."""
-        self.did[word] += number
-        if number and inside:
-            self.disturbed.add(call.function)
+    @property
+    def target(self) -> Target:
+        return self.exploration.target
 
-    @cached_property
-    def instance(self) -> Instance:
-        """Where the system is at work: a context."""
-        self.explored.system.storage.vary(self.chance)
-        return Instance(self.explored.system, self.folder)
+    @property
+    def stats(self) -> Stats:
+        return self.coverage.stats
 
-    def tracked(self, items: Sequence[Item], noun: str) -> Iterator[Item]:
-        """Yield the items, and keep ``progress`` up to date."""
+    @property
+    def session(self) -> Session:
+        """The session of this check, which the technique must enter. It is created on first use."""
+        if self.current_session is None:
+            self.import_code()
+            self.target.storage.randomize(self.random)
+            self.current_session = Session(
+                self.target, self.scratch, self.activity, may_reuse_handles=self.may_reuse_handles
+            )
+        return self.current_session
+
+    def import_code(self) -> None:
+        """Import the code under test, if that was not done along with the check file. The import may hang."""
+        with self.activity.running(f"import {self.target.name}"):
+            self.target.import_code()
+
+    def count_fault(self, call: Call, stat: Stat, count: int = 1, *, during_call: bool = True) -> None:
+        """Count faults or rivals that a call has met. Only those ``during_call`` make its operation disturbed."""
+        self.stats[stat] += count
+        if count and during_call:
+            self.coverage.disturbed.add(call.function)
+
+    def tracked(self, items: Sequence[ItemT], noun: str) -> Iterator[ItemT]:
+        """Yield the items, and keep the position up to date."""
         for number, item in enumerate(items, 1):
-            self.progress = f"{noun} {number} of {len(items)}"
+            self.coverage.position = f"{noun} {number} of {len(items)}"
             yield item
 
-    def share(self, things: Sequence[Any]) -> list[Any]:
-        """All of them in a random order; with less effort, a part of them."""
-        return self.chance.sample(things, ceil(len(things) * min(1, self.effort)))
+    def sample(self, items: Sequence[ItemT]) -> list[ItemT]:
+        """Return the items in a random order: all of them, or a share if the effort is below 1."""
+        return self.random.sample(items, math.ceil(len(items) * min(1, self.effort)))
 
-    def scenes(self, most: int) -> Iterator[Scenario]:
-        """Scenes of the operation ``part``, by lot, with each sort of reply. Short ones with a change come first."""
+    def scenarios(self, limit: int) -> Iterator[Scenario]:
+        """Yield scenarios for this part, at most ``limit`` at an effort of 1. The session must have been entered."""
         if self.part == SHORT:
-            short = self.explored.short[: max(1, round(most * self.effort / 2))]
-            yield from filter(self.instance.reaches, self.tracked(short, "situation"))
+            yield from self.short_scenarios(limit)
             return
-        kinds = [scene for scene in self.explored.kinds if scene.call.function == self.part]
-        by_reply: dict[object, list[Scenario]] = {}
-        for scene in self.chance.sample(kinds, len(kinds)):
-            by_reply.setdefault(scene.sort, []).append(scene)
-        in_turn = [scene for turn in zip_longest(*by_reply.values()) for scene in turn if scene]
-        self.did["of"] += len(kinds)
-        chosen = in_turn[: max(1, round(most * self.effort))]
-        chosen.sort(key=lambda scene: (scene.after == scene.before, len(scene.program)))
-        for scene in self.tracked(chosen, "situation"):
-            if self.instance.reaches(scene):
-                self.did[SCENES] += 1
-                yield scene
+        candidates = self.exploration.scenarios_of(self.part)
+        self.stats[TOTAL] += len(candidates)
+        chosen = self._shuffled_by_outcome(candidates)[: max(1, round(limit * self.effort))]
+        # Short scenarios that write come first: they find the most, and give the best reproducers.
+        chosen.sort(key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
+        for scenario in self.tracked(chosen, "situation"):
+            if self.session.can_reach(scenario):
+                self.stats[SCENARIOS] += 1
+                yield scenario
 
+    def short_scenarios(self, limit: int) -> Iterator[Scenario]:
+        """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
+        chosen = self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))]
+        for scenario in self.tracked(chosen, "situation"):
+            if self.session.can_reach(scenario):
+                yield scenario
 
-def by_operation(explored: Explored, *, waits: bool | None = None) -> list[str]:
-    """Parts of a technique that cuts calls: the short ones, and each operation. ``waits``: coroutines, or none."""
-    system = explored.system
-    operations = [name for name in system.model.operations if name != "wait" and waits in (None, system.waits(name))]
-    return [SHORT, *operations] if operations else []
+    def _shuffled_by_outcome(self, scenarios: Sequence[Scenario]) -> list[Scenario]:
+        """Shuffle the scenarios so that their outcomes take turns. Then even a few of them cover the rare outcomes."""
+        by_outcome: dict[Hashable, list[Scenario]] = {}
+        for scenario in self.random.sample(scenarios, len(scenarios)):
+            by_outcome.setdefault(scenario.outcome, []).append(scenario)
+        turns = zip_longest(*by_outcome.values())
+        return [scenario for turn in turns for scenario in turn if scenario is not None]

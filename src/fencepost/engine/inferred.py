@@ -1,123 +1,170 @@
-"""The model of a file that has none: right is what its functions do while nobody disturbs them.
-
-A state is the calls that have changed something, in their order.
-"""
+"""The model of a check file that has none: whatever its functions do without faults is taken to be correct."""
 
 import itertools
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from functools import cache, cached_property
-from typing import Any
+from dataclasses import replace
+from functools import cached_property
 
-from fencepost.engine.baseline import Program, Quiet
+from fencepost.engine.baseline import Baseline
+from fencepost.engine.snapshots import Prefix
 from fencepost.errors import ConfigError
-from fencepost.model.base import Call, Model, Raised, Step, Ticket, same
-from fencepost.reproducer.inliner import returns_nothing
-from fencepost.reproducer.render import replied
-from fencepost.target.arguments import functions
-from fencepost.target.functions import function_of
+from fencepost.model.base import WAIT, Call, ExplorationLimits, Model, Raised, Step, Ticket
+from fencepost.model.comparison import same_result
+from fencepost.storage.resources import Resources
+from fencepost.target.arguments import Domain, ResultOf, domains_by_operation
+from fencepost.target.operations import operation_error
+from fencepost.target.target import Target
+from fencepost.timeline import format_result
 
-PROBE_ROUNDS = 3
+WRITING_PROBE_ROUNDS = 3  # a probe that writes, such as a pop, reveals one more item each time
+FIRST_PROBE_TICKET = 9001  # far above the tickets of any scenario
 
 
-class Undisturbed(Model):
-    """Each public function of the file is an operation. What it does is found out when it is first asked."""
+def with_inferred_model(target: Target, resources: Resources) -> Target:
+    """Return the target with a model that is inferred from its own behavior."""
+    baseline = Baseline(target, resources)
+    resources.callback(baseline.stop)
+    return replace(target, model=InferredModel(target, baseline))
 
-    empty: Program = ()
-    _most: tuple[float, float] = 150, 4
 
-    def __init__(self, subject: Any, wait_s: float | None) -> None:
-        self.subject, self.functions = subject, functions(subject)
-        self.givers = {each for choices in self.functions.values() for each in choices if isinstance(each, str)}
-        self.seconds = wait_s
-        self.quiet: Quiet  # whoever loads the file sets it: it asks the system that has this model
-        self.made: dict[tuple[Program, Call], Step] = {}
-        self.tickets: dict[Program, Mapping[Ticket, str]] = {(): {}}
-        """In each state, which function has handed out each ticket."""
-        self.states: dict[Hashable, Program] = {}  # for each that was found, the first program that led there
+class InferredModel(Model):
+    """Each public function of the check file is an operation. What it does is asked of the baseline on demand.
+
+    A state is the first sequence of calls that was found to lead to it.
+    """
+
+    empty: Prefix = ()
+    # Every step is a real call in two processes.
+    _exploration_limits = ExplorationLimits(transitions=150, depth=4)
+
+    def __init__(self, target: Target, baseline: Baseline) -> None:
+        self.baseline = baseline
+        self._target = target
+        self._wait_s = target.options.wait_s
+        self._domains = domains_by_operation(target.module)
+        self._ticket_sources = {
+            domain.operation for domains in self._domains.values() for domain in domains if isinstance(domain, ResultOf)
+        }
+        self._known_steps: dict[tuple[Prefix, Call], Step] = {}
+        self._states_by_key: dict[Hashable, Prefix] = {}
+        self._views: dict[Prefix, object] = {}
+        # For each state, the tickets that exist, and the operation that has returned each.
+        self._tickets: dict[Prefix, Mapping[Ticket, str]] = {(): {}}
 
     @property
     def operations(self) -> list[str]:
-        return [*self.functions, *(["wait"] if self.seconds else [])]
+        names = list(self._domains)
+        if self._wait_s:
+            names.append(WAIT)
+        return names
 
-    def wait(self) -> None:
-        """There is one: so the time stands still."""
+    def actions(self, state: Prefix) -> Iterator[Call]:
+        tickets = self._tickets[state]
+        new_ticket = Ticket(1 + max((ticket.number for ticket in tickets), default=0))
+        for name, domains in self._domains.items():
+            ticket = new_ticket if name in self._ticket_sources else None
+            for arguments in itertools.product(*(_values(domain, tickets) for domain in domains)):
+                yield Call(name, arguments, ticket)
+        if self._wait_s and state and state[-1].function != WAIT:
+            yield Call(WAIT, (self._wait_s,))
 
-    def actions(self, state: Program) -> Iterator[Call]:
-        tickets = self.tickets[state]
-        new = Ticket(1 + max((ticket.number for ticket in tickets), default=0))
-        for name, parameters in self.functions.items():
-            choices = [
-                [ticket for ticket, giver in tickets.items() if giver == each] if isinstance(each, str) else each
-                for each in parameters
-            ]
-            for arguments in itertools.product(*choices):
-                yield Call(name, arguments, new if name in self.givers else None)
-        if self.seconds and state and state[-1].function != "wait":
-            yield Call("wait", (self.seconds,))
+    def _steps(self, state: Prefix, call: Call) -> Sequence[Step]:
+        if not self._states_by_key:
+            self._states_by_key[self.baseline.step(()).state_key] = ()
+        if any(argument not in self._tickets[state] for argument in _ticket_arguments(call)):
+            return []
+        if (state, call) not in self._known_steps:
+            self._known_steps[state, call] = self._learn(state, call)
+        return [self._known_steps[state, call]]
 
-    def _steps(self, state: Program, call: Call) -> Sequence[Step]:
-        if not self.states:
-            self.states[self.quiet.make(())[-1]] = ()
-        if any(isinstance(each, Ticket) and each not in self.tickets[state] for each in call.arguments):
-            return []  # nobody has it yet
-        if (state, call) not in self.made:
-            reply, tickets, leaves = self.quiet.make(program := (*state, call))
-            after = self.states.setdefault(leaves, program)
-            if after not in self.tickets:
-                new = {call.ticket: call.function} if call.ticket in tickets else {}
-                self.tickets[after] = {**self.tickets[state], **new}
-            self.made[state, call] = after, reply
-        return [self.made[state, call]]
+    def _learn(self, state: Prefix, call: Call) -> Step:
+        prefix = (*state, call)
+        step = self.baseline.step(prefix)
+        after = self._states_by_key.setdefault(step.state_key, prefix)
+        if after not in self._tickets:
+            tickets = dict(self._tickets[state])
+            if call.ticket is not None and call.ticket in step.tickets:
+                tickets[call.ticket] = call.function
+            self._tickets[after] = tickets
+        return after, step.result
 
-    @cache  # noqa: B019 - a model lives as long as its process
-    def view(self, state: Program) -> object:
-        return self.quiet.look(state, self.probes)
-
-    @cached_property
-    def changing(self) -> set[str]:
-        """The functions that change something; the first call of all may only make the tables."""
-        return {call.function for (state, call), (after, _) in self.made.items() if state and after != state}
+    def view(self, state: Prefix) -> object:
+        if state not in self._views:
+            self._views[state] = self.baseline.observation(state, self.probes)
+        return self._views[state]
 
     @cached_property
     def probes(self) -> Sequence[Call]:
-        """Calls that do not always reply the same: those that change nothing, then the others, several times."""
-        replies = defaultdict[Call, set[str]](set)
-        for (_, call), (_, reply) in self.made.items():
-            if call.function != "wait" and not any(isinstance(each, Ticket) for each in call.arguments):
-                replies[call._replace(ticket=None)].add(repr(reply))
-        telling = [call for call, several in replies.items() if len(several) > 1]
-        reading = [call for call in telling if call.function not in self.changing | self.givers]
-        numbers = itertools.count(9001)
-        return tuple(
-            call._replace(ticket=Ticket(next(numbers))) if call.function in self.givers else call
-            for call in [*reading, *(call for _ in range(PROBE_ROUNDS) for call in telling if call not in reading)]
-        )
+        """The calls whose result depends on the state: first those that only read, then the others, repeatedly."""
+        results: defaultdict[Call, set[str]] = defaultdict(set)
+        for (_, call), (_, result) in self._known_steps.items():
+            if call.function != WAIT and not _ticket_arguments(call):
+                results[call._replace(ticket=None)].add(repr(result))
+        informative = [call for call, distinct in results.items() if len(distinct) > 1]
+        reads = [call for call in informative if call.function not in self._writers | self._ticket_sources]
+        writes = [call for call in informative if call not in reads]
 
-    @cached_property
-    def idle(self) -> list[tuple[str, object]]:
-        """The functions that change something, each with a reply that says that there is nothing to do."""
-        idle = ((call.function, reply) for (state, call), (after, reply) in self.made.items() if after == state)
-        return [(name, it) for name, it in idle if name in self.changing and (it in (None, []) or type(it) is Raised)]
-
-    def complain(self) -> None:
-        """ConfigError if its functions show nothing, as their examples are wrong."""
-        replies = defaultdict[str, list[object]](list)
-        for (_, call), (_, reply) in self.made.items():
-            replies[call.function].append(reply)
-        opener = function_of(self.subject, "open")
-        for name, parameters in self.functions.items():
-            line = function_of(self.subject, name).line
-            if name not in replies:
-                needed = " and ".join(each for each in parameters if isinstance(each, str))
-                raise ConfigError(f"{line}: {name} is never called: {needed} never returns anything for it")
-            first = replies[name][0]
-            if isinstance(first, Raised) and all(reply == first for reply in replies[name]):
-                hint = "does open return it" if returns_nothing(opener) else "are its examples right"
-                raise ConfigError(f"{line}: {name} always raises {first.error}: {hint}?", [f"# {replied(first)}"])
-        if all(after == state for (state, _), (after, _) in self.made.items()):
-            raise ConfigError(f"{opener.line}: no call ever changes what is stored: does open use its path?")
+        ticket_numbers = itertools.count(FIRST_PROBE_TICKET)
+        probes = []
+        for call in reads + writes * WRITING_PROBE_ROUNDS:
+            if call.function in self._ticket_sources:
+                probes.append(call._replace(ticket=Ticket(next(ticket_numbers))))
+            else:
+                probes.append(call)
+        return tuple(probes)
 
     def excused(self, call: Call, reply: object) -> bool:
-        """Whoever changes something may find nothing to do, because somebody else is at work; who reads may not."""
-        return super().excused(call, reply) or any(same(reply, it) for name, it in self.idle if name == call.function)
+        """Also excuse a writer that finds nothing to do while another client is active. A reader has no such excuse."""
+        if super().excused(call, reply):
+            return True
+        return any(same_result(reply, result) for result in self._idle_results.get(call.function, ()))
+
+    @cached_property
+    def _writers(self) -> set[str]:
+        """The operations that change the state. The very first call does not count: it may only create the tables."""
+        return {call.function for (state, call), (after, _) in self._known_steps.items() if state and after != state}
+
+    @cached_property
+    def _idle_results(self) -> dict[str, list[object]]:
+        """For each writer, the results by which it says that it had nothing to do, such as None for an empty queue."""
+        idle: dict[str, list[object]] = {}
+        for (state, call), (after, result) in self._known_steps.items():
+            says_nothing = result in (None, []) or isinstance(result, Raised)
+            if call.function in self._writers and after == state and says_nothing:
+                idle.setdefault(call.function, []).append(result)
+        return idle
+
+    def require_useful_calls(self) -> None:
+        """Raise ``ConfigError`` if the exploration has shown that checks would pass without trying anything."""
+        results: defaultdict[str, list[object]] = defaultdict(list)
+        for (_, call), (_, result) in self._known_steps.items():
+            results[call.function].append(result)
+        for name in self._domains:
+            self._require_useful_operation(name, results[name])
+        if all(after == state for (state, _), (after, _) in self._known_steps.items()):
+            line = self._target.function("open").line
+            raise ConfigError(f"{line}: no call ever changes what is stored: does open use its path?")
+
+    def _require_useful_operation(self, name: str, results: Sequence[object]) -> None:
+        function = self._target.function(name)
+        if not results:
+            sources = " and ".join(domain.operation for domain in self._domains[name] if isinstance(domain, ResultOf))
+            raise operation_error(function, f"is never called: {sources} never returns anything for it")
+        first = results[0]
+        if isinstance(first, Raised) and all(result == first for result in results):
+            hint = "does open return it" if self._target.function("open").returns_nothing else "are its examples right"
+            error = operation_error(function, f"always raises {first.error}: {hint}?")
+            error.program = [f"# {format_result(first)}"]
+            raise error
+
+
+def _values(domain: Domain, tickets: Mapping[Ticket, str]) -> Sequence[object]:
+    """Return the values to try for a parameter, in a state with these tickets."""
+    if isinstance(domain, ResultOf):
+        return [ticket for ticket, operation in tickets.items() if operation == domain.operation]
+    return domain
+
+
+def _ticket_arguments(call: Call) -> list[Ticket]:
+    return [argument for argument in call.arguments if isinstance(argument, Ticket)]

@@ -1,51 +1,86 @@
-"""The event loops of an instance: one for each thread, as long as it has handles; and what is left in them."""
+"""The event loops on which the coroutines of a target run."""
 
 import asyncio
 import inspect
 import threading
-from pathlib import Path
+from collections.abc import Callable
 from typing import Any
 
+from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
-from fencepost.engine.stopwatch import under_way
-from fencepost.transitional import instruments
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.timeline import Leak
+
+LEAK_POLLS = 50  # half a second in all, for a library to finish what it has started in ``close``
+LEAK_POLL_S = 0.01
+EXPECTED_THREADS = (ENGINE_THREAD_PREFIX, "MainThread", "asyncio_", "AnyIO")
+"""How the names of threads begin that are no leak. The last two are pools that belong to the event loop."""
 
 
-class Loops(dict[int, asyncio.Runner]):
-    """``left``: what goes on when all handles are closed, if somebody looks. ``usual``: what always does."""
+class EventLoops:
+    """One event loop for each thread that has awaited something. A loop lives until the handles are closed."""
 
-    left: set[str] | None = None
-    usual = frozenset[str]()
+    def __init__(self, clock: VirtualClock, activity: ActivityMonitor, has_sessions: Callable[[], bool]) -> None:
+        self._clock = clock
+        self._activity = activity
+        self._has_sessions = has_sessions
+        self._runners: dict[int, asyncio.Runner] = {}
+        self.leaks: set[Leak] | None = None
+        """What was still running when loops were closed. Looking takes time, so it is done only if this is a set."""
+        self.usual_leaks: set[Leak] = set()
+        """What the target leaves running even without a fault. It is not added to ``leaks``."""
 
-    def awaited(self, value: Any) -> Any:
-        """What a function has returned; if that must be awaited, what comes of it."""
+    @property
+    def in_use(self) -> bool:
+        return bool(self._runners)
+
+    def resolve(self, value: object) -> Any:
+        """Return the value, after awaiting it on the loop of this thread if it is awaitable."""
         if not inspect.isawaitable(value):
             return value
-        loop = self.setdefault(threading.get_ident(), asyncio.Runner()).get_loop()
-        instruments.clock.skip_async_sleeps(loop, task := asyncio.ensure_future(value, loop=loop))
+        loop = self._runners.setdefault(threading.get_ident(), asyncio.Runner()).get_loop()
+        task = asyncio.ensure_future(value, loop=loop)
+        self._clock.skip_async_sleeps(loop, task)
         return loop.run_until_complete(task)
 
-    def end(self, storage: Any, folder: Path) -> None:
-        """Close the loop of this thread."""
-        if threading.get_ident() in self:
-            if self.left is not None:
-                self.left |= self.awaited(self._still_at_work(storage, folder))
-            loop = (runner := self.pop(threading.get_ident())).get_loop()
-            has_work = any(getattr(loop, name, True) for name in ("_ready", "_asyncgens", "_default_executor"))
-            with under_way("asyncio.run(main())"):  # it ends once its tasks have
-                (runner if has_work or asyncio.all_tasks(loop) else loop).close()
-            asyncio.set_event_loop(None)
+    def close_for_this_thread(self) -> None:
+        """Close the loop of the calling thread, if it has one."""
+        thread = threading.get_ident()
+        if thread not in self._runners:
+            return
+        if self.leaks is not None:
+            self.leaks |= self.resolve(self._find_leaks())
+        runner = self._runners.pop(thread)
+        loop = runner.get_loop()
+        with self._activity.running("asyncio.run(main())"):  # closing waits for the remaining tasks, which may hang
+            if _needs_shutdown(loop):
+                runner.close()
+            else:
+                loop.close()
+        asyncio.set_event_loop(None)
 
-    async def _still_at_work(self, storage: Any, folder: Path) -> set[str]:
-        """What does not end within half a second, unless it never does."""
-        left, ours = set[str](), (ENGINE_THREAD_PREFIX, "MainThread", "asyncio_", "AnyIO")
-        for _ in range(50):
-            is_left = {
-                "a task is left": len(asyncio.all_tasks()) > 1,
-                "a thread is left": not all(each.name.startswith(ours) for each in threading.enumerate()),
-                "a session is left on the server": hasattr(storage, "is_used") and storage.is_used(folder),
-            }
-            if not (left := {what for what, is_so in is_left.items() if is_so} - self.usual):
+    async def _find_leaks(self) -> set[Leak]:
+        leaks: set[Leak] = set()
+        for _ in range(LEAK_POLLS):
+            leaks = self._still_running() - self.usual_leaks
+            if not leaks:
                 break
-            await asyncio.sleep(0.01)
-        return left
+            await asyncio.sleep(LEAK_POLL_S)
+        return leaks
+
+    def _still_running(self) -> set[Leak]:
+        running = set()
+        if asyncio.all_tasks() != {asyncio.current_task()}:
+            running.add(Leak.TASK)
+        if not all(thread.name.startswith(EXPECTED_THREADS) for thread in threading.enumerate()):
+            running.add(Leak.THREAD)
+        if self._has_sessions():
+            running.add(Leak.SESSION)
+        return running
+
+
+def _needs_shutdown(loop: asyncio.AbstractEventLoop) -> bool:
+    """Return whether the loop needs the orderly shutdown of ``asyncio.Runner``, which takes longer than most trials."""
+    # No public API tells whether a loop has callbacks, async generators or an executor. uvloop lacks these attributes.
+    has_work = any(getattr(loop, name, True) for name in ("_ready", "_asyncgens", "_default_executor"))
+    return has_work or bool(asyncio.all_tasks(loop))

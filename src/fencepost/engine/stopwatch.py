@@ -1,84 +1,51 @@
-"""Tells a call that hangs from a busy machine: which call is under way, and how long its process could work."""
+"""Measures how long a process has been able to run, so that a busy machine is not mistaken for a hang."""
 
-import contextlib
-import mmap
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from struct import Struct
-from typing import NamedTuple
 
-MOST = 0.9  # at most this share of the time counts as waiting: so a call that hangs is told on any machine
-_FORM = Struct("d256p?")
-_LINE = mmap.mmap(-1, _FORM.size)
-"""The current ``Activity``, shared with every fork of this process."""
-
-
-class Activity(NamedTuple):
-    """The call in progress. ``call`` is empty if there is none."""
-
-    began: float
-    call: str
-    on_reused_handle: bool
-
-
-IDLE = Activity(0.0, "", on_reused_handle=False)
-
-
-class under_way:  # noqa: N801 - it is used as a function
-    """Within the context, this call is under way; afterwards, the one that was so before, if there was one."""
-
-    def __init__(self, call: str, *, on_reused_handle: bool = False) -> None:
-        self.call = call
-        self.on_reused_handle = on_reused_handle
-
-    def __enter__(self) -> None:
-        self.before = _LINE[:]
-        _LINE[:] = _FORM.pack(time.monotonic(), self.call.encode(errors="replace"), self.on_reused_handle)
-
-    def __exit__(self, *_: object) -> None:
-        _LINE[:] = self.before
-
-
-def clear() -> None:
-    """Whatever was under way is so no longer: its process has ended."""
-    _LINE[:] = bytes(_FORM.size)
-
-
-def current() -> Activity:
-    """Return the call in progress, in this process or in one of its forks."""
-    began, call, on_reused_handle = _FORM.unpack(_LINE[:])
-    return Activity(began, call.decode(errors="replace"), on_reused_handle)
+MAX_WAITING_SHARE = 0.9  # the stopwatch never stops entirely, so that a hang is found on any machine
+MIN_INTERVAL_S = 0.1  # reading /proc more often would slow down the processes that are measured
 
 
 class Stopwatch:
-    """``seconds`` go by since the process began, but more slowly while it, or one that it started, has to wait."""
+    """Counts wall-clock time, less the time that a process and its descendants have waited for a CPU."""
 
-    def __init__(self, process: int) -> None:
-        self.process = process
-        self.seconds, self.looked = 0.0, time.monotonic()
-        self.waited: dict[int, float] = {}
+    def __init__(self, pid: int) -> None:
+        self._pid = pid
+        self._elapsed_s = 0.0
+        self._last_reading = time.monotonic()
+        self._waited_s: dict[int, float] = {}  # by process, at the last reading
 
-    def look(self) -> float:
-        """The seconds until now, or a tenth of one ago: to look takes time."""
-        if (passed := time.monotonic() - self.looked) > 0.1:
-            before, self.looked = self.waited, self.looked + passed
-            self.waited = {each: waited_s(each) for each in family(self.process)}
-            waited = sum(max(0, seconds - before.get(each, 0)) for each, seconds in self.waited.items())
-            self.seconds += passed - min(waited, MOST * passed)
-        return self.seconds
+    def elapsed(self) -> float:
+        """Return the seconds since the stopwatch was created. The value is up to ``MIN_INTERVAL_S`` old."""
+        interval_s = time.monotonic() - self._last_reading
+        if interval_s <= MIN_INTERVAL_S:
+            return self._elapsed_s
 
-
-def family(process: int) -> Iterator[int]:
-    """It, and all that it has started. psutil would read all processes of the machine."""
-    yield process
-    with contextlib.suppress(OSError):  # it has just ended
-        for thread in Path(f"/proc/{process}/task").iterdir():
-            yield from (each for child in (thread / "children").read_text().split() for each in family(int(child)))
+        totals = {pid: _run_queue_seconds(pid) for pid in process_tree(self._pid)}
+        waited_s = sum(max(0, total - self._waited_s.get(pid, 0)) for pid, total in totals.items())
+        self._waited_s = totals
+        self._last_reading += interval_s
+        self._elapsed_s += interval_s - min(waited_s, MAX_WAITING_SHARE * interval_s)
+        return self._elapsed_s
 
 
-def waited_s(process: int) -> float:
-    """For how long it has been ready to go on without a processor to do so; 0 if the system does not tell."""
-    with contextlib.suppress(OSError):
-        return int(Path(f"/proc/{process}/schedstat").read_text().split()[1]) / 1e9
-    return 0.0
+def process_tree(pid: int) -> Iterator[int]:
+    """Yield a process and all its descendants. psutil would read every process of the machine for that."""
+    yield pid
+    try:
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            for child in (thread / "children").read_text().split():
+                yield from process_tree(int(child))
+    except OSError:  # the process has just exited
+        return
+
+
+def _run_queue_seconds(pid: int) -> float:
+    """Return how long a process has been runnable without a CPU, or 0 if the kernel does not say."""
+    try:
+        _on_cpu_ns, waiting_ns, *_ = Path(f"/proc/{pid}/schedstat").read_text().split()
+    except OSError:
+        return 0.0
+    return int(waiting_ns) / 1e9

@@ -1,205 +1,215 @@
-"""A trial: calls that are made on an instance and judged by the model; and how a wrong one is told."""
+"""A trial: one execution of a scenario, which is recorded step by step and checked against the model."""
 
-import inspect
 from collections.abc import Callable, Iterable, Sequence
-from itertools import combinations, zip_longest
+from dataclasses import replace
+from itertools import zip_longest
 from typing import Any
 
-from fencepost.engine.instance import BUSY, Instance
-from fencepost.errors import ConfigError, DeadlineExceeded, Violation
-from fencepost.failpoints import watched
-from fencepost.model.base import ANYTHING, INDETERMINATE, Call, Operation, Raised, first, follow, one_by_one, steps
+from fencepost.engine.session import Session
+from fencepost.engine.snapshots import Snapshot
+from fencepost.errors import ConfigError
+from fencepost.failpoints import Failpoint, on_failpoint
+from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
-from fencepost.reproducer import render as story
-from fencepost.reproducer.render import Cut, Step
+from fencepost.model.history import INDETERMINATE, Operation, next_time, overlapping
+from fencepost.model.linearizability import ANYTHING, final_states
+from fencepost.model.queries import first_by_repr, steps
+from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
+from fencepost.results import StateRow
+from fencepost.storage.base import is_busy_message
+from fencepost.timeline import FaultEvent, ProbesBegin, Remark, Step, operations_in
+from fencepost.violations import Violation
 
 
 class Trial:
-    """Begins where the scene begins. ``states`` are all those that the system may be in, by what is known so far.
+    """Starts at the beginning of a scenario, or on an empty storage. Its ``check`` methods raise ``Violation``.
 
-    ``rounds``: the calls that were made at the same time, and whether others were at work too.
+    With ``never_opened``, the storage does not even have its files or tables, so the first call must create them.
     """
 
-    latest: "Trial | None" = None
+    def __init__(self, session: Session, scenario: Scenario | None = None, *, never_opened: bool = False) -> None:
+        start = session.go_to(scenario)
+        if never_opened:
+            session.snapshots.restore(Snapshot())
+        self.session = session
+        self.model = session.target.model
+        self.steps: list[Step] = session.progress.completed
+        """The timeline. It is shared with the session, so that a hang can be reported with it."""
+        self.states = start.states
+        """The states that the model may be in. Empty once the model cannot tell, after which nothing is checked."""
+        self._history = list(start.history)
 
-    def __init__(self, instance: Instance, scene: Scenario | None = None) -> None:
-        Trial.latest = self
-        self.instance, self.model, self.subject = instance, instance.system.model, instance.system.subject
-        made = instance.go(scene)
-        self.story, self.rounds = list[Step](made), one_by_one(made)
-        if (program := scene.program if scene else ()) not in instance.states:
-            instance.states[program] = follow(self.model, self.rounds)
-        self.states = instance.states[program]
+    # Recording
 
-    def judge(self, *made: Operation, concurrent: bool = False, cut: Step | None = None) -> None:
-        """Calls of the same time: Wrong unless some order explains every reply. ``concurrent``: so were others.
+    def call(self, call: Call, client: int = 0) -> Operation:
+        """Make a call, and neither record nor check it."""
+        return self.session.invoker.call(call, client)
 
-        ``cut``: what stands for them in the program.
-        """
-        self.story += [cut] if cut else made
-        before, now = self.states, (made, concurrent or len(made) > 1)
-        self.rounds.append(now)
-        self.states = follow(self.model, [now], before)
-        if self.states:
-            self.states = set() if ANYTHING in self.states else self.states  # then nothing more can be judged
-            return
-        if len(made) > 1:
-            replies = "; ".join(story.told(self.subject, done) for done in made)
-            raise self.wrong(f"no order of these calls explains their replies: {replies}")
-        right = {shown(reply) for state in before for _, reply in steps(self.model, state, made[0].call)}
-        raise self.wrong(f"{story.told(self.subject, made[0])}, must be {' or '.join(sorted(right))}")
+    def can_call(self, call: Call) -> bool:
+        """Return whether earlier calls have returned all the objects that this call needs."""
+        return self.session.progress.has_tickets_for(call)
 
-    def go_on(self, handles: Iterable[int]) -> None:
-        """Each of these handles makes one more call, a change if there is one: it must be answered, and kept."""
-        for handle in handles if self.states else ():
-            for call in self.next_call():
-                self.judge(Operation(call, self.instance.call(call, handle), handle))
-        self.end()
+    def remark(self, text: str) -> None:
+        """Add a comment to the reproducer."""
+        self.steps.append(Remark(text))
 
-    def next_call(self) -> list[Call]:
-        """One call that may be made in each of the states, or none."""
-        state, *others = sorted(self.states, key=repr)
-        possible = [*filter(self.instance.can, self.model.actions(state))]
-        elsewhere = [set(self.model.actions(other)) for other in others]
-        same = [call for call in possible if all(call in calls for calls in elsewhere)]
-        operations = [{call.function for call in calls} for calls in elsewhere]
-        possible = same or [call for call in possible if all(call.function in names for names in operations)]
-        changes = ([call] for call in possible for after, _ in steps(self.model, state, call) if after != state)
-        return next(changes, possible[:1])
+    # Checking results
 
-    def end(self) -> None:
-        """Wrong unless what is there now is right in one of the states; nothing is asked after a wrong reply."""
-        self._see(self.instance.observe)
+    def call_and_check(self, call: Call, client: int = 0) -> None:
+        """Make a call while no other client is active, and check its result."""
+        self.check(self.call(call, client))
 
-    def look(self) -> None:
-        """The same of tables while the handles are open, as the next change could hide a fault. They may be locked."""
-        if self.instance.system.tables:
-            self._see(self.instance.look, locked=True)
+    def check(self, step: Operation | FaultEvent, *, contended: bool = False) -> None:
+        """Record a step, and check its results. ``contended`` says that something outside the step was active too."""
+        self.steps.append(step)
+        operations = operations_in([step])
+        if contended:
+            operations = [replace(operation, contended=True) for operation in operations]
+        self._advance(operations)
 
-    def _see(self, observe: Callable[[], Any], *, locked: bool = False) -> None:
+    def check_overlapping(self, operations: Sequence[Operation]) -> None:
+        """Record operations that ran at the same time, and check that they are linearizable."""
+        self.steps += operations
+        self._advance(operations)
+
+    def record_indeterminate(self, step: Operation | FaultEvent) -> None:
+        """Record a step whose result says nothing: its calls may have happened completely, or not at all."""
+        self.steps.append(step)
+        self._advance([replace(operation, result=INDETERMINATE) for operation in operations_in([step])])
+
+    def _advance(self, operations: Sequence[Operation]) -> None:
+        timed = overlapping(operations, start=next_time(self._history))
+        self._history += timed
+        states_before = self.states
+        self.states = final_states(self.model, timed, states_before)
+        if ANYTHING in self.states:
+            self.states = set()
+        elif not self.states:
+            raise self.violation(self._explain(operations, states_before))
+
+    def _explain(self, operations: Sequence[Operation], states: Iterable[object]) -> Problem:
+        if len(operations) > 1:
+            return NotLinearizable(tuple(operations))
+        (operation,) = operations
+        expected = [result for state in states for _, result in steps(self.model, state, operation.call)]
+        return WrongResult(operation, tuple(expected))
+
+    # Checking the state
+
+    def check_recovery(self, clients: Iterable[int]) -> None:
+        """Let each of these clients make one more call, which must succeed, and then check the final state."""
         if not self.states:
             return
+        for client in clients:
+            if call := self.choose_next_call():
+                self.call_and_check(call, client)
+        self.check_final_state()
+
+    def choose_next_call(self) -> Call | None:
+        """Return a call that is allowed in all possible states, preferably one that writes."""
+        state, *other_states = sorted(self.states, key=repr)
+        candidates = [call for call in self.model.actions(state) if self.can_call(call)]
+        allowed_elsewhere = [set(self.model.actions(other)) for other in other_states]
+        common = [call for call in candidates if all(call in allowed for allowed in allowed_elsewhere)]
+        if not common:  # the arguments may depend on the state: settle for an operation that is allowed everywhere
+            names_elsewhere = [{call.function for call in allowed} for allowed in allowed_elsewhere]
+            common = [call for call in candidates if all(call.function in names for names in names_elsewhere)]
+        for call in common:
+            if any(after != state for after, _ in steps(self.model, state, call)):
+                return call
+        return common[0] if common else None
+
+    def check_final_state(self) -> None:
+        """Check what the storage holds. This ends the trial."""
+        self._check_observation(self.session.observer.observe_final, may_be_locked=False)
+
+    def check_current_state(self) -> None:
+        """Check what the storage holds while the handles stay open, if it can be read directly.
+
+        The next write could hide a fault.
+        """
+        if self.session.target.direct_state:
+            self._check_observation(self.session.observer.observe_now, may_be_locked=True)
+
+    def _check_observation(self, observe: Callable[[], Any], *, may_be_locked: bool) -> None:
+        if not self.states:
+            return
+        observer = self.session.observer
         try:
-            seen, views = observe(), [view for state in self.states for view in self.instance.views(state)]
+            observation = observe()
+            allowed = [view for state in self.states for view in observer.allowed_in(state)]
         except ConfigError:
             raise
-        except Exception as error:  # noqa: BLE001 - whatever it is, nobody is at work who could be its reason
-            if locked and BUSY.search(str(error)):
+        except Exception as error:  # noqa: BLE001 - no other client is active, so no error is excusable
+            if may_be_locked and is_busy_message(str(error)):
                 return
             cause = error.__cause__ or error
-            raise self.wrong(f"afterwards it cannot be read: {type(cause).__name__}: {cause}") from None
-        if seen in views:
+            raise self.violation(UnreadableState(type(cause).__name__, str(cause))) from None
+        if observation in allowed:
             return
-        if self.instance.observes:
-            raise self.wrong(f"afterwards {difference(seen, first(views))}", seen, first(views), looks=True)
-        # Up to the first answer that is right in none of the states.
-        count = next(count for count in range(1, len(seen) + 1) if all(view[:count] != seen[:count] for view in views))
-        asked = [Operation(*each) for each in zip(self.model.probes, seen[:count], strict=False)]
-        self.story += ["and now:", *asked]
-        self.rounds += one_by_one(asked)
-        expected = {shown(view[count - 1]) for view in views if view[: count - 1] == seen[: count - 1]}
-        raise self.wrong(f"{story.told(self.subject, asked[-1])}, must be {' or '.join(sorted(expected))}")
+        if self.session.target.observer:
+            raise self._wrong_state(observation, first_by_repr(allowed))
+        raise self._wrong_probe(observation, allowed)
 
-    def unfinished(self) -> list[str]:
-        """The program up to the call that is being made."""
-        return self.instance.tells(self.subject, [*(self.story or self.instance.way), *self.instance.making])
+    def _wrong_state(self, actual: object, expected: object) -> Violation:
+        violation = self.violation(WrongState.between(actual, expected))
+        violation.observation = repr(actual)
+        violation.state = compare_states(actual, expected)
+        return violation
 
-    def wrong(self, headline: str, found: object = (), expected: object = (), *, looks: bool = False) -> Violation:
-        """What differs, with the program that was made so far, which then looks what is there, if that is ``found``."""
-        own = looks and inspect.isfunction(self.subject.observe) and self.subject.observe.__name__ == "observe"
-        call = f"observe({story.where(self.subject)!r})"
-        call = f"asyncio.run({call})" if self.instance.system.waits("observe") else call
-        last = [f"{call}  # {found!r}"] if own else []
-        cuts = [step for step in self.story if isinstance(step, Cut) and step.others]
-        if any(inspect.iscoroutinefunction(cut.tool) for cut in cuts):
-            headline += "; SHARED = False says that a handle is for one task"
-        wrong = Violation(headline, self.instance.tells(self.subject, self.story, last=last, prints=True))
-        steps = [step for step in self.story if not isinstance(step, str)]
-        wrong.calls = [done for step in steps for done in ((step,) if isinstance(step, Operation) else step.calls)]
-        wrong.operation = next((step.call.function for step in reversed(steps) if isinstance(step, Operation)), "open")
-        wrong.variants = [repr(model) for model in self.model.variants if follow(model, self.rounds)]
-        wrong.lanes = list(story.lanes(self.subject, self.story))
-        wrong.rows = list(zip_longest(_rows(found), _rows(expected), fillvalue=""))
-        return wrong
+    def _wrong_probe(self, results: tuple[object, ...], allowed: Sequence[tuple[object, ...]]) -> Violation:
+        """Record the probes up to the first one whose result fits none of the allowed observations."""
+        self.steps.append(ProbesBegin())
+        for index, (probe, result) in enumerate(zip(self.model.probes, results, strict=True)):
+            operation = Operation(probe, result)
+            self.steps.append(operation)
+            self._history += overlapping([operation], start=next_time(self._history))
+            expected = tuple(observation[index] for observation in allowed)
+            allowed = [observation for observation in allowed if observation[index] == result]
+            if not allowed:
+                return self.violation(WrongResult(operation, expected))
+        raise AssertionError("the observation is one of the allowed ones")
 
-
-def look_ahead(instance: Instance, scene: Scenario, look: Callable[[str], Any] = str) -> list[Any]:
-    """Make the call of the scene once, undisturbed; what ``look`` says at each place that it reaches."""
-    Trial(instance, scene).instance.open_two()
-    found = list[Any]()
-    with watched(lambda place: found.append(look(place))):
-        instance.call(scene.call)
-    return found
+    def violation(self, problem: Problem) -> Violation:
+        """Return a violation with the steps so far, for the caller to raise."""
+        calls = [step.call for step in self.steps if isinstance(step, Operation)]
+        return Violation(
+            problem,
+            steps=tuple(self.steps),
+            layout=self.session.layout,
+            history=tuple(self._history),
+            topic=calls[-1].function if calls else "open",
+        )
 
 
-def shortest(instance: Instance, calls: Sequence[Operation]) -> Violation | None:
-    """Make these calls again on an empty file. If they go wrong: with as few calls and handles as can be."""
-    wrong = _made_again(instance, calls)
-    if not wrong:
-        return None
-    before = 0
-    try:
-        while len(calls) != before:
-            before, earlier = len(calls), calls[-2::-1]
-            # Some only go together: put and take.
-            for gone in (*combinations(earlier, 1), *combinations(earlier[:6], 2)):
-                tickets = [done.call.ticket or INDETERMINATE for done in gone]  # whoever shows one has to go, too
-                rest = (done for done in calls if all(done is not each for each in gone))
-                fewer = [done for done in rest if not any(ticket in done.call.arguments for ticket in tickets)]
-                if len(fewer) <= len(calls) - len(gone) and (shorter := _made_again(instance, fewer)):
-                    calls, wrong = fewer, shorter
-        return _made_again(instance, [done._replace(client=0) for done in calls]) or wrong
-    except DeadlineExceeded:  # a long finding is better than none
-        return wrong
+def failpoints_of(session: Session, scenario: Scenario) -> list[Failpoint]:
+    """Make the call of a scenario without a fault, on an open handle, and return the failpoints that it passes."""
+    failpoints: list[Failpoint] = []
+    dry_run(session, scenario, failpoints.append)
+    return failpoints
 
 
-def _made_again(instance: Instance, calls: Sequence[Operation]) -> Violation | None:
-    trial = Trial(instance)
-    try:
-        for call, _, handle in calls:
-            if not (instance.can(call) and _may_be_asked(trial, call)):
-                return None
-            trial.judge(Operation(call, instance.call(call, handle), handle))
-        trial.end()
-    except Violation as wrong:
-        if wrong.is_late:  # the code under test has swallowed the deadline, which may be what went wrong
-            raise DeadlineExceeded from None
-        return wrong
-    return None
+def dry_run(session: Session, scenario: Scenario, action: Callable[[Failpoint], object]) -> None:
+    """Make the call of a scenario with two handles open, and run the action at each failpoint. Nothing is checked."""
+    session.go_to(scenario)
+    session.clients.open_two()
+    with on_failpoint(action):
+        session.invoker.call(scenario.call)
 
 
-def _may_be_asked(trial: Trial, call: Call) -> bool:
-    """Whether the model allows this call now, in one of its worlds; it need not be right elsewhere."""
-    worlds = (*trial.model.worlds, trial.model.large)
-    allowed = (each for world in worlds for state in trial.states for each in world.actions(state))
-    return any(each._replace(ticket=call.ticket) == call for each in allowed)
+def compare_states(actual: object, expected: object) -> list[StateRow]:
+    """Return two states side by side, row by row."""
+    return [StateRow(*pair) for pair in zip_longest(_rows(actual), _rows(expected), fillvalue="")]
 
 
 def _rows(state: object) -> list[str]:
-    """A state as lines: each row of each of its tables, or whatever it consists of."""
-    if isinstance(state, tuple):
-        return [line for part in state for line in (_rows(part) if type(part) is tuple else [repr(part)])]
-    return [repr(state)]
-
-
-def shown(reply: object) -> str:
-    return f"an error, {reply.error}" if isinstance(reply, Raised) else repr(reply)
-
-
-def differs(instance: Instance, seen: Any, must: Any) -> str:
-    """How what was seen is wrong: the first value, or the first answer to a probe."""
-    if instance.observes:
-        return difference(seen, must)
-    probes = zip(instance.system.model.probes, seen, must, strict=True)
-    call, got, right = next((call, got, right) for call, got, right in probes if got != right)
-    return f"{story.told(instance.system.subject, Operation(call, got))}, must be {shown(right)}"
-
-
-def difference(got: Any, expected: Any, where: str = "") -> str:
-    """The first value that differs, and where it stands."""
-    if isinstance(got, tuple) and isinstance(expected, tuple) and len(got) == len(expected):
-        names = getattr(got, "_fields", range(len(got)))
-        for name, one, other in zip(names, got, expected, strict=True):
-            if one != other:
-                return difference(one, other, f"{where}.{name}" if isinstance(name, str) else f"{where}[{name}]")
-    return f"{where.lstrip('.') or 'there'} is {got!r}, must be {expected!r}"
+    """Split a state into lines. A plain tuple within it is a table, while a named tuple is a row."""
+    if not isinstance(state, tuple):
+        return [repr(state)]
+    rows = []
+    for part in state:
+        if type(part) is tuple:
+            rows += _rows(part)
+        else:
+            rows.append(repr(part))
+    return rows

@@ -1,30 +1,47 @@
-"""Each program of the system's contract is run once; its clause says whether it must hold, or is advice."""
+"""Runs each program of an exercise's contract once. Its clause says whether a failure counts, or is only a warning."""
 
-from contextlib import chdir
+import contextlib
+from collections.abc import Sequence
 
-from fencepost.engine.context import Explored, Work
-from fencepost.engine.stopwatch import under_way
-from fencepost.errors import Clause, Violation
-from fencepost.exercises.contract import Program, read
+from fencepost.engine.context import CheckContext
+from fencepost.engine.fork import TEMPORARY_DIRECTORY
+from fencepost.exercises.contract import Contract
+from fencepost.exercises.contract_program import ContractProgram
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, Technique
+from fencepost.violations import Clause, Violation
 
-
-def parts(explored: Explored) -> dict[str, tuple[Clause, str]]:
-    """Each program, by the name of its clause, and a number if that has several."""
-    return {
-        f"{clause.name}-{number}" if len(clause.programs) > 1 else clause.name: (clause, program)
-        for clause in (read(explored.system.contract).clauses if explored.system.contract else ())
-        for number, program in enumerate(clause.programs, 1)
-    }
+PROGRAMS = Stat("programs of the contract")
 
 
-def clauses(work: Work) -> None:
-    system = work.explored.system
-    assert system.contract  # noqa: S101 - without one there are no parts
-    clause, program = parts(work.explored)[work.part]
-    system.begin()
-    try:
-        with under_way("this program"), chdir("tmp"):  # an empty folder
-            Program(program, read(system.contract), {system.name: getattr(system.subject, system.name)}).run()
-    except Violation as wrong:
-        raise wrong.having(clauses=[clause]) from None
-    work.did["programs of the contract"] += 1
+class Clauses(Technique):
+    """A part has the name of its clause, and a number if the clause has several programs."""
+
+    name = "clauses"
+    summary = "Each program of the system's contract is run once; its clause says whether it must hold, or is advice."
+    profile = Profile(injects_faults=False, needs_exploration=False, runs_first=True)
+
+    def __init__(self, contract: Contract) -> None:
+        self._contract = contract
+        self._programs: dict[str, tuple[Clause, str]] = {}
+        for clause in contract.clauses:
+            for number, program in enumerate(clause.programs, 1):
+                part = f"{clause.name}-{number}" if len(clause.programs) > 1 else clause.name
+                self._programs[part] = (clause, program)
+
+    def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - the contract decides
+        return list(self._programs)
+
+    def run(self, context: CheckContext) -> None:
+        clause, program = self._programs[context.part]
+        context.import_code()
+        name = context.target.name
+        solution = getattr(context.target.module, name)
+        try:
+            with context.activity.running("this program"), contextlib.chdir(TEMPORARY_DIRECTORY):  # it is empty
+                ContractProgram(program, self._contract, {name: solution}).run()
+        except Violation as violation:
+            violation.clauses = [clause]
+            raise
+        context.stats[PROGRAMS] += 1

@@ -1,10 +1,9 @@
-"""A ``client.py``: how each operation of the model is a call of its functions."""
+"""The adapter for a ``client.py``: a function for each operation of the model. Reproducers show their bodies."""
 
 import asyncio
 import contextlib
 import socket
 import sqlite3
-from pathlib import Path
 from typing import Any
 
 from fencepost.exercises.client_model import STORE
@@ -13,13 +12,13 @@ from fencepost.exercises.tables import Tables
 from fencepost.failpoints import reach
 
 MODEL = STORE
-TABLES = Tables(State, checkpoint=Checkpoint, ledger=Entry)
-CONTRACT = Path(__file__).parent / "contracts" / "client.md"
-POWER_CUT = "durable"
+MODEL_ON_A_SERVER = STORE
+TABLES = Tables(State, {"checkpoint": Checkpoint, "ledger": Entry})
+
 client: Any = None
-"""The module under test."""
-latest = ["127.0.0.1", 0]
-"""Where this process has listened."""
+"""The solution, once ``Exercise.import_code`` has imported it."""
+last_port = [0]
+"""The port on which this process has listened last."""
 
 
 def open(path: str) -> sqlite3.Connection:
@@ -39,38 +38,41 @@ def receive(con: sqlite3.Connection, sent: bytes) -> bytes:
 
 
 async def session(con: sqlite3.Connection, sent: bytes) -> bytes:
-    """All that ``run_client`` says, on the same file, to a publisher that sends this and then ends."""
+    """Return all that ``run_client`` says, on the same file, to a publisher that sends these bytes and then ends."""
     cursor = con.cursor()
-    cursor.row_factory = None
+    cursor.row_factory = None  # the solution may have set its own
     _, _, path = cursor.execute("PRAGMA database_list").fetchall()[0]
-    loop, heard = asyncio.get_running_loop(), b""
+    loop = asyncio.get_running_loop()
+    connected = loop.create_future()
+    received = b""
     with listen() as server, contextlib.ExitStack() as stack:
 
         def publish() -> None:
-            """Send all at once: whoever reads a bad line has read what follows, so no reset takes away his answers."""
+            """Send everything at once. Unread data would make the client's close a reset, which discards its ACKs."""
             loop.remove_reader(server.fileno())
-            connected.set_result(peer := stack.enter_context(server.accept()[0]))
+            peer, _ = server.accept()
+            stack.enter_context(peer)
+            connected.set_result(peer)
             peer.settimeout(0)
             peer.sendall(sent)
             peer.shutdown(socket.SHUT_WR)
 
-        connected = loop.create_future()
         loop.add_reader(server.fileno(), publish)
         with contextlib.suppress(client.Conflict, client.Gap, ValueError, EOFError):
             await client.run_client(path, *server.getsockname(), 5, fault=reach)
         async with asyncio.timeout(5):
             with contextlib.suppress(ConnectionError):
-                while piece := await loop.sock_recv(await connected, 4096):
-                    heard += piece
-    return heard
+                while data := await loop.sock_recv(await connected, 4096):
+                    received += data
+    return received
 
 
 def listen() -> socket.socket:
-    """On the port of the last time. To find a free one takes long, as each that was used is kept for a minute."""
+    """Listen on the same port as last time. Finding a free one gets slow, as each used one is blocked for a minute."""
     try:
-        server = socket.create_server(tuple(latest))
-    except OSError:  # another process listens there
-        server = socket.create_server((latest[0], 0))
-    latest[:] = server.getsockname()
+        server = socket.create_server(("127.0.0.1", last_port[0]))
+    except OSError:  # another process is listening there
+        server = socket.create_server(("127.0.0.1", 0))
+    _, last_port[0] = server.getsockname()
     server.settimeout(0)
     return server

@@ -2,24 +2,19 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Any, Self
+from typing import Any
 
 import psycopg
 
+from fencepost.exercises.rows import Row, RowsUnavailable
 from fencepost.storage.postgres import Postgres
 from fencepost.storage.postgres.server import AdminConnection
 
 # ruff: noqa: S608 - the names of tables and columns come from the exercise
 
-Row = Sequence[object]
-
-
-class RowsUnavailable(Exception):
-    """The tables cannot be read or written: they are locked, or differ from those of the exercise."""
-
 
 class PostgresRows:
-    """A connection that stays open, to read and write many states with one round trip each.
+    """Implements ``Rows``, with one round trip for each state.
 
     ``columns`` has the names of the columns of each table. The first is a serial primary key.
     """
@@ -31,10 +26,7 @@ class PostgresRows:
         self._connection = AdminConnection.connect(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
         self._select_all = "SELECT " + ", ".join(_rows_as_json(table, names) for table, names in columns.items())
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_: object) -> None:
+    def close(self) -> None:
         self._connection.close()
 
     def read(self) -> list[list[Row]]:

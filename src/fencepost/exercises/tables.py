@@ -1,89 +1,103 @@
-"""The rows of a system's SQLite tables, read and written from outside."""
+"""Reads and writes the state of an exercise directly, since its model describes the rows of the solution's tables."""
 
 import contextlib
 import os
-from collections.abc import Collection, Iterable, Sequence
-from typing import Any
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, cast
 
 from fencepost.drivers.sqlite import connect_unwatched
-from fencepost.storage.sqlite_files import disable_durability, overwrite
+from fencepost.exercises.rows import Row, Rows, RowsUnavailable
+from fencepost.exercises.sqlite_rows import SqliteRows
+from fencepost.storage.base import Storage
 
-# ruff: noqa: S608 - the names of tables and columns are the system's own
+if TYPE_CHECKING:
+    from fencepost.storage.postgres import Postgres
 
-WAL = b"\2"
 
-
+@dataclass(frozen=True)
 class Tables:
-    """``Tables(State, jobs=Job)``: a ``State`` holds the rows of the table ``jobs`` as a tuple of ``Job``.
+    """How the state of a model maps to tables."""
 
-    A ``Job`` names the columns; the first is the integer primary key, and gives the order. In the tables that are
-    ``numbered`` it means nothing else: there the rows count from 1 on, whatever numbers SQLite has left out.
-    """
+    state_type: type[Any]
+    """A named tuple with a field for each table, which holds its rows."""
+    row_types: Mapping[str, type[Any]]
+    """For each table, a named tuple of its columns. The first column is the integer primary key."""
+    renumbered: Collection[str] = ()
+    """The tables whose key only gives the order. The model counts rows from 1, but a database may skip numbers."""
 
-    def __init__(self, state: type[Any], numbered: Collection[str] = (), **forms: type[Any]) -> None:
-        self.state, self.numbered, self.forms = state, numbered, forms
-        self.storage: Any = None  # set when the system is loaded: a server has its own class ``Rows``
+    @property
+    def columns(self) -> dict[str, Sequence[str]]:
+        return {table: row_type._fields for table, row_type in self.row_types.items()}
 
-    def observe(self, path: str) -> Any:
-        """The state that the storage is in."""
-        with self.at(path) as rows:
-            return rows.read()
+    def state_of(self, tables: Iterable[Sequence[Row]]) -> object:
+        """Return the state that has these rows in each table."""
+        return self.state_type(*map(self._typed_rows, self.row_types, tables))
 
-    def at(self, path: str) -> Any:
-        """The rows of the storage at this path."""
-        return getattr(self.storage, "Rows", Rows)(self, path)
-
-    def made(self, table: str, rows: Iterable[Sequence[object]]) -> tuple[Any, ...]:
-        """These rows as the state holds them."""
-        form = self.forms[table]
-        made = tuple(map(form._make, rows))
-        if table in self.numbered and made and made[-1][0] != len(made):
-            return tuple(form(number, *row[1:]) for number, row in enumerate(made, 1))
-        return made
+    def _typed_rows(self, table: str, rows: Sequence[Row]) -> tuple[object, ...]:
+        row_type = self.row_types[table]
+        if table in self.renumbered:
+            return tuple(row_type(number, *row[1:]) for number, row in enumerate(rows, 1))
+        return tuple(map(row_type._make, rows))
 
 
-class Rows(contextlib.AbstractContextManager["Rows"]):
-    """A connection that stays open, to read and write many states quickly."""
+class StateConnection:
+    """An open connection that reads and writes whole states. Both raise ``RowsUnavailable``."""
 
-    def __init__(self, tables: Tables, path: str) -> None:
-        self.tables, self.path = tables, path
-        self.con = connect_unwatched(path, isolation_level=None, timeout=0)
-        self.columns = {table: ", ".join(form._fields) for table, form in tables.forms.items()}
-        self.file, self.version, self.there = -1, None, None
-        self.written, self.content = None, b""  # the state that was written last, and the file as it was then
+    def __init__(self, tables: Tables, rows: Rows) -> None:
+        self._tables = tables
+        self._rows = rows
+        self._last_rows: Sequence[Sequence[Row]] | None = None
+        self._last_state: object = None
 
-    def __exit__(self, *_: object) -> None:
-        self.con.close()
-        if self.file >= 0:
-            os.close(self.file)
-
-    def _version(self) -> Any:
-        """Changes when somebody else commits. Without a WAL, the counter in the file tells that more quickly."""
-        head = os.pread(self.file, 10, 18) if self.file >= 0 else WAL
-        return self.con.execute("PRAGMA data_version").fetchone() if head[:1] == WAL else head
-
-    def read(self) -> Any:
-        """The state that the file is in; it is read again only if somebody else has committed a change."""
-        if (version := self._version()) != self.version:
-            found = [self.con.execute(f"SELECT {self.columns[name]} FROM {name} ORDER BY 1") for name in self.columns]
-            self.version, self.there = version, self.tables.state(*map(self.tables.made, self.columns, found))
-        return self.there
+    def read(self) -> object:
+        rows = self._rows.read()
+        if rows is not self._last_rows:  # most transitions of a replay change nothing
+            self._last_rows = rows
+            self._last_state = self._tables.state_of(rows)
+        return self._last_state
 
     def write(self, state: Any) -> None:
-        """Put the file into this state; the numbers of the rows begin at 1 again. It need not last."""
-        if self.file < 0:
-            self.file = os.open(os.fsencode(self.path), os.O_RDWR)  # to close it ends all our locks on the file
-            disable_durability(self.con)
-        if state is self.written and self.content[18:19] != WAL:
-            overwrite(self.file, self.content)
-        else:
-            self.con.execute("BEGIN EXCLUSIVE")
-            with self.con:  # commits, or rolls back
-                if self.con.execute("SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence'").fetchall():
-                    self.con.execute("DELETE FROM sqlite_sequence")
-                for (table, columns), rows in zip(self.columns.items(), state, strict=False):
-                    self.con.execute(f"DELETE FROM {table}")
-                    holes = ", ".join("?" for _ in columns.split())
-                    self.con.executemany(f"INSERT INTO {table} ({columns}) VALUES ({holes})", rows)
-            self.written, self.content = state, os.pread(self.file, os.lseek(self.file, 0, os.SEEK_END), 0)
-        self.version, self.there = self._version(), state
+        self._rows.write(state)
+        self._last_rows = state
+        self._last_state = state
+
+    def close(self) -> None:
+        self._rows.close()
+
+
+class TableState:
+    """Implements ``target.direct_state.DirectState`` for SQLite and PostgreSQL."""
+
+    def __init__(self, tables: Tables, storage: Storage[Any]) -> None:
+        self._tables = tables
+        self._storage = storage
+
+    def open_reader(self, address: str) -> StateConnection:
+        if self._storage.kind is None:
+            return StateConnection(self._tables, SqliteRows(address, self._tables.columns))
+        from fencepost.exercises.postgres_rows import PostgresRows  # noqa: PLC0415 - psycopg is optional
+
+        return StateConnection(
+            self._tables, PostgresRows(cast("Postgres", self._storage), address, self._tables.columns)
+        )
+
+    def read(self, address: str) -> object:
+        with contextlib.closing(self.open_reader(address)) as connection:
+            return connection.read()
+
+    def write(self, address: str, state: object) -> bool:
+        try:
+            with contextlib.closing(self.open_reader(address)) as connection:
+                connection.write(state)
+        except RowsUnavailable:
+            return False
+        return True
+
+    def partial_schema(self, address: str) -> tuple[str, ...]:
+        if not os.path.isfile(address):
+            return ()
+        with contextlib.closing(connect_unwatched(address)) as connection:
+            names = [name for (name,) in connection.execute("SELECT name FROM sqlite_master")]
+        existing = tuple(name for name in names if name in self._tables.row_types)
+        return existing if len(existing) < len(self._tables.row_types) else ()

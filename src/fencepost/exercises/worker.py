@@ -1,9 +1,8 @@
-"""A ``worker.py``: how each operation of the model is a call of its functions."""
+"""The adapter for a ``worker.py``: a function for each operation of the model. Reproducers show their bodies."""
 
 import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
 from fencepost.exercises.model.worker import Audit, Job, Lease, State
@@ -12,13 +11,11 @@ from fencepost.exercises.worker_model import QUEUE
 from fencepost.failpoints import reach
 
 MODEL = QUEUE
-TABLES = Tables(State, numbered=["jobs", "redrives"], jobs=Job, redrives=Audit)
-CONTRACT = Path(__file__).parent / "contracts" / "worker.md"
-POWER_CUT = "durable"
-ON_A_SERVER = {"MODEL": replace(QUEUE, skips=True), "CONTRACT": None}
-"""What is different for a solution that keeps its queue there: the contract speaks of a file."""
+MODEL_ON_A_SERVER = replace(QUEUE, skips=True)  # there, a claim may skip rows that are locked
+TABLES = Tables(State, {"jobs": Job, "redrives": Audit}, renumbered=("jobs", "redrives"))
+
 worker: Any = None
-"""The module under test."""
+"""The solution, once ``Exercise.import_code`` has imported it."""
 
 
 def open(path: str) -> sqlite3.Connection:

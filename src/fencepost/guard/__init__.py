@@ -57,7 +57,3 @@ def _install(policy: Policy) -> contextlib.ExitStack:
         layers = stack.pop_all()
     guard.keep_alive(layers)
     return layers
-
-
-def install() -> None:  # TRANSITIONAL
-    install_permanently(Policy.from_environment())

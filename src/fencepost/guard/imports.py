@@ -8,7 +8,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
-ModulePatch = Callable[[ModuleType], Any]  # TRANSITIONAL: returns AbstractContextManager[object]
+ModulePatch = Callable[[ModuleType], AbstractContextManager[object]]
 """Returns a context manager that patches the module."""
 
 
@@ -44,9 +44,7 @@ class _ImportHook(AbstractContextManager["_ImportHook"]):
 
     def apply_patch(self, module: ModuleType) -> None:
         if self._is_active:
-            context = self._patch(module)
-            if isinstance(context, AbstractContextManager):  # TRANSITIONAL: the condition
-                self._applied_patches.enter_context(context)
+            self._applied_patches.enter_context(self._patch(module))
 
     def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
         if name != self._name or self._is_searching:

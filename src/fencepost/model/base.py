@@ -210,29 +210,3 @@ class Model:
         arguments = call.arguments if call.ticket is None else (*call.arguments, call.ticket)
         outcome = getattr(self, call.function)(state, *arguments)
         return outcome if isinstance(outcome, list) else [outcome]
-
-
-# TRANSITIONAL: everything below
-# isort: off
-from fencepost.model.history import INDETERMINATE as INDETERMINATE, Operation as Operation  # noqa: E402, PLC0414
-from fencepost.model.linearizability import ANYTHING as ANYTHING  # noqa: E402, PLC0414
-from fencepost.model.queries import steps as steps  # noqa: E402, PLC0414
-from fencepost.model import comparison, history, linearizability, queries  # noqa: E402
-
-Some = comparison.Wildcard
-same = comparison.same_result
-allowed = queries.allowed_calls
-in_any_order = queries.allowed_in_any_order
-first = queries.first_by_repr
-
-
-def one_by_one(calls: Iterable[Operation]) -> list[tuple[Sequence[Operation], bool]]:
-    return [((done,), False) for done in calls]
-
-
-def follow(model: Model, rounds: Iterable[tuple[Sequence[Operation], bool]], states: Any = None) -> set[Any]:
-    found = {model.empty} if states is None else set(states)
-    for made, concurrent in rounds:
-        timed = [Operation(op.call, op.result, op.client, contended=concurrent) for op in made]
-        found = linearizability.final_states(model, history.overlapping(timed), found)
-    return found

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from fencepost.model.base import WAIT, Call, ExplorationLimits, Model, Raised
+from fencepost.model.base import WAIT, Call, Model, Raised
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.queries import steps
 
@@ -70,14 +70,6 @@ class Scenario(NamedTuple):
     def kind(self) -> tuple[object, ...]:
         """A fine class of scenarios: the outcome, and the states before and after with only the signs of integers."""
         return *self.outcome, _shape(self.before), _shape(self.after)
-
-    @property
-    def program(self) -> tuple[Call, ...]:  # TRANSITIONAL
-        return self.prefix
-
-    @property
-    def sort(self) -> tuple[str, object]:  # TRANSITIONAL
-        return self.outcome
 
 
 @lru_cache(maxsize=SHAPE_CACHE_SIZE)
@@ -148,8 +140,6 @@ class StateSpace:
 
     def _search(self, max_expanded: int | None) -> None:
         limits = self.model._exploration_limits  # noqa: SLF001 - private only to keep the name free for operations
-        if hasattr(self.model, "_most"):  # TRANSITIONAL
-            limits = ExplorationLimits(*self.model._most)  # noqa: SLF001
         while self.expanded < len(self.states) and self.expanded != max_expanded:
             depth = len(self.states[self.expanded].prefix)
             if depth > limits.depth or self.transitions.total() >= limits.transitions:
@@ -186,10 +176,6 @@ class StateSpace:
             self.states.append(ReachedState(state, prefix))
         if len(prefix) == len(self.states[index].prefix):
             self._last_prefixes[index] = (*self._last_prefixes[source], call)
-
-    scenes = scenarios  # TRANSITIONAL
-    scenes_again = scenarios_by_detour  # TRANSITIONAL
-    looked_at = property(lambda self: self.expanded)  # TRANSITIONAL
 
 
 def scenarios_from(model: Model, state: Any, prefix: tuple[Call, ...] = ()) -> Iterator[Scenario]:
@@ -228,9 +214,3 @@ def history_between(model: Model, start: Any, calls: Sequence[Call], end: Any) -
 
     operations = search(start, 0)
     return None if operations is None else in_sequence(operations)
-
-
-# TRANSITIONAL: everything below
-SCENES = "situations"
-changing = random_writes
-way = history_between

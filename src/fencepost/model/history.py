@@ -8,9 +8,9 @@ times, and lets ``in_sequence`` and ``overlapping`` assign logical ones::
     history += overlapping(race, start=next_time(history))
 """
 
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, Final
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
 
 from fencepost.model.base import Call
 
@@ -46,12 +46,6 @@ class Operation:
     end: float = 0
     contended: bool = False
     """Whether other clients may have been active during the call, so ``Model.excused`` and ``Model.beside`` apply."""
-
-    def __iter__(self) -> Iterator[Any]:  # TRANSITIONAL
-        return iter((self.call, self.result, self.client))
-
-    def _replace(self, **changes: Any) -> "Operation":  # TRANSITIONAL
-        return replace(self, **changes)
 
 
 def in_sequence(operations: Iterable[Operation], start: float = 0) -> list[Operation]:
@@ -103,16 +97,3 @@ def next_time(history: Sequence[Operation]) -> float:
     """Return the first logical time after a history that was built with ``in_sequence`` and ``overlapping``."""
     # Both functions let the last operation end last, so there is no need to look at the others.
     return history[-1].end + 1 if history else 0
-
-
-# TRANSITIONAL: everything below, for cli/judge.py
-from fencepost.model.linearizability import Undecided as Undecided  # noqa: E402, PLC0414
-from fencepost.model.linearizability import shortest_failing_prefix  # noqa: E402
-from fencepost.model.registers import BUILT_IN_MODELS  # noqa: E402
-
-REGISTERS = BUILT_IN_MODELS
-Made = Any
-
-
-def shortest(model: Any, history: Any, budget: Any) -> Any:
-    return [(op.call, op.result, op.start, op.end) for op in shortest_failing_prefix(model, history, budget) or ()]

@@ -12,7 +12,6 @@ from typing import NamedTuple, Self
 import psutil
 
 from fencepost.program.launcher import Launcher
-from fencepost.program.processes import signal_process_tree
 from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
     MAX_DATAGRAM_BYTES,
@@ -184,13 +183,3 @@ class Deployment:
         if report.kind is WorkerFailpointKind.JOB_DONE and report.job:
             self.times_done[report.job] += 1
         return ReachedFailpoint(report, self._times_reached[report.label], address)
-
-
-send = signal_process_tree  # TRANSITIONAL
-
-
-def __getattr__(name: str) -> dict[str, object]:  # TRANSITIONAL: EVENTS
-    if name != "EVENTS":
-        raise AttributeError(name)
-    summaries = __import__("fencepost.workers.messages", fromlist=["SUMMARIES"]).SUMMARIES
-    return {event.value: type("Event", (), {"__doc__": summary}) for event, summary in summaries.items()}

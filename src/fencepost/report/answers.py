@@ -1,33 +1,59 @@
-"""What each function answers while nobody disturbs it, as a table to be read."""
+"""The table of what each operation returns. Users keep it in ``*.answers.txt``, so its format must not change."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 
-from fencepost.engine.context import Explored
-from fencepost.model.base import Raised
+from fencepost.engine.exploration import Exploration
+from fencepost.model.base import WAIT, Raised
 from fencepost.model.explore import Scenario
-from fencepost.reproducer.render import replied
+from fencepost.timeline import format_result
 
-MAX_SIMILAR, MAX_WIDTH = 2, 70
-
-
-def table(explored: Explored) -> Iterator[str]:
-    """For each function, the shortest program for each sort of answer."""
-    firsts: dict[str, dict[tuple[str, bool], Scenario]] = {}
-    scenes = (each for space in explored.spaces for number in range(space.looked_at) for each in space.scenes(number))
-    for scene in (scene for scene in scenes if scene.call.function != "wait"):
-        known, changes = firsts.setdefault(scene.call.function, {}), scene.before != scene.after
-        answer = replied(scene.result), changes
-        alike = sum(_sort(each.result) == _sort(scene.result) for each in known.values())
-        if answer in known or alike >= MAX_SIMILAR or (not changes and (answer[0], True) in known):
-            continue  # to do something again may change nothing
-        known[answer] = scene
-    for name, answered in firsts.items():
-        yield f"{name}:"
-        changing = any(changes for _, changes in answered)
-        for (reply, changes), scene in answered.items():
-            idle = "" if changes or not changing else ", which changes nothing"
-            yield f"  {reply[:MAX_WIDTH]:<20} after {', '.join(map(str, (*scene.program, scene.call)))}{idle}"
+MAX_SIMILAR = 2  # two results of one type show the pattern
+MAX_RESULT_WIDTH = 70
+RESULT_COLUMN_WIDTH = 20
 
 
-def _sort(reply: object) -> object:
-    return reply if isinstance(reply, bool | Raised | None) else (type(reply), bool(reply))
+def distinct_answers(exploration: Exploration) -> dict[str, list[Scenario]]:
+    """Return, for each operation, the shortest scenario for each result that is worth showing."""
+    answers: dict[str, list[Scenario]] = {}
+    for scenario in _all_scenarios(exploration):
+        if scenario.call.function != WAIT:
+            shown = answers.setdefault(scenario.call.function, [])
+            if _is_news(scenario, shown):
+                shown.append(scenario)
+    return answers
+
+
+def _all_scenarios(exploration: Exploration) -> Iterator[Scenario]:
+    for space in exploration.spaces:
+        for index in range(space.expanded):
+            yield from space.scenarios(index)
+
+
+def _is_news(scenario: Scenario, shown: Sequence[Scenario]) -> bool:
+    similar = [other for other in shown if _category(other.result) == _category(scenario.result)]
+    if len(similar) >= MAX_SIMILAR:
+        return False
+    same_result = [other for other in shown if format_result(other.result) == format_result(scenario.result)]
+    if scenario.changes_state:
+        return not any(other.changes_state for other in same_result)
+    return not same_result  # it is no surprise that repeating a write changes nothing
+
+
+def _category(result: object) -> object:
+    if isinstance(result, bool | Raised | None):
+        return result
+    return type(result), bool(result)
+
+
+def answer_table(answers: Mapping[str, Sequence[Scenario]]) -> list[str]:
+    """Format the result of ``distinct_answers``."""
+    lines = []
+    for operation, scenarios in answers.items():
+        lines.append(f"{operation}:")
+        is_writer = any(scenario.changes_state for scenario in scenarios)
+        for scenario in scenarios:
+            result = format_result(scenario.result)[:MAX_RESULT_WIDTH]
+            calls = ", ".join(map(str, (*scenario.prefix, scenario.call)))
+            note = ", which changes nothing" if is_writer and not scenario.changes_state else ""
+            lines.append(f"  {result:<{RESULT_COLUMN_WIDTH}} after {calls}{note}")
+    return lines

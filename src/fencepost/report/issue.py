@@ -10,6 +10,7 @@ from pathlib import Path
 from fencepost.report.outcomes import Outcome, representative_failures
 from fencepost.reproducer.standalone import standalone
 from fencepost.results import Finding, Status
+from fencepost.storage.registry import FILES
 from fencepost.target.source import Source
 from fencepost.text import markdown_code, markdown_text
 
@@ -59,4 +60,4 @@ def _imported_modules(path: Path) -> Iterator[str]:
 
 
 def _uses_server(check_file: Path) -> bool:
-    return bool(Source(check_file).storage)
+    return Source(check_file).storage is not FILES

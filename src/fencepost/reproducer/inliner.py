@@ -221,13 +221,3 @@ class Substitution(WithoutHooks):
 
 def _node_for(value: object) -> ast.expr:
     return ast.parse(repr(value), mode="eval").body
-
-
-# TRANSITIONAL
-Name = Expression
-PutIn = Substitution
-can_be_written = is_literal
-
-
-def returns_nothing(function: CheckFunction) -> bool:  # TRANSITIONAL
-    return function.returns_nothing

@@ -14,7 +14,7 @@ from types import ModuleType
 from typing import Any
 from uuid import UUID
 
-from fencepost.target.functions import Example as Example  # noqa: PLC0414 - TRANSITIONAL: no `as`
+from fencepost.target.functions import Example
 
 
 def is_literal(value: object) -> bool:

@@ -5,11 +5,10 @@ import os
 import shutil
 import sqlite3
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 from random import Random
-from typing import Any, NamedTuple
 
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
@@ -166,28 +165,3 @@ def _transaction(path: str, *, writes: bool) -> Iterator[None]:
         connection.execute("BEGIN IMMEDIATE" if writes else "BEGIN")
         connection.execute("PRAGMA schema_version").fetchall()  # a plain BEGIN takes no lock before the first read
         yield
-
-
-# TRANSITIONAL: everything below.
-class Kept(NamedTuple):
-    mode: int
-    content: bytes
-    changed_ns: int
-    number: int
-
-    @property
-    def mtime_ns(self) -> int:
-        return self.changed_ns
-
-    @property
-    def inode(self) -> int:
-        return self.number
-
-
-Image = Mapping[str, Kept]
-
-
-def __getattr__(name: str) -> Any:
-    if name not in ("Files", "ours", "until_the_end", "scratch_directory", "require_small", "fault", "fingerprint"):
-        raise AttributeError(name)
-    return getattr(__import__("fencepost.transitional").transitional, name)

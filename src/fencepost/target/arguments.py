@@ -1,23 +1,24 @@
-"""What the functions of a file without a model are called with: examples, by defaults or types, and earlier replies."""
+"""Chooses the arguments for the operations of a check file without a model, from their defaults and their types."""
 
 import ast
 import contextlib
+import inspect
 import pickle
 import typing
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
-from typing import Any
 
 from fencepost.errors import ConfigError
-from fencepost.reproducer.literals import Example
-from fencepost.target.functions import CheckFunction, is_type_checking, module_level, syntax_tree
-from fencepost.target.operations import operations
+from fencepost.target.functions import CheckFunction, Example
+from fencepost.target.operations import operation_error, operations
+from fencepost.target.syntax import is_type_checking, module_level, syntax_tree
 
-NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)
-BY_TYPE: Mapping[Any, Sequence[Any]] = {
+NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)  # in the future of the frozen clock
+EXAMPLES_BY_TYPE: Mapping[type, Sequence[object]] = {
     str: ("a", "b"),
     int: (1, 2),
     float: (1.5, 2.5),
@@ -29,91 +30,115 @@ BY_TYPE: Mapping[Any, Sequence[Any]] = {
     Decimal: (Decimal("1.5"), Decimal(2)),
     Path: (Path("a"), Path("b")),
 }
-"""Examples that one reads easily. Hypothesis has some of all other types, and makes them of these."""
-EXAMPLES_PER_TYPE = 3
+"""Examples that are easy to read. Hypothesis builds examples of other types out of these."""
+GENERATED_EXAMPLES = 3  # per type: each further one multiplies the number of calls to explore
+MAX_ATTEMPTS = 300  # of Hypothesis, to find one more example
 
 
-Choices = Sequence[object] | str
-"""Of a parameter: its examples, or the name of the function that returns what it needs."""
+@dataclass(frozen=True)
+class ResultOf:
+    """A parameter that receives what an earlier call of this operation has returned."""
+
+    operation: str
 
 
-def functions(subject: ModuleType) -> dict[str, list[Choices]]:
-    """The operations of the file, each with the choices of its parameters, but not of its first."""
-    found = operations(subject)
-    names = [function.name for function in found]
-    return {function.name: list(_choices(subject, function, names)) for function in found}
+Domain = Sequence[object] | ResultOf
+"""The values to try for one parameter."""
+
+
+def domains_by_operation(module: ModuleType) -> dict[str, list[Domain]]:
+    """Return the operations of a check file, each with the domains of its parameters after the handle."""
+    functions = operations(module)
+    names = [function.name for function in functions]
+    domains = {}
+    for function in functions:
+        _require_callable(function)
+        domains[function.name] = [_domain(module, function, parameter, names) for parameter in function.parameters[1:]]
+    return domains
 
 
 def _require_callable(function: CheckFunction) -> None:
-    line, name = function.line, function.name
     if function.is_generator:
-        raise ConfigError(f"{line}: {name} must be a function or a coroutine, not a generator")
-    for each in function.variadic:
-        if each.kind is each.VAR_POSITIONAL:  # a call without any values might do nothing, and so pass every check
-            raise ConfigError(f"{line}: {name} may have no parameter like {each}: name each value that it needs")
+        raise operation_error(function, "must be a function or a coroutine, not a generator")
+    for parameter in function.variadic:
+        if parameter.kind is parameter.VAR_POSITIONAL:  # a call without values might do nothing, and pass every check
+            raise operation_error(function, f"may have no parameter like {parameter}: name each value that it needs")
     if not function.parameters:
-        raise ConfigError(f"{line}: the first parameter of {name} is what open returns: it has none")
+        reason = f"the first parameter of {function.name} is what open returns: it has none"
+        raise ConfigError(f"{function.line}: {reason}", function=function.name, reason=reason)
 
 
-def _choices(subject: ModuleType, function: CheckFunction, others: Collection[str]) -> Iterator[Choices]:
-    _require_callable(function)
-    line, name = function.line, function.name
-    for each in function.parameters[1:]:
-        if each.default is not each.empty:
-            several = each.default if isinstance(each.default, tuple) and each.default else (each.default,)
-        elif each.annotation is not each.empty:
-            try:
-                several = tuple(of_type(_evaluated(subject, each.annotation)))
-            except Exception as error:  # noqa: BLE001 - an annotation may be any expression
-                raise ConfigError(f"{line}: {name}: the type of {each.name} is not known: {error}") from None
-        elif each.name in others:
-            yield each.name
-            continue
-        else:
-            told = f"a type ({each.name}: str), an example ({each.name}='a')"
-            raise ConfigError(f"{line}: {name}: {each.name} needs {told}, or the name of the function that returns it")
-        if not several:
-            raise ConfigError(f"{line}: {name}: write an example of {each.name}, as its type says too little")
-        yield [value if _can_be_hashed(value) else Example(repr(value), value) for value in several]
+def _domain(
+    module: ModuleType, function: CheckFunction, parameter: inspect.Parameter, operation_names: Collection[str]
+) -> Domain:
+    name = parameter.name
+    values: Sequence[object]
+    if parameter.default is not parameter.empty:
+        lists_examples = isinstance(parameter.default, tuple) and len(parameter.default) > 0
+        values = parameter.default if lists_examples else [parameter.default]
+    elif parameter.annotation is not parameter.empty:
+        try:
+            values = examples_of(_resolve_annotation(module, parameter.annotation))
+        except Exception as error:  # noqa: BLE001 - an annotation can be any expression
+            raise operation_error(function, f"the type of {name} is not known: {error}", separator=": ") from None
+        if not values:
+            raise operation_error(function, f"write an example of {name}, as its type says too little", separator=": ")
+    elif name in operation_names:
+        return ResultOf(name)
+    else:
+        remedies = f"a type ({name}: str), an example ({name}='a'), or the name of the function that returns it"
+        raise operation_error(function, f"{name} needs {remedies}", separator=": ")
+    # Calls are keys of dicts.
+    return [value if _is_hashable(value) else Example(repr(value), value) for value in values]
 
 
-def _evaluated(subject: ModuleType, annotation: Any) -> Any:
-    """The type that an annotation names. Imports under ``TYPE_CHECKING`` are made only if it needs them."""
-    holder = SimpleNamespace(__annotations__={"type": annotation})
-    namespace = dict(vars(subject))
+def _resolve_annotation(module: ModuleType, annotation: object) -> object:
+    """Return the type that an annotation names. Imports under ``TYPE_CHECKING`` are run only if it needs them."""
+    holder = SimpleNamespace(__annotations__={"type": annotation})  # get_type_hints needs an annotated object
+    namespace = dict(vars(module))
+    with contextlib.suppress(NameError):
+        return typing.get_type_hints(holder, namespace, include_extras=True)["type"]
+    for statement in _type_checking_imports(module):
+        with contextlib.suppress(ImportError):  # some modules exist only for type checkers
+            exec(ast.unparse(statement), namespace)  # noqa: S102 - an import from the user's own file
+    return typing.get_type_hints(holder, namespace, include_extras=True)["type"]
+
+
+def _type_checking_imports(module: ModuleType) -> list[ast.stmt]:
+    blocks = [statement for statement in module_level(syntax_tree(module)) if is_type_checking(statement)]
+    statements = [statement for block in blocks for statement in module_level(block)]
+    return [statement for statement in statements if isinstance(statement, ast.Import | ast.ImportFrom)]
+
+
+def _is_hashable(value: object) -> bool:
+    """Try it: ``isinstance(value, Hashable)`` is also true of a tuple that holds a list."""
     try:
-        return typing.get_type_hints(holder, namespace, include_extras=True)["type"]
-    except NameError:
-        for block in filter(is_type_checking, module_level(syntax_tree(subject))):
-            for statement in module_level(block):
-                if isinstance(statement, ast.Import | ast.ImportFrom):
-                    with contextlib.suppress(ImportError):  # some modules exist only for type checkers
-                        exec(ast.unparse(statement), namespace)  # noqa: S102 - an import of the user's file
-        return typing.get_type_hints(holder, namespace, include_extras=True)["type"]
+        hash(value)
+    except TypeError:
+        return False
+    return True
 
 
-def _can_be_hashed(value: object) -> bool:
-    """A tuple can be, unless it holds a list."""
-    with contextlib.suppress(TypeError):
-        return bool({value})
-    return False
-
-
-def of_type(kind: Any) -> list[Any]:
-    """Examples of this type, simple ones first; none if Hypothesis does not know it either."""
-    if _can_be_hashed(kind) and kind in BY_TYPE:
-        return [*BY_TYPE[kind]]
-    if kind in (Any, object):
+def examples_of(annotation: typing.Any) -> list[object]:
+    """Return examples of a type, simplest first. The list is empty if Hypothesis does not know the type either."""
+    if _is_hashable(annotation) and annotation in EXAMPLES_BY_TYPE:
+        return list(EXAMPLES_BY_TYPE[annotation])
+    if annotation in (typing.Any, object):
         return ["a", 1]
-    from hypothesis import errors, find, settings, strategies  # noqa: PLC0415 - it takes long, and few need it
+    return _generate_examples(annotation)
 
-    few = settings(database=None, derandomize=True, max_examples=300)
-    for known in BY_TYPE.keys() - {dict, list}:  # what these hold has a type, too
-        strategies.register_type_strategy(known, strategies.sampled_from(BY_TYPE[known]))
-    found: list[Any] = []
+
+def _generate_examples(annotation: typing.Any) -> list[object]:
+    from hypothesis import errors, find, settings, strategies  # noqa: PLC0415 - slow to import, and rarely needed
+
+    for simple_type, examples in EXAMPLES_BY_TYPE.items():
+        if simple_type not in (dict, list):  # the annotation of a container says what it holds
+            strategies.register_type_strategy(simple_type, strategies.sampled_from(examples))
+    search = settings(database=None, derandomize=True, max_examples=MAX_ATTEMPTS)
+    found: list[object] = []
     with contextlib.suppress(errors.HypothesisException, AttributeError, pickle.PicklingError):
-        while len(found) < EXAMPLES_PER_TYPE:
-            new = find(strategies.from_type(kind), lambda value: value not in found, settings=few)
-            pickle.dumps(new)  # it goes to other processes
-            found.append(new)
+        while len(found) < GENERATED_EXAMPLES:
+            example = find(strategies.from_type(annotation), lambda value: value not in found, settings=search)
+            pickle.dumps(example)  # it must be able to reach other processes
+            found.append(example)
     return found

@@ -15,13 +15,11 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from fencepost.target.syntax import Definition as Definition  # noqa: PLC0414 - TRANSITIONAL: no `as`
-from fencepost.target.syntax import bindings as bindings  # noqa: PLC0414 - TRANSITIONAL: no `as`
-from fencepost.target.syntax import contains
-from fencepost.target.syntax import is_type_checking as is_type_checking  # noqa: PLC0414 - TRANSITIONAL
-from fencepost.target.syntax import module_level as module_level  # noqa: PLC0414 - TRANSITIONAL
-from fencepost.target.syntax import names_read as names_read  # noqa: PLC0414 - TRANSITIONAL
-from fencepost.target.syntax import syntax_tree as syntax_tree  # noqa: PLC0414 - TRANSITIONAL
+from fencepost.target.syntax import (
+    Definition,
+    bindings,
+    contains,
+)
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
@@ -184,7 +182,3 @@ def _define_without_decorators(module: ModuleType, definition: Definition) -> An
     namespace = dict(vars(module))
     exec(code, namespace)  # noqa: S102 - one def from a file that has been imported already
     return namespace[definition.name]
-
-
-def awaits(function: CheckFunction) -> bool:  # TRANSITIONAL
-    return function.may_await

@@ -1,4 +1,4 @@
-"""Which functions of a file without a model are its operations."""
+"""Decides which functions of a check file without a model are its operations."""
 
 import ast
 import functools
@@ -8,55 +8,65 @@ from types import ModuleType
 
 from fencepost.errors import ConfigError
 from fencepost.notices import Topic, post
-from fencepost.target.functions import CheckFunction, Definition, bindings, function_of, names_read, syntax_tree
+from fencepost.target.functions import CheckFunction, function_of
+from fencepost.target.syntax import Definition, bindings, names_read, syntax_tree
 
-NOT_CALLED = {"open", "close", "observe", "wait", "forked"}
-"""Functions that have a meaning of their own."""
+RESERVED_NAMES = {"open", "close", "observe", "wait", "forked"}
+"""Functions that have a meaning of their own, and are not operations."""
 
 
-def operations(subject: ModuleType) -> list[CheckFunction]:
-    """The public functions that the file defines, except for its effects, its tests and its helpers."""
-    candidates = [function_of(subject, name) for name in list(vars(subject)) if _is_candidate(subject, name)]
-    handle_names = {_handle_name(each) for each in candidates if _is_own(subject, each) and not _is_test(each)}
-    handle_names.discard("")
-    used = names_read(syntax_tree(subject))
+def operations(module: ModuleType) -> list[CheckFunction]:
+    """Return the public functions of a check file, except for its effects, its tests and its helpers."""
+    candidates = [function_of(module, name) for name in list(vars(module)) if _is_candidate(module, name)]
+    # What the file calls its handle is the best hint for the doubtful cases.
+    handle_names = {
+        _handle_name(function)
+        for function in candidates
+        if function.parameters and _is_own(module, function) and not _is_test(function)
+    }
+    used_names = names_read(syntax_tree(module))
 
     found = []
     for function in candidates:
         takes_handle = _handle_name(function) in handle_names
         if _is_test(function) and not takes_handle:  # test_and_set(lock) is an operation
             continue
-        if _is_own(subject, function) or takes_handle:
+        if _is_own(module, function) or takes_handle:
             found.append(function)
-        elif function.name in used:  # as in dumps = partial(json.dumps, indent=2)
+        elif function.name in used_names:  # a helper, such as dumps = partial(json.dumps, indent=2)
             continue
         elif function.parameters:
             found.append(function)
         else:
             post(Topic.WARNING, f"{function.line}: {function.name} is not checked: it has no parameter for the handle")
     if not found:
-        file = Path(subject.__file__ or "").name
-        raise ConfigError(f"{file}: beside open, write a function for each thing that it can do")
+        file_name = Path(module.__file__ or "").name
+        raise ConfigError(f"{file_name}: beside open, write a function for each thing that it can do")
     return found
 
 
-def _is_candidate(subject: ModuleType, name: str) -> bool:
-    value = getattr(subject, name)
-    if name.startswith("_") or name in NOT_CALLED or inspect.isclass(value) or not callable(value):
+def operation_error(function: CheckFunction, reason: str, *, separator: str = " ") -> ConfigError:
+    """Return the error for a function that cannot be checked. The message is its line, its name and the reason."""
+    return ConfigError(f"{function.line}: {function.name}{separator}{reason}", function=function.name, reason=reason)
+
+
+def _is_candidate(module: ModuleType, name: str) -> bool:
+    value = getattr(module, name)
+    if name.startswith("_") or name in RESERVED_NAMES or inspect.isclass(value) or not callable(value):
         return False
-    if any(value is effect for effect in getattr(subject, "EFFECTS", ())):
+    if any(value is effect for effect in getattr(module, "EFFECTS", ())):
         return False
-    statement = bindings(subject).get(name)
+    statement = bindings(module).get(name)
     if isinstance(statement, Definition):
         return not any("fixture" in ast.unparse(decorator) for decorator in statement.decorator_list)
     if isinstance(statement, ast.Assign | ast.AnnAssign):
         return inspect.isfunction(value) or isinstance(value, functools.partial)
-    return inspect.isfunction(value) and value.__module__ == subject.__name__
+    return inspect.isfunction(value) and value.__module__ == module.__name__
 
 
-def _is_own(subject: ModuleType, function: CheckFunction) -> bool:
-    """Whether it is a function of this file, as opposed to something that another module has made of one."""
-    return inspect.isfunction(function.function) and function.function.__module__ == subject.__name__
+def _is_own(module: ModuleType, function: CheckFunction) -> bool:
+    """Return whether the function is defined in this file, and not wrapped by another module."""
+    return inspect.isfunction(function.function) and function.function.__module__ == module.__name__
 
 
 def _is_test(function: CheckFunction) -> bool:

@@ -3,7 +3,7 @@
 import inspect
 import math
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches
 from enum import StrEnum
@@ -13,91 +13,128 @@ from typing import Any, NoReturn
 
 from fencepost.errors import ConfigError
 from fencepost.notices import Topic, post
-from fencepost.target.source import Source, storage_named
+from fencepost.storage.registry import storage_named
+from fencepost.target.source import Source
 
-COMMON = ("EFFECTS", "STORAGE")
-WITH_A_MODEL = (*COMMON, "ALONE", "FORKS", "MODEL", "POWER_CUT", "SHARED", "THREADS", "VERSIONS")
-WITHOUT_A_MODEL = (*WITH_A_MODEL, "WAIT")
-OF_WORKERS = (*COMMON, "LEASE_S", "PROMISE", "STOP", "WORKER")
-SIMILARITY = 0.85
+COMMON_OPTIONS = ("EFFECTS", "STORAGE")
+OPTIONS_WITH_A_MODEL = (*COMMON_OPTIONS, "ALONE", "FORKS", "MODEL", "POWER_CUT", "SHARED", "THREADS", "VERSIONS")
+OPTIONS_WITHOUT_A_MODEL = (*OPTIONS_WITH_A_MODEL, "WAIT")
+WORKER_OPTIONS = (*COMMON_OPTIONS, "LEASE_S", "PROMISE", "STOP", "WORKER")
+TYPO_SIMILARITY = 0.85  # "POWERCUT" is taken for a typo of an option, but "THREAD_COUNT" is not
 
 
 class PowerCut(StrEnum):
-    """What a system guarantees after a power loss."""
+    """What a target guarantees after a power loss."""
 
     NOTHING = "nothing"
-    ATOMIC = "atomic"  # each call has happened completely, or not at all
-    DURABLE = "durable"  # and each call that had returned has happened
+    ATOMIC = "atomic"
+    """Each call has happened completely, or not at all."""
+    DURABLE = "durable"
+    """In addition, each call that had returned has happened."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Options:
+    """The validated options of a check file whose functions Fencepost calls."""
+
+    alone: bool = False
+    """Nothing is guaranteed if more than one client uses the storage at a time."""
+    threads: bool = False
+    """Several threads may use one handle."""
+    forks: bool = False
+    """A fork may use a handle that its parent has opened."""
+    shared: bool = True
+    """Several tasks may use one handle, if the operations are coroutines."""
+    power_cut: PowerCut = PowerCut.ATOMIC
+    versions: Sequence[str] = ()
+    """Directories with versions of the code under test. An empty name stands for what is installed."""
+    wait_s: float | None = None
+    """For a file without a model, how much time may pass between two calls."""
 
 
 @dataclass(frozen=True)
-class Options:
-    """Reads the options of an imported file. Each method raises ``ConfigError`` for a value that is not valid."""
+class OptionReader:
+    """Reads options from an imported check file. Each method raises ``ConfigError`` for an invalid value."""
 
-    subject: ModuleType
+    module: ModuleType
+
+    def options(self, *, is_inferred: bool) -> Options:
+        """Return the options of a file whose functions Fencepost calls."""
+        return Options(
+            alone=self.flag("ALONE"),
+            threads=self.flag("THREADS"),
+            forks=self.flag("FORKS"),
+            shared=self.flag("SHARED", default=True),
+            power_cut=self._power_cut(),
+            versions=self._versions(),
+            wait_s=self.seconds("WAIT") if is_inferred else None,
+        )
 
     def flag(self, name: str, *, default: bool = False) -> bool:
-        value = getattr(self.subject, name, default)
+        value = getattr(self.module, name, default)
         if type(value) not in (bool, int) or value not in (True, False):
-            self.refuse(name, "True or False")
+            self._refuse(name, "True or False")
         return bool(value)
 
-    def power_cut(self) -> PowerCut:
-        value = getattr(self.subject, "POWER_CUT", PowerCut.ATOMIC)
-        if value not in list(PowerCut):
-            self.refuse("POWER_CUT", "'nothing', 'atomic' or 'durable'")
-        return PowerCut(value)
-
     def seconds(self, name: str, default: float | None = None) -> float | None:
-        value = getattr(self.subject, name, default)
+        value = getattr(self.module, name, default)
         if value is not None and (type(value) not in (int, float) or not 0 <= value < math.inf):
-            self.refuse(name, "a number of seconds")
+            self._refuse(name, "a number of seconds")
         return value
 
-    def versions(self) -> list[str]:
-        value = getattr(self.subject, "VERSIONS", ())
-        is_list = isinstance(value, list | tuple) and all(isinstance(each, str | os.PathLike) for each in value)
+    def effects(self) -> Collection[Any]:
+        """Return the functions to stub: a collection, or a dict that also gives the result of each."""
+        value = getattr(self.module, "EFFECTS", ())
+        if not isinstance(value, list | tuple | set | dict) or not all(map(_can_be_stubbed, value)):
+            self._refuse("EFFECTS", "a list of functions or methods written in Python, or a dict of them with results")
+        return value
+
+    def check_storage(self, source: Source) -> None:
+        """Refuse a ``STORAGE`` that differs from what the source text said before the import."""
+        value = getattr(self.module, "STORAGE", None)
+        if not isinstance(value, str):  # the name is the user's own, and means something else
+            return
+        if storage_named(value, self._path.name) is not source.storage:
+            raise ConfigError(f"{self._path.name}: STORAGE must be a string literal, as it is read before the import")
+
+    def _power_cut(self) -> PowerCut:
+        value = getattr(self.module, "POWER_CUT", PowerCut.ATOMIC)
+        if value not in list(PowerCut):
+            self._refuse("POWER_CUT", "'nothing', 'atomic' or 'durable'")
+        return PowerCut(value)
+
+    def _versions(self) -> list[str]:
+        value = getattr(self.module, "VERSIONS", ())
+        is_list = isinstance(value, list | tuple) and all(isinstance(item, str | os.PathLike) for item in value)
         if not is_list or len(value) == 1:
-            self.refuse("VERSIONS", "a list of at least two directories, where '' stands for what is installed")
+            self._refuse("VERSIONS", "a list of at least two directories, where '' stands for what is installed")
         for version in value:
             if not (self._path.parent / version).is_dir():
                 advice = f"pip install --target {version} makes one"
                 raise ConfigError(f"{self._path.name}: VERSIONS: there is no folder {version}; {advice}")
         return [os.fspath(version) for version in value]
 
-    def effects(self) -> Collection[Any]:
-        value = getattr(self.subject, "EFFECTS", ())
-        if not isinstance(value, list | tuple | set | dict) or not all(map(_can_be_stubbed, value)):
-            self.refuse("EFFECTS", "a list of functions or methods written in Python, or a dict of them with results")
-        return value
-
-    def check_storage(self, source: Source) -> None:
-        """A value that is no string is the user's own. A string must agree with what was read before the import."""
-        value = getattr(self.subject, "STORAGE", None)
-        if isinstance(value, str) and storage_named(value, self._path.name) is not source.storage:
-            raise ConfigError(f"{self._path.name}: STORAGE must be a string literal, as it is read before the import")
-
-    def refuse(self, name: str, expected: str) -> NoReturn:
-        raise ConfigError(f"{self._path.name}: {name} must be {expected}, not {getattr(self.subject, name)!r}")
+    def _refuse(self, name: str, expected: str) -> NoReturn:
+        raise ConfigError(f"{self._path.name}: {name} must be {expected}, not {getattr(self.module, name)!r}")
 
     @property
     def _path(self) -> Path:
-        return Path(self.subject.__file__ or "")
+        return Path(self.module.__file__ or "")
 
 
 def _can_be_stubbed(effect: object) -> bool:
-    function = getattr(effect, "__func__", effect)
+    function = getattr(effect, "__func__", effect)  # a bound method is stubbed through its function
     is_generator = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
     return inspect.isfunction(function) and not is_generator
 
 
-def warn_of_ignored_options(source: Source, used: Collection[str]) -> None:
-    """Warn of a constant that looks like an option, but that neither the file nor Fencepost reads."""
+def warn_of_ignored_options(source: Source, supported: Collection[str]) -> None:
+    """Warn of each constant that looks like an option, but that neither the file nor Fencepost reads."""
     for name, line in source.unread_constants.items():
-        where = f"{source.path.name}:{line}"
-        if name in used:
+        if name in supported:
             continue
-        if name in (*WITHOUT_A_MODEL, *OF_WORKERS):
-            post(Topic.WARNING, f"{where}: {name} has no effect in this kind of check file")
-        elif similar := get_close_matches(name, used, n=1, cutoff=SIMILARITY):
-            post(Topic.WARNING, f"{where}: {name} is not an option; did you mean {similar[0]}?")
+        location = f"{source.path.name}:{line}"
+        if name in OPTIONS_WITHOUT_A_MODEL or name in WORKER_OPTIONS:
+            post(Topic.WARNING, f"{location}: {name} has no effect in this kind of check file")
+        elif similar := get_close_matches(name, supported, n=1, cutoff=TYPO_SIMILARITY):
+            post(Topic.WARNING, f"{location}: {name} is not an option; did you mean {similar[0]}?")

@@ -13,23 +13,13 @@ from symtable import symtable
 from types import CodeType, ModuleType
 
 from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind
-from fencepost.target.functions import is_type_checking, module_level, names_read
+from fencepost.storage.registry import FILES, STORAGE_TYPES, StorageType, storage_named
+from fencepost.target.syntax import is_type_checking, module_level, names_read
 
-MAX_BYTES = 16 * 2**20
-STORAGES = {
-    "files": None,
-    "sqlite": None,
-    "postgres": ServerKind.POSTGRES,
-    "redis": ServerKind.REDIS,
-    "valkey": ServerKind.REDIS,
-}
-"""How the value of ``STORAGE`` may begin."""
-POSTGRES_PACKAGES = {"aiopg", "asyncpg", "pg8000", "pgqueuer", "procrastinate", "psycopg", "psycopg2", "psycopg_pool"}
-REDIS_WORDS = {"aioredis", "aredis", "coredis", "redis", "rediscluster", "redisvl", "valkey"}
-"""Any word of an imported name counts: ``taskiq_redis`` and ``RedisHuey`` do, ``redistribute`` does not."""
-SQLITE_PACKAGES = {"aiosqlite", "apsw", "sqlite3"}
+MAX_SOURCE_MIB = 16  # no check file is this large, and compiling a data file by mistake could take minutes
 PROJECT_FILES = ("pyproject.toml", "setup.py", "setup.cfg")
+WORD = re.compile(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])")
+"""A word in a snake_case, CamelCase or UPPER_CASE name."""
 
 Import = ast.Import | ast.ImportFrom
 
@@ -40,12 +30,12 @@ class Source:
     def __init__(self, path: Path) -> None:
         self.path = path
         try:
-            if path.stat().st_size > MAX_BYTES:
-                raise ConfigError(f"{path} is larger than the limit of {MAX_BYTES // 2**20} MiB")
+            if path.stat().st_size > MAX_SOURCE_MIB * 2**20:
+                raise ConfigError(f"{path} is larger than the limit of {MAX_SOURCE_MIB} MiB")
             content = path.read_bytes()
             _compiled(path, content)
             text = importlib.util.decode_source(content)  # as an import does: by its BOM or its coding line
-            with warnings.catch_warnings(action="ignore"):  # compiling has shown them
+            with warnings.catch_warnings(action="ignore"):  # compiling has shown them already
                 self.tree = ast.parse(text)
                 symbols = symtable(text, str(path), "exec").get_symbols()
         except OSError as error:
@@ -55,37 +45,46 @@ class Source:
         except (RecursionError, MemoryError):
             raise ConfigError(f"{path} is nested more deeply than Python can compile") from None
         self.names = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
+        """The names that the file binds at module level."""
 
     @cached_property
-    def storage(self) -> ServerKind | None:
-        """The kind of server that the file needs; None for files. ``STORAGE`` decides, or else the imports."""
+    def storage(self) -> StorageType:
+        """The storage that the file needs. ``STORAGE`` decides, or else the file's imports."""
         for statement in reversed(list(module_level(self.tree))):
-            if "STORAGE" in _assigned(statement):
+            if "STORAGE" in _assigned_names(statement):
                 value = getattr(statement, "value", None)
                 if isinstance(value, ast.Constant) and isinstance(value.value, str):
                     return storage_named(value.value, f"{self.path.name}:{statement.lineno}")
-        unconditional = [statement for statement in self.tree.body if isinstance(statement, Import)]
-        if kind := _server_of(unconditional):
-            return kind
-        imports = list(_runtime_imports(self.tree))
-        if SQLITE_PACKAGES & _packages(imports):
-            return None  # an import of a server's driver within ``try`` or a function is then an optional backend
-        return _server_of(imports)
+
+        unconditional = _storages_matching(statement for statement in self.tree.body if isinstance(statement, Import))
+        if unconditional:
+            return unconditional[0]
+        # Next to an import of SQLite, a server's driver in a ``try`` or in a function is an optional backend.
+        anywhere = _storages_matching(_runtime_imports(self.tree))
+        if anywhere and FILES not in anywhere:
+            return anywhere[0]
+        return FILES
 
     @cached_property
     def unread_constants(self) -> dict[str, int]:
-        """By line, the upper-case names that the file sets but never reads: they can only be meant for Fencepost."""
+        """The upper-case names that the file sets but never reads, with their lines. They can only be for Fencepost."""
         read = names_read(self.tree)
-        assigned = {name: statement.lineno for statement in module_level(self.tree) for name in _assigned(statement)}
-        return {name: line for name, line in assigned.items() if name.isupper() and name not in read}
+        lines = {}
+        for statement in module_level(self.tree):
+            for name in _assigned_names(statement):
+                if name.isupper() and name not in read:
+                    lines[name] = statement.lineno
+        return lines
 
     @cached_property
     def _package_directories(self) -> list[Path]:
-        """From the inside out, the packages that its relative imports need; none if it has no such imports."""
+        """The packages that the file's relative imports need, innermost first."""
         levels = [node.level for node in ast.walk(self.tree) if isinstance(node, ast.ImportFrom)]
         depth = max(levels, default=0)
+        if depth == 0:
+            return []
         directories: list[Path] = []
-        for directory in self.path.parents if depth else ():
+        for directory in self.path.parents:
             if len(directories) >= depth and not (directory / "__init__.py").exists():
                 break
             directories.append(directory)
@@ -93,27 +92,27 @@ class Source:
 
     @property
     def package(self) -> str:
+        """The dotted name of the package that the file's relative imports start from; empty if it has none."""
         return ".".join(directory.name for directory in reversed(self._package_directories))
 
     @property
     def import_path(self) -> list[str]:
-        """Where its imports are looked for, after the standard library and all that is installed."""
+        """The directories in which the file's imports are looked up, after everything that is installed."""
         directories = [self.path.parent, Path.cwd()]
-        directories += [directory.parent for directory in self._package_directories[-1:]]
-        projects = (parent for parent in self.path.parents if any((parent / name).exists() for name in PROJECT_FILES))
-        for root in dict.fromkeys([next(projects, Path.cwd()), Path.cwd()]):
-            directories += [root, root / "src"]  # a project that is not installed
+        if self._package_directories:
+            directories.append(self._package_directories[-1].parent)
+        for root in (self._project_root(), Path.cwd()):  # the project may not be installed
+            directories += [root, root / "src"]
         return [os.fspath(directory) for directory in dict.fromkeys(directories) if directory.is_dir()]
 
+    def _project_root(self) -> Path:
+        for directory in self.path.parents:
+            if any((directory / name).exists() for name in PROJECT_FILES):
+                return directory
+        return Path.cwd()
 
-def storage_named(name: str, where: str) -> ServerKind | None:
-    for prefix, kind in STORAGES.items():
-        if name.lower().startswith(prefix):
-            return kind
-    raise ConfigError(f"{where}: STORAGE must be 'files', 'postgresql' or 'redis', not {name!r}")
 
-
-def _assigned(statement: ast.stmt) -> list[str]:
+def _assigned_names(statement: ast.stmt) -> list[str]:
     match statement:
         case ast.Assign(targets=targets):
             return [target.id for target in targets if isinstance(target, ast.Name)]
@@ -123,7 +122,10 @@ def _assigned(statement: ast.stmt) -> list[str]:
 
 
 def _runtime_imports(node: ast.AST) -> Iterator[Import]:
-    children = node.orelse if isinstance(node, ast.If) and is_type_checking(node) else ast.iter_child_nodes(node)
+    """Yield the imports at any depth, except those under ``if TYPE_CHECKING``."""
+    children: Iterable[ast.AST] = ast.iter_child_nodes(node)
+    if isinstance(node, ast.If) and is_type_checking(node):
+        children = node.orelse
     for child in children:
         if isinstance(child, Import):
             yield child
@@ -131,38 +133,37 @@ def _runtime_imports(node: ast.AST) -> Iterator[Import]:
             yield from _runtime_imports(child)
 
 
-def _imported_names(imports: Iterable[Import]) -> Iterator[str]:
-    for statement in imports:
-        prefix = "." * statement.level + f"{statement.module}." if isinstance(statement, ast.ImportFrom) else ""
-        yield from (prefix + alias.name for alias in statement.names)
+def _imported_names(statement: Import) -> list[str]:
+    """Return the dotted name of everything that the statement imports."""
+    prefix = ""
+    if isinstance(statement, ast.ImportFrom):
+        prefix = "." * statement.level + f"{statement.module}."
+    return [prefix + alias.name for alias in statement.names]
 
 
-def _packages(imports: Iterable[Import]) -> set[str]:
-    return {name.partition(".")[0] for name in _imported_names(imports)}
-
-
-def _server_of(imports: list[Import]) -> ServerKind | None:
-    names = " ".join(_imported_names(imports))
-    words = {word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", names)}
-    if words & REDIS_WORDS or "rq" in _packages(imports):
-        return ServerKind.REDIS
-    return ServerKind.POSTGRES if POSTGRES_PACKAGES & _packages(imports) else None
+def _storages_matching(imports: Iterable[Import]) -> list[StorageType]:
+    """Return the storages that these imports point to, in order of precedence."""
+    names = [name for statement in imports for name in _imported_names(statement)]
+    packages = {name.partition(".")[0] for name in names}
+    words = {word.lower() for name in names for word in WORD.findall(name)}
+    return [storage for storage in STORAGE_TYPES if packages & storage.packages or words & storage.words]
 
 
 def module_at(path: Path, name: str, package: str = "") -> ModuleType:
-    """Import this file, wherever it lies, under this name. Nothing is written beside it."""
+    """Import the file at this path under this name, without writing bytecode next to it."""
     spec = importlib.util.spec_from_file_location(name, path)
     if spec is None:
         raise ConfigError(f"{path}: the name of a Python file ends in .py")
-    module = sys.modules[name] = importlib.util.module_from_spec(spec)
-    if package:  # for relative imports; Python warns if the spec names another package
+    module = importlib.util.module_from_spec(spec)
+    if package:  # for relative imports
         module.__package__ = package
-        module.__spec__ = None
-    exec(_compiled(path, path.read_bytes()), vars(module))  # noqa: S102 - it is what we are here for
+        module.__spec__ = None  # Python would warn that the spec names another package
+    sys.modules[name] = module
+    exec(_compiled(path, path.read_bytes()), vars(module))  # noqa: S102 - this is the import
     return module
 
 
 @cache
 def _compiled(path: Path, text: bytes) -> CodeType:
-    """Compiled once, for all the processes that are forked from this one."""
+    """Compile a file once, for all processes that are forked from this one."""
     return compile(text, path, "exec", dont_inherit=True)

@@ -1,26 +1,52 @@
-"""What each function answers while nobody disturbs it: to be read, and to be compared with a later version."""
+"""Shows what each operation of a file without a model returns, and compares that with what ``--keep`` has saved."""
 
 import difflib
-import os
+from collections.abc import Sequence
 from pathlib import Path
 
-from fencepost.engine.context import Explored, Work
-from fencepost.errors import Clause, Violation
-from fencepost.report.answers import table
+from fencepost.engine.context import CheckContext
+from fencepost.problems import BaselineChanged
+from fencepost.report.answers import answer_table, distinct_answers
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, Technique
+from fencepost.violations import Clause, Force, Listing, Violation
 
-KEPT = Clause("answers", "advice", "A new version answers as the last one did.", "fencepost gate --keep keeps it.", ())
+SAVED_SUFFIX = ".answers.txt"
+UNCHANGED = Clause(
+    name="answers",
+    force=Force.ADVICE,
+    sentence="A new version answers as the last one did.",
+    source="fencepost gate --keep keeps it.",
+)
+
+ANSWERS = Stat("answers")
 
 
-def parts(explored: Explored) -> list[str]:
-    return ["all"] if explored.system.plain else []  # a model says it better
+class Answers(Technique):
+    name = "answers"
+    summary = (
+        "What each function answers while nobody disturbs it: to be read, and to be compared with a later version."
+    )
+    profile = Profile(injects_faults=False)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return ["all"] if target.is_inferred else []  # otherwise the model says it better
+
+    def run(self, context: CheckContext) -> None:
+        answers = distinct_answers(context.exploration)
+        context.output = answer_table(answers)
+        context.stats[ANSWERS] = sum(map(len, answers.values()))
+
+        saved = Path(context.target.module.__file__ or "").with_suffix(SAVED_SUFFIX)
+        if context.settings.keep:
+            saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")
+        elif saved.is_file():
+            _compare(saved, context.output)
 
 
-def answers(work: Work) -> None:
-    work.shows = [*table(work.explored)]
-    work.did["answers"] = sum(line.startswith(" ") for line in work.shows)
-    kept = Path(work.explored.system.subject.__file__).with_suffix(".answers.txt")
-    if "FENCEPOST_KEEP" in os.environ:
-        kept.write_text("\n".join(work.shows) + "\n", encoding="utf-8")
-    elif kept.is_file() and (old := kept.read_text(encoding="utf-8").splitlines()) != work.shows:
-        changes = [f"# {line}" for line in difflib.ndiff(old, work.shows) if line[0] in "+-"]
-        raise Violation(f"it does not answer as {kept.name} says", changes).having(clauses=[KEPT])
+def _compare(saved: Path, lines: list[str]) -> None:
+    saved_lines = saved.read_text(encoding="utf-8").splitlines()
+    if saved_lines != lines:
+        changes = [f"# {line}" for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-"))]
+        raise Violation(BaselineChanged(saved.name), layout=Listing(tuple(changes)), clauses=[UNCHANGED])

@@ -1,72 +1,88 @@
-"""Was the change made whole or not at all? Techniques that kill a process in its call, or make it fail, ask this."""
+"""What the techniques share that kill a call or make it fail: its change must be there completely, or not at all."""
 
-import contextlib
-import os
 from collections.abc import Iterable
 
-from fencepost.drivers.sqlite import connect_unwatched
-from fencepost.engine.context import Explored, Work, by_operation
-from fencepost.engine.instance import Snapshot
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
 from fencepost.engine.trial import Trial
-from fencepost.model.base import INDETERMINATE, Operation, Raised, same
+from fencepost.model.base import Raised
+from fencepost.model.comparison import same_result
 from fencepost.model.explore import Scenario
-from fencepost.reproducer.render import Cut
-from fencepost.transitional import fault
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.problems import CorruptDatabase, PartialSchema
+from fencepost.storage.sqlite_files import IntegrityChecker
+from fencepost.target.target import Target
+from fencepost.timeline import Fault, FaultEvent
 
-NEW_FILE = "open"
-"""The part of a technique where there is no file yet: the process has to make it, too."""
-
-
-def parts(explored: Explored) -> list[str]:
-    return [*by_operation(explored), NEW_FILE]
-
-
-def scenes(work: Work, most: int) -> Iterable[Scenario]:
-    """States, each with a call that is made there. For a new file, one call that changes something is enough."""
-    if work.part == NEW_FILE:
-        first = [scene for scene in work.explored.kinds if not scene.program]
-        return [max(first, key=lambda scene: scene.after != scene.before)]
-    return work.scenes(most)
+FIRST_OPEN = "open"
+"""The part in which the storage has never been opened, so that the fault can hit the creation of its files."""
+CONTINUE_PROBABILITY = 0.5  # one more call shows that nothing stays locked, but it could also repair the damage
 
 
-def begin(work: Work, scene: Scenario) -> Trial:
-    """Put the storage into the state where the scene begins; that of a new file is none at all."""
-    trial = Trial(work.instance, scene)
-    if work.part == NEW_FILE:
-        work.instance.load(Snapshot())
-    return trial
+def parts_with_first_open(target: Target) -> list[str]:
+    return [*operation_parts(target), FIRST_OPEN]
 
 
-def check(work: Work, trial: Trial) -> None:
-    """A process was killed. Wrong unless it left one of the states of the trial, and another process can go on."""
-    trial.instance.system.storage.settle(trial.instance.folder)
-    goes_on = work.chance.random() < 0.5
-    if not goes_on:
-        _check_file(trial, is_new=work.part == NEW_FILE)
-    if goes_on or work.part == NEW_FILE:
-        trial.go_on(handles=(0,))  # this process makes one more call, and looks at what is there then
+def scenarios_with_first_open(context: CheckContext, limit: int) -> Iterable[Scenario]:
+    """Return the scenarios for a part. For ``FIRST_OPEN``, that is one first call, which writes if possible."""
+    if context.part != FIRST_OPEN:
+        return context.scenarios(limit)
+    first_calls = [scenario for scenario in context.exploration.scenarios if not scenario.prefix]
+    return [max(first_calls, key=lambda scenario: scenario.changes_state)]
+
+
+def start_trial(context: CheckContext, scenario: Scenario) -> Trial:
+    return Trial(context.session, scenario, never_opened=context.part == FIRST_OPEN)
+
+
+def check_failed_call(
+    trial: Trial, scenario: Scenario, operation: Operation, *, remark: str | None, fault: Fault | None = None
+) -> None:
+    """Check a call during which the storage has failed, as the remark says. Without a remark, nothing has failed.
+
+    After an unexpected error, the call may or may not have happened. Any other result must be true.
+    """
+    if remark:
+        trial.remark(remark)
+    step = FaultEvent(fault, operation) if fault else operation
+    if isinstance(operation.result, Raised) and not same_result(operation.result, scenario.result):
+        trial.record_indeterminate(step)
     else:
-        trial.end()  # it only looks: one more call could hide a fault
+        trial.check(step, contended=remark is not None and operation.result is not INDETERMINATE)
 
 
-def _check_file(trial: Trial, *, is_new: bool) -> None:
-    """Wrong if SQLite finds a fault in its file, or if only some tables are there: one transaction makes them."""
-    path, system = trial.instance.path, trial.instance.system
-    if found := fault(path):
-        raise trial.wrong(f"afterwards SQLite finds a fault in the file: {found}")
-    if is_new and system.tables and os.path.isfile(path):
-        with contextlib.closing(connect_unwatched(path)) as con:
-            there = [name for (name,) in con.execute("SELECT name FROM sqlite_master") if name in system.tables.forms]
-        if 0 < len(there) < len(system.tables.forms):
-            headline = f"afterwards there is only {', '.join(there)}: the tables are not made in one transaction"
-            raise trial.wrong(headline).having(clauses=system.clauses_on("tables made"))
+class CrashChecker:
+    """Checks what a killed process has left."""
+
+    def __init__(self, context: CheckContext) -> None:
+        self._context = context
+        self._integrity = IntegrityChecker()
+
+    def check(self, trial: Trial) -> None:
+        """Raise ``Violation`` unless the storage is in one of the trial's states, and another process can use it."""
+        session = trial.session
+        session.storage.wait_until_idle(session.directory)
+        is_first_open = self._context.part == FIRST_OPEN
+        continues = self._context.random.random() < CONTINUE_PROBABILITY
+        if not continues:
+            self._check_integrity(trial)
+            if is_first_open:
+                _check_schema(trial)
+        if continues or is_first_open:  # a storage without its tables cannot be observed
+            trial.check_recovery(clients=[0])
+        else:
+            trial.check_final_state()
+
+    def _check_integrity(self, trial: Trial) -> None:
+        if error := self._integrity.find_error(trial.session.address()):
+            raise trial.violation(CorruptDatabase(error))
 
 
-def judge_disturbed(trial: Trial, scene: Scenario, reply: object, what: str, cut: Cut | None = None) -> None:
-    """``what`` happened during the call. After an error, its change is there or not; any other reply must be right."""
-    trial.story += [what] if what else []
-    done = Operation(scene.call, reply)
-    if isinstance(reply, Raised) and not same(reply, scene.result):
-        trial.judge(done._replace(result=INDETERMINATE), cut=cut or done)
-    else:
-        trial.judge(done, concurrent=bool(what) and reply != INDETERMINATE, cut=cut)
+def _check_schema(trial: Trial) -> None:
+    target = trial.session.target
+    if target.direct_state is None:
+        return
+    if tables := target.direct_state.partial_schema(trial.session.address()):
+        violation = trial.violation(PartialSchema(tables))
+        violation.clauses = target.clauses_on("tables made")
+        raise violation

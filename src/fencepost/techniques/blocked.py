@@ -1,66 +1,116 @@
-"""Another connection holds a lock during a call: it reads all the time, or begins to write in the middle of the call.
+"""Holds a lock on another connection during a call: a read lock throughout, or a write lock from a failpoint on.
 
-The call says "locked", or was made. Once the other connection is closed, both handles must be able to go on.
+The call must either succeed or fail with a lock error. Once the lock is released, both clients must be able to go on.
 """
 
-import itertools
-import sqlite3
+import contextlib
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
 from functools import partial
 
-from fencepost.engine.context import Work
-from fencepost.engine.instance import Instance
-from fencepost.engine.trial import Trial, look_ahead
-from fencepost.failpoints import at_failpoint, on_blocked
-from fencepost.model.base import Operation
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.session import Session
+from fencepost.engine.trial import Trial, dry_run
+from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import while_read, while_written
-from fencepost.reproducer.render import Cut
+from fencepost.reproducer.faults import ReadLockHeld, WriteLockHeld
+from fencepost.stats import Stat
 from fencepost.storage.base import LockUnavailable
+from fencepost.target.target import Target
+from fencepost.techniques.base import ScenarioTechnique
+from fencepost.timeline import Fault, FaultEvent, Remark
 
-REFUSED = sqlite3.OperationalError, LockUnavailable
-SCENES, TRIES, READER = 25, 50, -1
+MAX_SCENARIOS = 25
+MAX_RETRIES = 50  # if the call keeps retrying, the other connection gives up after so many attempts
 
-
-def blocked(work: Work) -> None:
-    with work.instance:
-        for scene in work.scenes(SCENES):
-            in_scene(work, scene)
-
-
-def in_scene(work: Work, scene: Scenario) -> None:
-    def is_free(_place: str) -> bool:  # or the call is writing itself
-        with suppress(*REFUSED), instance.system.storage.locked(instance.folder, writes=True):
-            return True
-        return False
-
-    free = (instance := work.instance).looked_at(partial(look_ahead, look=is_free), scene)
-    for number in (READER, *itertools.compress(itertools.count(), free)):
-        # To look, all handles must be closed, unless the state is in tables: that takes a trial of its own.
-        for handles in [(1, 0)] if instance.system.tables else [(), (1, 0)]:
-            known = instance.was_tried(scene, number, handles, *free)
-            instance.on_open_handles(_beside, instance, scene, number, handles, known=known)
-        work.count(scene.call, "calls beside a reader" if number == READER else "beside a writer")
+READ_LOCKS = Stat("calls beside a reader")
+WRITE_LOCKS = Stat("beside a writer")
 
 
-def _beside(instance: Instance, scene: Scenario, number: int, handles: Sequence[int]) -> bool:
-    """Somebody else reads; or he writes, from the place of this number on. Afterwards, these handles go on."""
-    trial, tries, other = Trial(instance, scene), itertools.count(1), ExitStack()
-    opening = instance.open_two()
+class Blocked(ScenarioTechnique):
+    name = "blocked"
+    summary = (
+        "Another connection holds a lock during a call: it reads all the time, or begins to write in the middle of"
+        " the call."
+    )
+    adds_waits = True
 
-    def begin(_place: object) -> None:
-        with suppress(*REFUSED):  # this time, the call may be writing already
-            other.enter_context(instance.system.storage.locked(instance.folder, writes=True))
+    def parts(self, target: Target) -> Sequence[str]:
+        return operation_parts(target)
 
-    instance.making.append(f"while another connection {'reads' if number == READER else 'writes'}:")
-    if number == READER:
-        other.enter_context(instance.system.storage.locked(instance.folder, writes=False))
-    with other, at_failpoint(number, begin), on_blocked(lambda: other.close() if next(tries) % TRIES == 0 else None):
-        done = Operation(scene.call, instance.call(scene.call))  # if it does not give up, the other one does
-    instance.making.clear()
-    cut = Cut(while_read, 0, done) if number == READER else Cut(while_written, opening + number + 1, done)
-    trial.judge(done, concurrent=True, cut=cut)
-    trial.look()
-    trial.go_on(handles)
-    return True
+    def run(self, context: CheckContext) -> None:
+        with context.session:
+            for scenario in context.scenarios(MAX_SCENARIOS):
+                self.run_scenario(context, scenario)
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        session = context.session
+        lockable = session.reuse.survey(scenario, partial(_lockable_failpoints, session, scenario))
+        write_points = [number for number, is_lockable in enumerate(lockable) if is_lockable]
+        # A further call could hide the damage. Unless the state can be read before that call, it needs its own trial.
+        recoveries = [(1, 0)] if context.target.direct_state else [(), (1, 0)]
+        for write_from in (None, *write_points):
+            for clients in recoveries:
+                is_repetition = session.reuse.is_repetition(scenario, write_from, clients, lockable)
+                trial = partial(_call_under_lock, session, scenario, write_from, clients)
+                session.reuse.run(trial, may_reuse=is_repetition)
+            context.count_fault(scenario.call, READ_LOCKS if write_from is None else WRITE_LOCKS)
+
+
+def _lockable_failpoints(session: Session, scenario: Scenario) -> tuple[bool, ...]:
+    """Return for each failpoint of the call whether another connection can take a write lock there."""
+    lockable = []
+
+    def try_to_lock(_failpoint: Failpoint) -> None:
+        try:
+            with session.storage.locked(session.directory, writes=True):
+                lockable.append(True)
+        except LockUnavailable:  # the call is writing itself
+            lockable.append(False)
+
+    dry_run(session, scenario, try_to_lock)
+    return tuple(lockable)
+
+
+class _OtherConnection(contextlib.ExitStack):
+    """Holds a lock until it is closed, or until the call has retried too often."""
+
+    def __init__(self, session: Session) -> None:
+        super().__init__()
+        self._session = session
+        self._retries = 0
+
+    def start_reading(self) -> None:
+        self.enter_context(self._session.storage.locked(self._session.directory, writes=False))
+
+    def start_writing(self, _failpoint: Failpoint) -> None:
+        with contextlib.suppress(LockUnavailable):  # this time, the call may be writing already
+            self.enter_context(self._session.storage.locked(self._session.directory, writes=True))
+
+    def count_retry(self) -> None:
+        self._retries += 1
+        if self._retries % MAX_RETRIES == 0:
+            self.close()
+
+
+def _call_under_lock(session: Session, scenario: Scenario, write_from: int | None, clients: Sequence[int]) -> bool:
+    """Run one trial: under a write lock from this failpoint on or, with None, under a read lock."""
+    trial = Trial(session, scenario)
+    opening_failpoints = session.clients.open_two()
+    fault: Fault
+    with contextlib.ExitStack() as stack:
+        other = stack.enter_context(_OtherConnection(session))
+        if write_from is None:
+            fault = ReadLockHeld()
+            stack.enter_context(session.progress.during(Remark("while another connection reads:")))
+            other.start_reading()
+        else:
+            fault = WriteLockHeld(statement=opening_failpoints + write_from + 1)
+            stack.enter_context(session.progress.during(Remark("while another connection writes:")))
+            stack.enter_context(at_failpoint(write_from, other.start_writing))
+        with on_blocked(other.count_retry):
+            operation = trial.call(scenario.call)
+    trial.check(FaultEvent(fault, operation), contended=True)
+    trial.check_current_state()
+    trial.check_recovery(clients)
+    return True  # the lock is always tried

@@ -1,116 +1,113 @@
-"""The task of a call is cancelled, as when a request times out; the program goes on, on the same handle and on others.
+"""Cancels the task of a call, as when a request times out. The program goes on, on the same handle and on another.
 
-A call waits for something, again and again: it is cancelled when it begins to, or just when that is over; once more
-while it cleans up; and after another task has made a call on the same handle. A call that returned all the same was
-made; any other was made whole or not at all. Nobody is locked out, what the same handle does next is kept, and nothing
-goes on once all is closed.
+The task is cancelled at the start and at the end of each wait; while a response is on its way; after another task has
+used the same handle; and once more during its cleanup. A call that returns nevertheless must have happened; any other
+may or may not have. No lock may stay behind, the next write on the handle must not be lost, and nothing may keep
+running once all handles are closed.
 """
 
-import sys
-from collections.abc import Callable, Sequence
-from contextlib import suppress
-from functools import partial
-from multiprocessing import RawValue
-from typing import Any
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
 
-from fencepost.engine.context import Work, by_operation
-from fencepost.engine.trial import Trial
-from fencepost.errors import Violation
-from fencepost.model.base import INDETERMINATE, Call, Operation, Raised, Ticket, in_any_order
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.tasks import uses_anyio
+from fencepost.model.base import Ticket
 from fencepost.model.explore import Scenario
-from fencepost.program.network import cancelled_unanswered
-from fencepost.program.tools import cancelled
-from fencepost.reproducer.render import Cancelled
-from fencepost.storage.files import Files
+from fencepost.model.queries import allowed_in_any_order
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Technique
+from fencepost.techniques.cancellation import CANCELLATIONS, Canceller
+from fencepost.techniques.rivals import FIRST_RIVAL_TICKET
 
-coroutines = partial(by_operation, waits=True)
-SCENES, ENDS, PATIENCE_S = 12, range(2, 60, 2), 0.5
-CANCELLED = "tasks cancelled"
-"""What is counted; and the part of other techniques that does it, too."""
-NEVER = 10**6  # no call waits so often
+MAX_SCENARIOS = 12
+NEVER = 10**6  # no call has this many moments
 
-
-def cancel(work: Work) -> None:
-    known, every = set[object](), list[tuple[Scenario, int, int]]()
-    with work.instance as instance:
-        for scene in work.scenes(SCENES):
-            if instance.system.waits(scene.call.function):
-                moments = _cancelled(work, scene, [NEVER])
-                instance.close()
-                instance.loops.usual |= instance.loops.left or set()
-                step = 2 if scene.sort in known else 1  # the beginning and the end of a wait mostly agree
-                for moment in range(step, moments + 1, step):
-                    work.count(scene.call, CANCELLED)
-                    count = _cancelled(work, scene, [moment])
-                    every += [(scene, moment, count)] if step == 1 else []
-                known.add(scene.sort)
-        for scene, moment, _ in every if not isinstance(instance.system.storage, Files) else ():
-            work.did["early"] += _cancelled(work, scene, [moment], tool=cancelled_unanswered) >= moment
-        for scene, moment, _ in every if instance.system.shared else ():
-            other = scene.call._replace(ticket=scene.call.ticket and Ticket(1000))
-            if in_any_order(instance.system.model, scene.before, [[scene.call], [other]]):
-                work.did["beside another"] += _cancelled(work, scene, [moment], [other]) >= moment
-        for scene, moment, count in every if "anyio" not in sys.modules else ():  # there, a cancelled task stays so
-            for second in range(moment + 1, count + 1, 2):  # as the clean-up begins to wait
-                work.did["twice"] += _cancelled(work, scene, [moment, second]) >= second
+BEFORE_THE_RESPONSE = Stat("early")
+WITH_A_RIVAL = Stat("beside another")
+TWICE = Stat("twice")
 
 
-def within(disturb: Callable[[Work, Scenario], object], work: Work, *, adds_waits: bool) -> None:
-    """Let another technique disturb calls whose tasks are cancelled, too: at the end of each wait, and then twice."""
-    cleans_up = list[Any]()  # the scenes and moments after which a cancelled call waits again
+@dataclass(frozen=True)
+class _Cancelled:
+    """A cancellation that has passed, and is worth trying in harder ways."""
 
-    def attempt(scene: Scenario, lot: Any, patience_s: float) -> None:
-        Cancelled.patience_s = patience_s
-        work.chance.setstate(lot)
-        disturb(work, scene)
-
-    def comes_to(scene: Scenario, *moments: int) -> bool:
-        try:
-            count = _cancelled(work, scene, moments)
-        except Violation:
-            return False  # ``cancel`` tells it
-        Cancelled.moments, Cancelled.came = moments, RawValue("i")
-        if (always := count >= moments[-1]) or adds_waits:
-            _patiently(partial(attempt, scene._replace(call=Cancelled(*scene.call)), work.chance.getstate()))
-        work.count(scene.call, CANCELLED, Cancelled.came.value)
-        cleans_up.extend([(scene, *moments)] * (count > moments[-1]))
-        return always or Cancelled.came.value > 0
-
-    with work.instance as instance:
-        changes = {each.call.function: each for each in reversed(work.explored.short) if each.after != each.before}
-        scenes = [each for name, each in changes.items() if instance.system.waits(name) and instance.reaches(each)]
-        for scene in work.share(scenes):
-            all(comes_to(scene, moment) for moment in ENDS)  # up to the first one that it never comes to
-        for scene, moment in work.share(cleans_up) if "anyio" not in sys.modules else ():
-            comes_to(scene, moment, moment + 1)
+    scenario: Scenario
+    moment: int
+    moment_count: int
+    """How many moments the call has had, including those of its cleanup."""
 
 
-def _patiently(attempt: Callable[[float], Any]) -> Any:
-    """If the attempt fails, try again with a pause after the cancellation: some libraries clean up a little later."""
-    with suppress(Violation):
-        return attempt(0)
-    return attempt(PATIENCE_S)
+class Cancel(Technique):
+    name = "cancel"
+    summary = (
+        "The task of a call is cancelled, as when a request times out; the program goes on, on the same handle and"
+        " on others."
+    )
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return operation_parts(target, coroutines=True)
+
+    def run(self, context: CheckContext) -> None:
+        target = context.target
+        with context.session:
+            canceller = Canceller(context, is_main_subject=True)
+            passed = _cancel_once(context, canceller)
+            if target.storage.kind is not None:
+                _cancel_before_response(context, canceller, passed)
+            if target.options.shared:
+                _cancel_after_rival(context, canceller, passed)
+            if not uses_anyio():  # a cancelled scope stays cancelled, so a second time adds nothing
+                _cancel_twice(context, canceller, passed)
 
 
-def _cancelled(
-    work: Work, scene: Scenario, at: Sequence[int], others: Sequence[Call] = (), tool: Any = cancelled
-) -> int:
-    """Cancel the call at these moments. Returns how many moments it had."""
+def _cancel_once(context: CheckContext, canceller: Canceller) -> list[_Cancelled]:
+    """Cancel each scenario at its moments. Return the cancellations of the first scenario of each outcome."""
+    passed = []
+    seen_outcomes: set[Hashable] = set()
+    for scenario in context.scenarios(MAX_SCENARIOS):
+        if not context.target.is_coroutine(scenario.call.function):
+            continue
+        moment_count = _count_moments(context, canceller, scenario)
+        is_first = scenario.outcome not in seen_outcomes
+        seen_outcomes.add(scenario.outcome)
+        # The start and the end of a wait mostly behave alike, so similar scenarios get only the ends.
+        moments = range(1, moment_count + 1) if is_first else range(2, moment_count + 1, 2)
+        for moment in moments:
+            context.count_fault(scenario.call, CANCELLATIONS)
+            count_with_cleanup = canceller.cancel(scenario, (moment,))
+            if is_first:
+                passed.append(_Cancelled(scenario, moment, count_with_cleanup))
+    return passed
 
-    def attempt(patience_s: float) -> int:
-        trial = Trial(instance := work.instance, scene)
-        instance.open_two()
-        instance.loops.left = None if work.part == CANCELLED else set()
-        count, cut = instance.disturbed(tool, at, scene.call, others, patience_s)
-        if isinstance(cut.done.result, Raised):
-            cut = cut._replace(done=Operation(scene.call, INDETERMINATE))
-        if count >= at[-1]:
-            work.did["swallowed the cancellation"] += cut.done.result != INDETERMINATE and work.part != CANCELLED
-            trial.judge(*cut.calls, cut=cut)
-            trial.go_on(handles=(1, 0))
-        if left := min(instance.loops.left or (), default=""):
-            trial.story.append(left)
-            raise trial.wrong(f"when all is closed, {left}").having(variants=())  # no model explains that
-        return count
 
-    return int(_patiently(attempt))
+def _count_moments(context: CheckContext, canceller: Canceller, scenario: Scenario) -> int:
+    """Make the call without cancelling it. Whatever it leaves running then is not blamed on a cancellation."""
+    moment_count = canceller.cancel(scenario, (NEVER,))
+    clients = context.session.clients
+    clients.close()
+    clients.loops.usual_leaks |= clients.loops.leaks or set()
+    return moment_count
+
+
+def _cancel_before_response(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
+    for case in passed:
+        moment_count = canceller.cancel(case.scenario, (case.moment,), delays_response=True)
+        context.stats[BEFORE_THE_RESPONSE] += 1 if moment_count >= case.moment else 0
+
+
+def _cancel_after_rival(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
+    for case in passed:
+        call = case.scenario.call
+        rival = call if call.ticket is None else call._replace(ticket=Ticket(FIRST_RIVAL_TICKET))
+        if allowed_in_any_order(context.target.model, case.scenario.before, [[call], [rival]]):
+            moment_count = canceller.cancel(case.scenario, (case.moment,), rivals=[rival])
+            context.stats[WITH_A_RIVAL] += 1 if moment_count >= case.moment else 0
+
+
+def _cancel_twice(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
+    for case in passed:
+        for second in range(case.moment + 1, case.moment_count + 1, 2):  # once in each wait of the cleanup
+            moment_count = canceller.cancel(case.scenario, (case.moment, second))
+            context.stats[TWICE] += 1 if moment_count >= second else 0

@@ -1,157 +1,221 @@
-"""Several processes use one storage, in rounds: in each round, all of them make a call at the same time.
+"""Lets several real processes use one storage in rounds. In each round, all of them make a call at the same time.
 
-They pause at random places, and now and then one is killed there. Some order of a round's calls must explain their
-replies. Each round is judged at once: so a long history is no harder to judge, and a failure is in its last round.
+They pause briefly at random failpoints, and now and then one is killed there. The calls of a round must be
+linearizable. Each round is checked at once, so a long history is no harder to check than a short one.
 """
 
 import asyncio
+import contextlib
+import math
 import signal
 import time
 from collections.abc import Sequence
-from contextlib import closing, nullcontext, suppress
+from dataclasses import dataclass
 from functools import partial
-from math import ceil
 from multiprocessing.connection import Connection
-from typing import Any
 
-from fencepost.engine.context import Work
-from fencepost.engine.instance import Instance, Snapshot
-from fencepost.engine.process import Process, send
+from fencepost.engine.calling import Tickets
+from fencepost.engine.context import CheckContext
+from fencepost.engine.fork import Fork
+from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
-from fencepost.errors import Violation
-from fencepost.failpoints import at_failpoint
-from fencepost.model.base import INDETERMINATE, Call, Model, Operation, Ticket, allowed, in_any_order, steps
+from fencepost.failpoints import Failpoint, at_failpoint
+from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
-from fencepost.reproducer.render import Cancelled
-from fencepost.transitional import forever, instruments
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, ScenarioTechnique
+from fencepost.techniques.crowd_rounds import RoundDrawer
+from fencepost.techniques.forked_calls import receive_result, send_result
+from fencepost.timeline import CancelledCall
+from fencepost.violations import Violation
 
-HISTORIES, ROUNDS, PROCESSES = 12, 12, 3
-PLACES, PAUSE_S = 10, 0.001  # a process pauses at one of so many places, if its call has as many; and for how long
-STEP_S = 0.002  # so much later, the next round begins: a call begins a little later than its round
-LOCK_TIMEOUT_MS = 50
-MAX_STATES = 24  # if more are possible, hardly anything is wrong
-MAX_DRAWS = 20
+PARTS = ("1", "2", "3", "4")  # they differ only in their random choices
+HISTORIES = 12
+MAX_ROUNDS = 12
+PROCESSES = 3
+PAUSE_FAILPOINTS = 10  # a process pauses at one of its first failpoints; if it has fewer, it does not pause
+PAUSE_S = 0.001
+KILL_PROBABILITY = 0.1
+CANCEL_PROBABILITY = 0.5
+GAP_BETWEEN_ROUNDS_S = 0.002  # on the clock of the target; a call starts slightly after its round does
+LOCK_TIMEOUT_MS = 50  # the holder of a lock is running, so waiting is useful here
+MAX_POSSIBLE_STATES = 24  # with more, hardly any result is wrong, so the history ends
+
+CALLS = Stat("calls at the same time")
+KILLS = Stat("killed meanwhile")
 
 
-def crowd(work: Work) -> None:
-    with work.instance, closing(Crowd(work)) as members:
-        # Short ones first: a failure is easier to read there.
-        for number in work.tracked(range(round(HISTORIES * work.effort)), "history"):
-            members.history(1 + number % ROUNDS, new_file=number % 2 == 1)
+class Crowd(ScenarioTechnique):
+    name = "crowd"
+    summary = "Several processes use one storage, in rounds: in each round, all of them make a call at the same time."
+    profile = Profile(depends_on_timing=True, runs_in_chaos=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [] if target.options.alone else PARTS
+
+    def run(self, context: CheckContext) -> None:
+        with context.session, contextlib.closing(_Processes(context)) as processes:
+            for number in context.tracked(range(round(HISTORIES * context.effort)), "history"):
+                # Short histories come first, because their failures are easier to read.
+                processes.run_history(rounds=1 + number % MAX_ROUNDS, never_opened=number % 2 == 1)
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        """Run one history in which some calls of the scenario's operation are cancelled as its call is."""
+        cancelled = scenario.call if isinstance(scenario.call, CancelledCall) else None
+        with contextlib.closing(_Processes(context, cancelled)) as processes:
+            processes.run_history(rounds=math.ceil(MAX_ROUNDS * min(1, context.effort)))
 
 
-def in_scene(work: Work, scene: Scenario) -> None:
-    """One history in which about half of the calls of this operation are cancelled as this call is."""
-    with closing(Crowd(work, scene.call.function)) as members:
-        members.history(ceil(ROUNDS * min(1, work.effort)))
+@dataclass(frozen=True, kw_only=True)
+class MakeCall:
+    """Tells a process to make a call."""
+
+    call: Call
+    tickets: Tickets
+    time: float
+    """The time on the target's clock when the round started. It runs during the round."""
+    started_ns: int
+    """The real time when the round started."""
+    storage_lag_s: float
+    failpoint: int
+    """Where the process pauses, or is killed."""
+    is_killed: bool
 
 
-class Crowd:
-    """The processes. They are killed after each history, unless all that the system knows is in its tables."""
+@dataclass(frozen=True)
+class CloseHandle:
+    """Tells a process that the history is over. It answers with the same message."""
 
-    def __init__(self, work: Work, cancels: str = "") -> None:
-        self.work, self.instance, self.cancels, self.members = work, work.instance, cancels, list[Process]()
+
+class _Processes:
+    """The processes of a crowd. They are started on demand, and replaced when they have been killed."""
+
+    def __init__(self, context: CheckContext, cancelled: CancelledCall | None = None) -> None:
+        self._context = context
+        self._session = context.session
+        self._cancelled = cancelled
+        self._forks: list[Fork] = []
 
     def close(self) -> None:
-        while self.members:
-            self.members.pop().kill()
+        while self._forks:
+            self._forks.pop().kill()
 
-    def history(self, rounds: int, *, new_file: bool = False) -> None:
-        """``new_file``: there is none yet, and all of them open it at the same time."""
-        trial, tickets = Trial(instance := self.instance), list[Ticket]()
-        if new_file:
-            instance.load(Snapshot())
-        instance.system.storage.wait_for_locks(instance.folder, LOCK_TIMEOUT_MS)
-        while rounds and 0 < len(trial.states) <= MAX_STATES and (calls := _calls(self.work, trial.states, tickets)):
+    def run_history(self, rounds: int, *, never_opened: bool = False) -> None:
+        """Run and check this many rounds. With ``never_opened``, the processes also race to create the storage."""
+        session = self._session
+        trial = Trial(session, never_opened=never_opened)
+        session.storage.set_lock_timeout(session.directory, LOCK_TIMEOUT_MS)
+        drawer = RoundDrawer(self._context, PROCESSES)
+        while rounds and 0 < len(trial.states) <= MAX_POSSIBLE_STATES:
+            calls = drawer.draw_round(trial.states)
+            if not calls:
+                break
             rounds -= 1
-            if calls[0].function == "wait":
-                trial.judge(Operation(calls[0], instance.call(calls[0])))
+            if calls[0].function == WAIT:
+                trial.call_and_check(calls[0])
             else:
-                trial.story.append("at the same time:")
-                trial.judge(*self._round(calls))
-        if self.cancels or not instance.system.tables:
+                trial.remark("at the same time:")
+                trial.check_overlapping(self._run_round(calls))
+
+        self._close_handles()
+        if never_opened:
+            session.clients.open()  # every process may have been killed, or locked out, before it created the storage
+        trial.check_final_state()
+        if rounds and not trial.states:  # the model cannot tell what is right, so the remaining rounds start afresh
+            self.run_history(rounds)
+
+    def _close_handles(self) -> None:
+        may_remember = self._cancelled is not None or not self._context.target.traits.has_stateless_handles
+        if may_remember:  # the next history must not depend on this one
             self.close()
-        with instance.under_way("close(q)"):
-            for member in self.members:
-                member.pipe.send(None)
-                member.hear()
-        if new_file:
-            instance.handle()  # perhaps nobody has made it: all were killed before, or found it locked
-        trial.end()
-        if rounds and not trial.states:  # the model cannot say what is right now: the other rounds begin anew
-            self.history(rounds)
+        with self._session.activity.running("close(q)"):
+            for fork in self._forks:
+                fork.pipe.send(CloseHandle())
+                fork.receive()
 
-    def _round(self, calls: list[Call]) -> list[Operation]:
-        instance, chance, cancels = self.instance, self.work.chance, self.cancels
-        self.members += [Process(partial(_serve, instance)) for _ in range(PROCESSES - len(self.members))]
-        calls = [Cancelled(*it) if it.function == cancels and chance.random() < 0.5 else it for it in calls]
-        began_ns, asked = instance.clock.real_ns(), self.members[: len(calls)]
-        now = instance.clock.now(), began_ns, instance.clock.storage_lag_s
-        with instance.under_way(" or ".join(dict.fromkeys(map(str, calls)))):
-            with instance.system.storage.together(instance.folder, len(calls)):
-                for member, call in zip(asked, calls, strict=True):
-                    place, dies = chance.randrange(PLACES), chance.random() < 0.1 and not cancels
-                    member.pipe.send((call, instance.tickets, now, place, dies))
-            replies = [member.reply(instance.tickets) for member in asked]
-        for member in filter(lambda member: member.has_ended, asked):
-            member.kill()  # it is dying: once it is gone, its locks are too
-            self.members.remove(member)
-        instance.clock.advance((instance.clock.real_ns() - began_ns) / 1e9 + STEP_S)
-        instance.system.storage.settle(instance.folder)
-        self.work.did.update({"calls at the same time": len(calls), "killed meanwhile": PROCESSES - len(self.members)})
+    def _run_round(self, calls: Sequence[Call]) -> list[Operation]:
+        session = self._session
+        while len(self._forks) < PROCESSES:
+            self._forks.append(session.fork(partial(_serve, session)))
+        calls = [self._maybe_cancelled(call) for call in calls]
+        forks = self._forks[: len(calls)]
+        started_ns = session.clock.real_ns()
+        now = session.clock.now()
+
+        # The supervisor watches the round as a whole, since it cannot tell the processes apart.
+        with session.activity.running(" or ".join(dict.fromkeys(map(str, calls)))):
+            with session.storage.barrier(session.directory, len(calls)):
+                for fork, call in zip(forks, calls, strict=True):
+                    fork.pipe.send(self._order(call, now, started_ns))
+            results = [receive_result(session, fork) for fork in forks]
+        for fork in forks:
+            if fork.has_exited:
+                fork.kill()  # wait until its locks are released
+                self._forks.remove(fork)
+        session.clock.advance((session.clock.real_ns() - started_ns) / 1e9 + GAP_BETWEEN_ROUNDS_S)
+        session.storage.wait_until_idle(session.directory)
+
+        self._context.stats[CALLS] += len(calls)
+        self._context.stats[KILLS] += PROCESSES - len(self._forks)
         if len(calls) > 1:
-            self.work.disturbed.update(call.function for call in calls)
-        return [*map(Operation, calls, replies, range(PROCESSES))]
+            self._context.coverage.disturbed.update(call.function for call in calls)
+        return [Operation(call, results[client], client) for client, call in enumerate(calls)]
+
+    def _maybe_cancelled(self, call: Call) -> Call:
+        cancelled = self._cancelled
+        if cancelled and call.function == cancelled.function and self._context.random.random() < CANCEL_PROBABILITY:
+            return CancelledCall(call, cancelled.cancellation)
+        return call
+
+    def _order(self, call: Call, now: float, started_ns: int) -> MakeCall:
+        random = self._context.random
+        return MakeCall(
+            call=call,
+            tickets=self._session.progress.tickets,
+            time=now,
+            started_ns=started_ns,
+            storage_lag_s=self._session.clock.storage_lag_s,
+            failpoint=random.randrange(PAUSE_FAILPOINTS),
+            is_killed=random.random() < KILL_PROBABILITY and self._cancelled is None,
+        )
 
 
-def _calls(work: Work, states: set[Any], tickets: list[Ticket]) -> list[Call]:
-    """A call for each process, which may also be made one after another, whatever the state is; or one that waits."""
-    calls, start, model, alike = list[Call](), states, work.explored.system.model.large, work.chance.random() < 0.5
-    for _ in range(MAX_DRAWS):
-        call = _call(work, model, states, calls[-1:] if alike else ())
-        if call is None or len(calls) == PROCESSES:
-            break
-        if call.function == "wait":
-            return calls or [call]
-        if call.ticket is not None:
-            call = call._replace(ticket=Ticket(len(tickets) + 1))
-        if all(in_any_order(model, state, [[each] for each in (*calls, call)]) for state in start):
-            calls.append(call)
-            tickets += [call.ticket] if call.ticket else []
-            states = {after for state in states for after, _ in steps(model, state, call)}
-    return calls
+def _serve(session: Session, pipe: Connection) -> None:
+    """In a process of the crowd: carry out orders until it is killed."""
+    session.activity.detach()
+    with session.target.instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=session.target.depends_on_time):
+        while True:
+            order: MakeCall | CloseHandle = pipe.recv()
+            if isinstance(order, CloseHandle):
+                session.clients.close()
+                pipe.send(order)
+                continue
+            result = _make_call(session, order)
+            if not send_result(session, pipe, result):
+                return
+            if result is INDETERMINATE:  # keep the event loop running, for the cleanup of the cancelled task
+                session.clients.loops.resolve(asyncio.to_thread(pipe.poll, None))
 
 
-def _call(work: Work, model: Model, states: set[Any], like: Sequence[Call]) -> Call | None:
-    """A call that may be made in each of these states: of the same operation as ``like``, or of any."""
-    possible, *elsewhere = (allowed(model, state) for state in sorted(states, key=repr))
-    names = [call.function for call in like if call.function in possible] or list(possible)
-    for _ in range(MAX_DRAWS if possible else 0):
-        call = work.chance.choice(possible[work.chance.choice(names)])
-        if work.instance.can(call) and all(call in calls.get(call.function, ()) for calls in elsewhere):
-            return call
-    return None
+def _make_call(session: Session, order: MakeCall) -> object:
+    session.progress.tickets = order.tickets
+    session.clock.storage_lag_s = order.storage_lag_s
+    session.clock.move_to(order.time)
+    session.clock.run_since(order.started_ns)
 
+    call = order.call
+    if isinstance(call, CancelledCall):  # the cancellation is meant for the call, not for ``open``
+        try:
+            session.clients.open()
+        except Violation:  # another process holds a lock
+            call = call.plain
 
-def _serve(instance: Instance, pipe: Connection) -> None:
-    """In the process: make the calls that are asked for, and pause or die at a place. The clock runs meanwhile."""
-    forever.enter_context(
-        instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=hasattr(instance.system.model, "wait"))
-    )
-    vars(instance).update(longest_sleep_s=LOCK_TIMEOUT_MS / 1000, under_way=nullcontext)  # the round is watched as one
-    while True:
-        while not (order := pipe.recv()):  # the history is over
-            instance.close()
-            pipe.send("closed")
-        call, instance.tickets, (now, began_ns, instance.clock.storage_lag_s), number, dies = order
-        instance.clock.move_to(now)
-        instance.clock.run_since(began_ns)
-        if isinstance(call, Cancelled):
-            with suppress(Violation):  # it may be locked
-                instance.handle()
-        with at_failpoint(number, lambda _: signal.raise_signal(signal.SIGKILL) if dies else time.sleep(PAUSE_S)):  # noqa: B023
-            reply = instance.call(call if instance.handles else Call(*call))  # no task is cancelled as it opens
-        if not send(pipe, reply, instance.tickets):
-            return  # its ticket ends with it
-        if reply == INDETERMINATE:
-            instance.loops.awaited(asyncio.to_thread(pipe.poll, None))  # its clean-up goes on until the next call
+    def pause_or_die(_failpoint: Failpoint) -> None:
+        if order.is_killed:
+            signal.raise_signal(signal.SIGKILL)
+        time.sleep(PAUSE_S)
+
+    with at_failpoint(order.failpoint, pause_or_die):
+        return session.invoker.call(call).result

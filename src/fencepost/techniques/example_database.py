@@ -9,18 +9,18 @@ from fencepost.guard.addresses import ServerKind, parse_option
 from fencepost.guard.rules import guard
 
 
-def example_database(place: str, system: str) -> ExampleDatabase | None:
-    """The database in this directory, or on the Redis server with this URL; None if no place is given."""
-    if not place:
+def example_database(location: str, target_name: str) -> ExampleDatabase | None:
+    """The database in this directory, or on the Redis server with this URL; None if no location is given."""
+    if not location:
         return None
-    if "://" not in place:
-        return DirectoryBasedExampleDatabase(os.path.join(place, system))
-    url = parse_option("--examples", place, ServerKind.REDIS)
+    if "://" not in location:
+        return DirectoryBasedExampleDatabase(os.path.join(location, target_name))
+    url = parse_option("--examples", location, ServerKind.REDIS)
 
     from hypothesis.extra.redis import RedisExampleDatabase  # noqa: PLC0415 - needs the package redis
     from redis import Redis  # noqa: PLC0415
 
-    return _Trusted(RedisExampleDatabase(Redis.from_url(url.text), key_prefix=f"fencepost-{system}:".encode()))
+    return _Trusted(RedisExampleDatabase(Redis.from_url(url.text), key_prefix=f"fencepost-{target_name}:".encode()))
 
 
 class _Trusted(ExampleDatabase):

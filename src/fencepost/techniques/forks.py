@@ -1,124 +1,180 @@
-"""A copy of the process has the handle that was opened before, as with gunicorn's preload and celery's prefork.
+"""Lets a fork use the handle that its parent has opened, as with gunicorn's preload or Celery's prefork.
 
-The copy closes it; ends and lets go of it; or makes a call with it, and is perhaps killed there. Then the process that
-opened the handle must be able to go on. Both also make a call at the same time, as on one connection to a server. If
-threads may use the handle, too, one of them makes the copy while another is in the middle of a call.
+The fork closes the handle; or exits without closing it; or makes a call, and is perhaps killed in it. The parent must
+then be able to go on. In further parts, both make a call at the same time, and a thread forks while another one is in
+the middle of a call.
 """
 
+import contextlib
 import gc
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 
-from fencepost.engine.context import SHORT, Explored, Work, by_operation
-from fencepost.engine.instance import Instance
-from fencepost.engine.process import Process, send
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.fork import Fork
+from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
 from fencepost.failpoints import at_failpoint
-from fencepost.model.base import INDETERMINATE, LOCKED, Call, Operation
+from fencepost.model.base import LOCKED, Call
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import beside, beside_a_copy, copied_within, in_a_copy
-from fencepost.reproducer.render import Cut
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.problems import ForkBlocked
+from fencepost.program.threads import preempt_at_moment
+from fencepost.reproducer.faults import CalledInFork, ForkedDuringCall, RacingWithFork
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, Technique
+from fencepost.techniques.forked_calls import receive_result, send_result
 from fencepost.techniques.moments import Moment, moments_of
-from fencepost.techniques.rivals import rivals_of
-from fencepost.transitional import instruments
+from fencepost.techniques.rivals import draw_rivals
+from fencepost.timeline import FaultEvent, Remark
 
-SCENES, KILL_PLACES = 10, 6
-AT_ONCE, IN_THE_MIDDLE = "at the same time", "in the middle"
-"""Parts in which both make a call."""
-TIMES, PATIENCE_S = 10, 5
-FOR_EVER = "though nobody is at work any more: make copies before there are threads, or open the handle afterwards"
+MAX_SCENARIOS = 10
+KILL_FAILPOINTS = 6  # the fork is killed at one of its first failpoints; if it has fewer, it survives
+RACES_PER_SCENARIO = 10
+BLOCKED_AFTER_S = 5  # a fork whose call takes longer is taken to be deadlocked
+AT_THE_SAME_TIME = "at the same time"
+IN_THE_MIDDLE = "in the middle"
 
-
-def parts(explored: Explored) -> list[str]:
-    system = explored.system
-    return [*by_operation(explored), AT_ONCE, *[IN_THE_MIDDLE] * system.threads] if system.forks else []
+FORKS = Stat("copies of the process", singular="copy of the process")
 
 
-def forks(work: Work) -> None:
-    part = work.part
-    if both_call := part in (AT_ONCE, IN_THE_MIDDLE):
-        work.part = SHORT
-    with work.instance as instance:
-        for scene in work.scenes(SCENES):
-            if both_call:
-                for moment in [None] * TIMES if part == AT_ONCE else moments_of(instance, scene):
-                    for rival in rivals_of(work, instance.system.model, scene)[:1]:
-                        _both_call(instance, scene, moment, rival)
-                        work.count(scene.call, "copies of the process")
+class Forks(Technique):
+    name = "forks"
+    summary = (
+        "A copy of the process has the handle that was opened before, as with gunicorn's preload and celery's prefork."
+    )
+    profile = Profile(runs_in_chaos=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        if not target.options.forks:
+            return []
+        parts = [*operation_parts(target), AT_THE_SAME_TIME]
+        if target.options.threads:
+            parts.append(IN_THE_MIDDLE)
+        return parts
+
+    def run(self, context: CheckContext) -> None:
+        with context.session:
+            if context.part in (AT_THE_SAME_TIME, IN_THE_MIDDLE):
+                for scenario in context.short_scenarios(MAX_SCENARIOS):
+                    _race_with_forks(context, scenario)
             else:
-                _closes(instance, scene, instance.close)
-                _closes(instance, scene, instance.handles.clear)  # as its end does
-                _uses(instance, scene, -1)
-                _uses(instance, scene, work.chance.randrange(KILL_PLACES))
-                work.count(scene.call, "copies of the process", 4)
+                for scenario in context.scenarios(MAX_SCENARIOS):
+                    _take_turns_with_forks(context, scenario)
 
 
-def _closes(instance: Instance, scene: Scenario, close: Callable[[], object]) -> None:
-    trial = Trial(instance, scene)
-    instance.handle()
-    trial.story.append(Cut(in_a_copy, 0, Operation(Call("close"), None)))
-    with Process(lambda pipe: pipe.send((close(), gc.collect()))) as process:
-        process.hear()
-    trial.judge(Operation(scene.call, instance.call(scene.call)))
-    trial.go_on(handles=(0,))
+def _take_turns_with_forks(context: CheckContext, scenario: Scenario) -> None:
+    session = context.session
+    _fork_releases_handle(session, scenario, session.clients.close)
+    _fork_releases_handle(session, scenario, session.clients.handles.abandon)
+    _fork_makes_call(session, scenario, killed_at=None)
+    _fork_makes_call(session, scenario, killed_at=context.random.randrange(KILL_FAILPOINTS))
+    context.count_fault(scenario.call, FORKS, 4)
 
 
-def _uses(instance: Instance, scene: Scenario, number: int) -> None:
-    """The copy makes the call, and is killed at its place of this number, if there is one."""
-    trial = Trial(instance, scene)
-    instance.handle()
+def _fork_releases_handle(session: Session, scenario: Scenario, release: Callable[[], None]) -> None:
+    trial = Trial(session, scenario)
+    session.clients.open()
+    trial.steps.append(FaultEvent(CalledInFork(), Operation(Call("close"), None)))
 
-    def make_call(pipe: Connection) -> None:
-        with at_failpoint(number, lambda _: signal.raise_signal(signal.SIGKILL)):
-            reply = instance.call(scene.call)
-        send(pipe, reply, instance.tickets)
+    def release_handle(pipe: Connection) -> None:
+        release()
+        gc.collect()  # run the finalizers, as the exit of an interpreter does
+        pipe.send(None)
 
-    with Process(make_call) as process:
-        done = Operation(scene.call, process.reply(instance.tickets))
-    if done.result == INDETERMINATE:
-        trial.story.append("a copy of the process makes this call, and ends or is killed:")
-    trial.judge(done, cut=None if done.result == INDETERMINATE else Cut(in_a_copy, 0, done))
-    trial.go_on(handles=(0,))
+    with session.fork(release_handle) as fork:
+        fork.receive()
+    trial.call_and_check(scenario.call)
+    trial.check_recovery(clients=[0])
 
 
-def _both_call(instance: Instance, scene: Scenario, moment: Moment | None, rival: Call) -> None:
-    """A copy of the process makes the call ``rival``: at this moment of the call, or else at the same time."""
-    trial, processes, done = Trial(instance, scene), list[Process](), list[Operation]()
-    instance.handle()
-    instruments.untrace_shared_connections()
+def _fork_makes_call(session: Session, scenario: Scenario, killed_at: int | None) -> None:
+    trial = Trial(session, scenario)
+    session.clients.open()
 
     def make_call(pipe: Connection) -> None:
-        while send(pipe, reply := instance.call(rival), instance.tickets) and reply == LOCKED:
-            pipe.recv()  # so it may be, until the first process has made its call
+        with contextlib.ExitStack() as stack:
+            if killed_at is not None:
+                stack.enter_context(at_failpoint(killed_at, lambda _: signal.raise_signal(signal.SIGKILL)))
+            result = trial.call(scenario.call).result
+        send_result(session, pipe, result)
 
-    def copy() -> None:
-        processes.append(Process(make_call))
-        processes[0].pipe.poll(PATIENCE_S if moment else 0)
-
-    def call() -> None:
-        done.append(Operation(scene.call, instance.call(scene.call)))
-
-    if moment:
-        beside(call, moment.now(), copy)
+    with session.fork(make_call) as fork:
+        operation = Operation(scenario.call, receive_result(session, fork))
+    if operation.result is INDETERMINATE:
+        trial.remark("a copy of the process makes this call, and ends or is killed:")
+        trial.check(operation)
     else:
-        instance.making.append(remark := "meanwhile, a copy of this process makes a call:")
-        copy()
-        call()
-        instance.making.remove(remark)
-    if not processes:
-        return
-    with processes[0] as process:
-        reply = process.reply(instance.tickets) if process.pipe.poll(0 if moment else PATIENCE_S) else INDETERMINATE
-        if reply == LOCKED:
-            process.pipe.send("the call has been made")
-            reply = process.reply(instance.tickets)
-    made = [Operation(rival, reply), *done]
-    middle = moment and Cut(copied_within, moment.number, done[0], made[:1], [repr(moment.function)])
-    cut = middle or Cut(beside_a_copy, 0, done[0], made[:1])
-    if reply in (INDETERMINATE, LOCKED):
-        trial.story.append(cut)
-        does = "waits for ever" if reply == INDETERMINATE else "finds the database locked"
-        raise trial.wrong(f"the copy {does}, {FOR_EVER}")
-    trial.judge(*made, cut=cut)
-    trial.go_on(handles=(0,))
+        trial.check(FaultEvent(CalledInFork(), operation))
+    trial.check_recovery(clients=[0])
+
+
+def _race_with_forks(context: CheckContext, scenario: Scenario) -> None:
+    session = context.session
+    moments = [None] * RACES_PER_SCENARIO if context.part == AT_THE_SAME_TIME else moments_of(session, scenario)
+    for moment in moments:
+        if rivals := draw_rivals(context.random, context.target.model, scenario):
+            _Race(session, scenario, rivals[0]).run(moment)
+            context.count_fault(scenario.call, FORKS)
+
+
+class _Race:
+    """One trial in which a fork makes the rival call while its parent makes the call of the scenario."""
+
+    def __init__(self, session: Session, scenario: Scenario, rival: Call) -> None:
+        self._session = session
+        self._rival = rival
+        self._trial = Trial(session, scenario)
+        self._operation = Operation(scenario.call, INDETERMINATE)
+        self._fork: Fork | None = None
+
+    def run(self, moment: Moment | None) -> None:
+        """Fork from a second thread at this moment of the call or, with None, just before the call."""
+        self._session.clients.open()
+        self._session.target.instruments.untrace_shared_connections()
+        if moment is None:
+            with self._session.progress.during(Remark("meanwhile, a copy of this process makes a call:")):
+                self._fork = self._session.fork(self._make_rival_call)
+                self._make_call()
+        else:
+            preempt_at_moment(self._make_call, moment.matcher(), self._fork_and_wait)
+        if self._fork is None:  # the call has missed the moment
+            return
+
+        with self._fork:
+            result = self._rival_result(self._fork, timeout_s=BLOCKED_AFTER_S if moment is None else 0)
+        fault = RacingWithFork() if moment is None else ForkedDuringCall(moment.at)
+        event = FaultEvent(fault, self._operation, (Operation(self._rival, result),))
+        if result in (INDETERMINATE, LOCKED):
+            self._trial.steps.append(event)
+            raise self._trial.violation(ForkBlocked(gives_up=result == LOCKED))
+        self._trial.check(event)
+        self._trial.check_recovery(clients=[0])
+
+    def _make_call(self) -> None:
+        self._operation = self._trial.call(self._operation.call)
+
+    def _fork_and_wait(self) -> None:
+        self._fork = self._session.fork(self._make_rival_call)
+        self._fork.pipe.poll(BLOCKED_AFTER_S)
+
+    def _make_rival_call(self, pipe: Connection) -> None:
+        """In the fork. A lock error is fine while the parent is in its call, so the parent may ask for a retry."""
+        while True:
+            result = self._trial.call(self._rival).result
+            if not send_result(self._session, pipe, result) or result != LOCKED:
+                return
+            pipe.recv()
+
+    def _rival_result(self, fork: Fork, timeout_s: float) -> object:
+        """Return the result of the fork, now that the parent's call is over. ``INDETERMINATE`` if it hangs."""
+        if not fork.pipe.poll(timeout_s):
+            return INDETERMINATE
+        result = receive_result(self._session, fork)
+        if result == LOCKED:
+            fork.pipe.send(None)
+            result = receive_result(self._session, fork)
+        return result

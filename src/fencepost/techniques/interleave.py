@@ -1,116 +1,248 @@
-"""One handle makes a few calls while another stands still in the middle of one, at each of its places. In half of the
-trials, the first of these calls stands still in its middle, too, and goes on once the other one is over. If the call is
-a coroutine, other tasks make them on the same handle as well, each time that it has waited for something.
+"""Pauses a call at each of its failpoints, while a second client makes a few calls: the rivals.
 
-Some order of them must explain all replies and what is left. Each may also find the database locked.
+In every other round, the first rival pauses at a failpoint too, until the call has returned. If the call is a
+coroutine, rivals also run in another task on the same handle, each time that the call has waited.
+
+Some sequential order of all calls must explain their results and the final state. Each may also fail with a lock error.
 """
 
-from collections.abc import Sequence
-from contextlib import nullcontext
+import contextlib
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
-from itertools import chain, product, repeat, tee
-from typing import Any
 
-from fencepost.engine.context import Work
-from fencepost.engine.instance import Instance
-from fencepost.engine.trial import Trial, look_ahead
-from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
-from fencepost.model.base import LOCKED, Call, Operation
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.session import Session
+from fencepost.engine.tasks import TaskPlan
+from fencepost.engine.trial import Trial, failpoints_of
+from fencepost.failpoints import Failpoint, FailpointKind, at_failpoint, on_blocked
+from fencepost.model.base import LOCKED, Call
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import before_statement, both_halfway, meanwhile
-from fencepost.reproducer.render import Cut
-from fencepost.techniques.beside import Beside
-from fencepost.techniques.rivals import met, rivals_of
+from fencepost.model.history import Operation
+from fencepost.program.tasks import meanwhile
+from fencepost.reproducer.faults import BothPaused, Interleaved, TaskOvertaken
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import ScenarioTechnique
+from fencepost.techniques.rivals import draw_rivals, run_and_shrink
+from fencepost.techniques.second_client import SECOND_CLIENT, SecondClient
+from fencepost.timeline import Fault, FaultEvent
 
-SCENES, RIVALS, PLACES = 12, 16, 8  # at one of so many places, a rival stands still; if it has fewer, it is made whole
-MOST_WAITS = 99
+MAX_SCENARIOS = 12
+ROUNDS = 16  # each round draws new rivals for every scenario
+TASK_ROUND_INTERVAL = 4  # rivals in tasks are slow, so only every fourth round has them
+ROUNDS_ON_NEW_HANDLES = 2  # one with a pausing rival and one without; later rounds may reuse handles
+RIVAL_FAILPOINTS = 8  # a rival pauses at one of its first failpoints; if it has fewer, it runs to its end
+MAX_WAITS = 99  # of one coroutine, which may be polling
 
-
-def interleave(work: Work) -> None:
-    closed: dict[object, set[int]] = {}  # by reply, the places at which others are locked out: once is enough there
-    system = work.explored.system
-    turns: list[Any] = [(turn, way) for turn in range(RIVALS) for way in (_met, _met_in_tasks)[: 1 + (turn % 4 == 0)]]
-    with work.instance as instance:
-        scenes = ((scene, instance.looked_at(_places, scene), [*range(MOST_WAITS)]) for scene in work.scenes(SCENES))
-        # Each scene once, and then all again: slow calls may leave no time for that.
-        for (turn, way), again in zip(turns, tee(scenes, len(turns)), strict=True):
-            work.stage = f"round {turn + 1} of {RIVALS}"
-            for scene, groups, waits in again:
-                if way is _met_in_tasks and not (system.shared and system.waits(scene.call.function)):
-                    continue
-                rivals, stop = rivals_of(work, system.model, scene), work.chance.randrange(PLACES) if turn % 2 else None
-                meet = partial(instance.on_open_handles, way, instance, scene, known=turn > 1)
-                locked = closed.setdefault((scene.sort, way), set())
-                numbers = [group[turn // 2 % len(group)] for group in groups] if way is _met else waits
-                for number in sorted({*numbers} - locked):
-                    work.progress = f"at place {number + 1} of {sum(map(len, groups))} of a call"
-                    if not (made := met(partial(meet, number), stop, rivals)):
-                        if number and way is _met_in_tasks:
-                            del waits[number:]  # it does not wait so often
-                        break
-                    locked |= {number} if all(done.result == LOCKED for done in made) else set()
-                    work.count(scene.call, "calls within another", len(made))
-            if way is _met_in_tasks and instance.loops:
-                instance.close()  # after tasks have shared a handle, its statements are not watched
+RIVAL_CALLS = Stat("calls within another")
 
 
-def _places(instance: Instance, scene: Scenario) -> list[list[int]]:
-    """The numbers of the call's places, in groups. If the state is in tables, no row is touched within a group."""
-    groups, system = [list[int]()], instance.system
-    no_rows = "PRAGMA", "the opening of", *chain(*system.model.hooks.values())
-    for number, place in enumerate(look_ahead(instance, scene)):
-        groups[-1].append(number)
-        groups += [] if system.tables and place.startswith(no_rows) else [[]]
-    return [*filter(None, groups)]
+class Interleave(ScenarioTechnique):
+    name = "interleave"
+    summary = "One handle makes a few calls while another stands still in the middle of one, at each of its places."
+    adds_waits = True
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [] if target.options.alone else operation_parts(target)
+
+    def run(self, context: CheckContext) -> None:
+        with context.session:
+            _Search(context).run()
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        rivals = draw_rivals(context.random, context.target.model, scenario)
+        _try_each_failpoint(context, scenario, rivals, rival_pauses=[None])
 
 
-def in_scene(work: Work, scene: Scenario, rival: Call | None = None) -> None:
-    """At each place, a few calls by lot; or this one, which also stands still at each of its own."""
-    rivals = [rival] if rival else rivals_of(work, work.explored.system.model, scene)
-    places = range(len(look_ahead(work.instance, scene)))
-    for stop, number in product([None, *range(PLACES)] if rival else [None], places):
-        work.count(scene.call, "calls within another", len(_met(work.instance, scene, number, stop, rivals)))
+def try_all_schedules_of_pair(context: CheckContext, scenario: Scenario, rival: Call) -> None:
+    """Run one rival at each failpoint of the call: first to its end, then pausing at each of its own failpoints."""
+    _try_each_failpoint(context, scenario, [rival], rival_pauses=[None, *range(RIVAL_FAILPOINTS)])
 
 
-def _met(instance: Instance, scene: Scenario, number: int, stop: int | None, rivals: list[Call]) -> Sequence[Operation]:
-    """The calls of the rivals at this place, if there is one. The first stands still at its place ``stop``."""
-    trial, made, beside = Trial(instance, scene), list[Operation](), Beside(instance)
-    opening = instance.open_two()
+def _try_each_failpoint(
+    context: CheckContext, scenario: Scenario, rivals: Sequence[Call], rival_pauses: Sequence[int | None]
+) -> None:
+    failpoint_count = len(failpoints_of(context.session, scenario))
+    for rival_pause in rival_pauses:
+        for number in range(failpoint_count):
+            operations = _race_on_two_handles(context.session, scenario, number, rival_pause, rivals)
+            context.count_fault(scenario.call, RIVAL_CALLS, len(operations))
 
-    def make_them() -> None:
-        for place, rival in zip(chain([stop], repeat(None)), filter(instance.can, rivals), strict=False):
-            with nullcontext() if place is None else at_failpoint(place, beside.stop):
-                made.append(Operation(rival, instance.call_here(rival, 1), 1))
-            if made[-1].result == LOCKED:
-                break  # some wait long for a lock, and the next would find it too
 
-    def intrude(place: Failpoint) -> None:
-        trial.story.append(f"before {place.text.strip()}:")
-        beside.begin(make_them)
+@dataclass
+class _Subject:
+    """A scenario, and where its call can be paused."""
+
+    scenario: Scenario
+    groups: list[list[int]]
+    """The numbers of its failpoints. Pausing anywhere within a group is equivalent, so a round picks one of each."""
+    waits: int = MAX_WAITS
+    """How often the call waits at most, if it is a coroutine."""
+
+    @property
+    def failpoint_count(self) -> int:
+        return sum(map(len, self.groups))
+
+
+class _Search:
+    """Tries every scenario once in each round, so that all have had their turn even if the time runs out."""
+
+    def __init__(self, context: CheckContext) -> None:
+        self._context = context
+        self._session = context.session
+        self._subjects: list[_Subject] = []
+        # By the outcome of a scenario: the points at which every rival was locked out, which need no second try.
+        self._locked_failpoints: defaultdict[Hashable, set[int]] = defaultdict(set)
+        self._locked_waits: defaultdict[Hashable, set[int]] = defaultdict(set)
+
+    def run(self) -> None:
+        for round_number in range(ROUNDS):
+            self._context.coverage.stage = f"round {round_number + 1} of {ROUNDS}"
+            subjects = self._survey() if round_number == 0 else iter(self._subjects)
+            for subject in subjects:
+                self._race_handles(subject, round_number)
+            if round_number % TASK_ROUND_INTERVAL == 0:
+                self._race_all_tasks(round_number)
+
+    def _survey(self) -> Iterator[_Subject]:
+        """Yield the subjects as they are found, so that the first one is raced before the others are set up."""
+        for scenario in self._context.scenarios(MAX_SCENARIOS):
+            groups = self._session.reuse.survey(scenario, partial(_failpoint_groups, self._session, scenario))
+            self._subjects.append(_Subject(scenario, groups))
+            yield self._subjects[-1]
+
+    def _race_handles(self, subject: _Subject, round_number: int) -> None:
+        context = self._context
+        rivals = draw_rivals(context.random, context.target.model, subject.scenario)
+        # Rounds come in pairs, which pause the call at the same failpoints. In the second, the rival pauses too.
+        pair_number, is_second = divmod(round_number, 2)
+        rival_pause = context.random.randrange(RIVAL_FAILPOINTS) if is_second else None
+        numbers = {group[pair_number % len(group)] for group in subject.groups}
+        locked = self._locked_failpoints[subject.scenario.outcome]
+        for number in sorted(numbers - locked):
+            race = partial(_race_on_two_handles, self._session, subject.scenario, number)
+            if not self._try(subject, number, race, rival_pause, rivals, round_number, locked):
+                break
+
+    def _race_all_tasks(self, round_number: int) -> None:
+        target = self._context.target
+        for subject in self._subjects:
+            if target.options.shared and target.is_coroutine(subject.scenario.call.function):
+                self._race_tasks(subject, round_number)
+        if self._session.clients.loops.in_use:
+            self._session.clients.close()  # once tasks have shared a connection, its statements are not traced
+
+    def _race_tasks(self, subject: _Subject, round_number: int) -> None:
+        rivals = draw_rivals(self._context.random, self._context.target.model, subject.scenario)
+        locked = self._locked_waits[subject.scenario.outcome]
+        for number in sorted(set(range(subject.waits)) - locked):
+            race = partial(_race_in_two_tasks, self._session, subject.scenario, number)
+            if not self._try(subject, number, race, None, rivals, round_number, locked):
+                if number > 0:  # at 0, the reason may be that these rivals are no coroutines
+                    subject.waits = number
+                break
+
+    def _try(
+        self,
+        subject: _Subject,
+        number: int,
+        race: Callable[[int | None, Sequence[Call]], Sequence[Operation]],
+        rival_pause: int | None,
+        rivals: Sequence[Call],
+        round_number: int,
+        locked: set[int],
+    ) -> bool:
+        """Run a race at the point with this number. Return False if no rival got its turn."""
+        self._context.coverage.position = f"at place {number + 1} of {subject.failpoint_count} of a call"
+
+        def trial(pause: int | None, calls: Sequence[Call]) -> Sequence[Operation]:
+            may_reuse = round_number >= ROUNDS_ON_NEW_HANDLES
+            return self._session.reuse.run(partial(race, pause, calls), may_reuse=may_reuse)
+
+        operations = run_and_shrink(trial, rival_pause, rivals)
+        if not operations:
+            return False
+        if all(operation.result == LOCKED for operation in operations):
+            locked.add(number)
+        self._context.count_fault(subject.scenario.call, RIVAL_CALLS, len(operations))
+        return True
+
+
+def _failpoint_groups(session: Session, scenario: Scenario) -> list[list[int]]:
+    """Group the failpoints of a call. A group ends with the first failpoint after which another client could tell."""
+    groups: list[list[int]] = []
+    group: list[int] = []
+    for number, failpoint in enumerate(failpoints_of(session, scenario)):
+        group.append(number)
+        if not session.target.direct_state or _may_touch_rows(failpoint):
+            groups.append(group)
+            group = []
+    if group:
+        groups.append(group)
+    return groups
+
+
+def _may_touch_rows(failpoint: Failpoint) -> bool:
+    if failpoint.kind in (FailpointKind.FILE_OPEN, FailpointKind.HOOK):
+        return False
+    return not failpoint.text.startswith("PRAGMA")
+
+
+def _race_on_two_handles(
+    session: Session, scenario: Scenario, number: int, rival_pause: int | None, rivals: Sequence[Call]
+) -> Sequence[Operation]:
+    """Run the rivals at the failpoint with this number, and return them. The first pauses at ``rival_pause``."""
+    trial = Trial(session, scenario)
+    second_client = SecondClient(session)
+    opening_failpoints = session.clients.open_two()
+    rival_operations: list[Operation] = []
+
+    def make_rival_calls() -> None:
+        for rival in filter(trial.can_call, rivals):
+            with contextlib.ExitStack() as stack:
+                if rival_pause is not None and not rival_operations:
+                    stack.enter_context(at_failpoint(rival_pause, lambda _: second_client.pause()))
+                rival_operations.append(session.invoker.call_in_this_thread(rival, SECOND_CLIENT))
+            if rival_operations[-1].result == LOCKED:
+                break  # some libraries wait long for a lock, and the next call would find it too
+
+    def switch_to_rivals(failpoint: Failpoint) -> None:
+        trial.remark(f"before {failpoint.text.strip()}:")
+        second_client.start(make_rival_calls)
 
     try:
-        with at_failpoint(number, intrude), on_blocked(beside.go_on):
-            done = Operation(scene.call, instance.call(scene.call))
-    finally:  # the time of the check may be up
-        beside.end()
-    if made:
-        halfway = [str(0 if stop is None else opening + stop + 1)] * beside.stopped
-        tool = both_halfway if halfway else before_statement
-        trial.judge(*made, done, cut=Cut(tool, opening + number + 1, done, tuple(made), halfway))
-        trial.end()
-    return made
-
-
-def _met_in_tasks(
-    instance: Instance, scene: Scenario, number: int, _stop: None, rivals: list[Call]
-) -> Sequence[Operation]:
-    """The same for another task on the same handle, when the call has waited for the time of this number."""
-    trial, moment = Trial(instance, scene), 2 * number + 2
-    instance.handle()
-    rivals = [call for call in rivals if instance.system.waits(call.function)]
-    moments, cut = instance.disturbed(meanwhile, [moment], scene.call, rivals)
-    if moments < moment:
+        with at_failpoint(number, switch_to_rivals), on_blocked(second_client.resume):
+            operation = trial.call(scenario.call)
+    finally:  # also if the deadline has interrupted the call
+        second_client.finish()
+    if not rival_operations:
         return []
-    trial.judge(*cut.calls, cut=cut)
-    trial.end()
-    return cut.others
+
+    # A reproducer opens new handles, and counts statements from 1.
+    statement = opening_failpoints + number + 1
+    fault: Fault = Interleaved(statement)
+    if second_client.has_paused:
+        fault = BothPaused(statement, None if rival_pause is None else opening_failpoints + rival_pause + 1)
+    trial.check(FaultEvent(fault, operation, tuple(rival_operations)))
+    trial.check_final_state()
+    return rival_operations
+
+
+def _race_in_two_tasks(
+    session: Session, scenario: Scenario, number: int, _rival_pause: int | None, rivals: Sequence[Call]
+) -> Sequence[Operation]:
+    """Run the rivals in another task on the same handle when the wait with this number is over, and return them."""
+    trial = Trial(session, scenario)
+    session.clients.open()
+    moment = 2 * (number + 1)  # a wait has two moments: its start and its end
+    fault = TaskOvertaken((moment,))
+    coroutines = [rival for rival in rivals if session.target.is_coroutine(rival.function)]
+    outcome = session.tasks.run(scenario.call, TaskPlan(tool=meanwhile, moments=[moment], rivals=coroutines), fault)
+    if outcome.moment_count < moment:
+        return []
+    trial.check(FaultEvent(fault, outcome.operation, tuple(outcome.rivals)))
+    trial.check_final_state()
+    return outcome.rivals

@@ -1,59 +1,99 @@
-"""Ctrl-C arrives in the middle of a call; the program catches it and goes on.
+"""Delivers Ctrl-C in the middle of a call, which the program catches. Also SIGTERM, if the target has a handler for it.
 
-So does SIGTERM, if the system has a handler for it. Python calls that when a function in C has returned: each answer of
-the database is such a moment, and so is, once, each other place in the system's own code that calls one. A call that
-returned all the same was made; any other was made whole or not at all. Nobody is locked out, and what the same handle
-does next is kept.
+The signal arrives after each answer of the storage, and once at each other moment in the target's own code. A call
+that returns nevertheless must have happened; any other may or may not have. No lock may stay behind, and the next
+write on the same handle must not be lost.
 """
 
 import signal
 from collections.abc import Sequence
 from functools import partial
-from itertools import product
 
-from fencepost.engine.context import Work, by_operation
-from fencepost.engine.instance import Instance
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
-from fencepost.model.base import INDETERMINATE, Operation, Raised
+from fencepost.model.base import Raised
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import interrupted, signalled
-from fencepost.reproducer.render import Cut
-from fencepost.techniques.moments import Moment, moments_of
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.program.signals import signal_at_moment
+from fencepost.reproducer.faults import Interrupted
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Technique
+from fencepost.techniques.moments import CodeLocation, Moment, moments_of
+from fencepost.timeline import FaultEvent
 
-parts = partial(by_operation, waits=False)  # Ctrl-C cancels the others, as ``cancel`` does
-SCENES = 20
+MAX_SCENARIOS = 20
 
-
-def interrupt(work: Work) -> None:
-    signals = [signal.SIGINT, signal.SIGTERM] if callable(signal.getsignal(signal.SIGTERM)) else [signal.SIGINT]
-    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # the runner ignores it, not the system
-        signal.signal(signal.SIGINT, signal.default_int_handler)
-    tried = set[object]()
-    with work.instance as instance:
-        ends = [(1, 0)] if instance.system.tables else [(1, 0), ()]  # as in ``blocked``
-        scenes = (scene for scene in work.scenes(SCENES) if not instance.system.waits(scene.call.function))
-        for scene, by in ((scene, by) for scene in scenes for by in signals):
-            moments = instance.looked_at(moments_of, scene)
-            answers = [moment for moment in moments if not moment.place]
-            others = {(by, moment.place): moment for moment in reversed(moments) if moment.place}
-            new = [moment for place, moment in others.items() if place not in tried]
-            tried |= others.keys()
-            for how in product([*answers, *new], [by], ends):
-                trial = partial(_interrupted, instance, scene, *how)
-                if instance.on_open_handles(trial, known=instance.was_tried(scene, *how)):
-                    work.count(scene.call, "interrupts")
+INTERRUPTS = Stat("interrupts")
 
 
-def _interrupted(instance: Instance, scene: Scenario, moment: Moment, by: int, handles: Sequence[int]) -> bool:
-    """Whether the call came to this moment. Afterwards, these handles go on."""
-    trial, replies = Trial(instance, scene), list[object]()
-    instance.open_two()
-    if not signalled(lambda: replies.append(instance.call(scene.call)), moment.now(), by):
+class Interrupt(Technique):
+    name = "interrupt"
+    summary = "Ctrl-C arrives in the middle of a call; the program catches it and goes on."
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return operation_parts(target, coroutines=False)  # Ctrl-C cancels a coroutine, which ``cancel`` tries
+
+    def run(self, context: CheckContext) -> None:
+        if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # the runner's setting, which the target has left alone
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+        tried_locations: dict[signal.Signals, set[CodeLocation]] = {signal.SIGINT: set()}
+        if callable(signal.getsignal(signal.SIGTERM)):
+            tried_locations[signal.SIGTERM] = set()
+
+        with context.session:
+            for scenario in context.scenarios(MAX_SCENARIOS):
+                if context.target.is_coroutine(scenario.call.function):
+                    continue
+                for signal_number, locations in tried_locations.items():
+                    _interrupt_at_each_moment(context, scenario, signal_number, locations)
+
+
+def _interrupt_at_each_moment(
+    context: CheckContext, scenario: Scenario, signal_number: signal.Signals, tried_locations: set[CodeLocation]
+) -> None:
+    session = context.session
+    moments = session.reuse.survey(scenario, partial(moments_of, session, scenario))
+    # A further call could hide the damage. Unless the state can be read before that call, it needs its own trial.
+    recoveries = [(1, 0)] if context.target.direct_state else [(1, 0), ()]
+    for moment in _choose_moments(moments, tried_locations):
+        for clients in recoveries:
+            is_repetition = session.reuse.is_repetition(scenario, moment, signal_number, clients)
+            trial = partial(_interrupt, session, scenario, moment, signal_number, clients)
+            if session.reuse.run(trial, may_reuse=is_repetition):
+                context.count_fault(scenario.call, INTERRUPTS)
+
+
+def _choose_moments(moments: Sequence[Moment], tried_locations: set[CodeLocation]) -> list[Moment]:
+    """Return each answer of the storage, and the first moment at each new location. Those locations count as tried."""
+    answers = [moment for moment in moments if moment.location is None]
+    first_by_location = {}
+    for moment in reversed(moments):  # late locations come first: after a write, there is more to break
+        if moment.location is not None and moment.location not in tried_locations:
+            first_by_location[moment.location] = moment
+    tried_locations.update(first_by_location)
+    return [*answers, *first_by_location.values()]
+
+
+def _interrupt(
+    session: Session, scenario: Scenario, moment: Moment, signal_number: signal.Signals, clients: Sequence[int]
+) -> bool:
+    """Run one trial, after which these clients make another call. Return False if the call missed the moment."""
+    trial = Trial(session, scenario)
+    session.clients.open_two()
+    operation = Operation(scenario.call, INDETERMINATE)
+
+    def make_call() -> None:
+        nonlocal operation
+        completed = trial.call(scenario.call)
+        if not isinstance(completed.result, Raised):  # the signal handler may have caused the error
+            operation = completed
+
+    if not signal_at_moment(make_call, moment.matcher(), signal_number):
         return False
-    answered = replies and not isinstance(replies[0], Raised)
-    done = Operation(scene.call, replies[0] if answered else INDETERMINATE)
-    more = [repr(moment.function), *(["signal.SIGTERM"] if by == signal.SIGTERM else [])]
-    trial.judge(done, cut=Cut(interrupted, moment.number, done, more=more))
-    trial.look()
-    trial.go_on(handles)
+    trial.check(FaultEvent(Interrupted(moment.at, signal_number), operation))
+    trial.check_current_state()
+    trial.check_recovery(clients)
     return True

@@ -1,102 +1,155 @@
-"""A process is killed in the middle of a call: its change must be there whole or not at all, and others can go on.
+"""Kills a process in the middle of a call. Its change must be there completely or not at all, and others can go on.
 
-A call comes to several places, one after another. For each of them:
+For each failpoint of the call, in turn:
 
-1. A new process makes the call, and stops at the place.
+1. A new process makes the call, and pauses at the failpoint.
 2. psutil kills it there, with SIGKILL.
-3. Another process looks at what is left, or goes on with it.
+3. Another process reads what is left, or continues with it.
 
-A place is an SQL statement, the opening of a file, or a *hook*, where the system calls a function of its caller, as
-``worker.py`` does at "after-claim". The model says for each hook whether the change is kept if the process dies there.
+At a fault hook, the model says which of the two outcomes is the right one.
 """
 
 import signal
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from multiprocessing.connection import Connection
+from typing import NoReturn
 
 import psutil
 
-from fencepost.engine.context import Work
-from fencepost.engine.process import Process
+from fencepost.engine.context import CheckContext
 from fencepost.engine.trial import Trial
-from fencepost.failpoints import at_failpoint
-from fencepost.model.base import INDETERMINATE, Call, Operation, steps
+from fencepost.failpoints import Failpoint, at_failpoint
+from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import killed
-from fencepost.reproducer.render import Cancelled, Cut
-from fencepost.techniques import atomicity
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.queries import steps
+from fencepost.problems import ProcessExited
+from fencepost.reproducer.faults import Killed
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.atomicity import CrashChecker, parts_with_first_open, scenarios_with_first_open, start_trial
+from fencepost.techniques.base import Profile, ScenarioTechnique
+from fencepost.timeline import CancelledCall, FaultEvent
 
-SCENES = 8
-RETURNED = "it has returned"
-"""The last place: the call is over."""
+MAX_SCENARIOS = 8
 
-
-def kill(work: Work) -> None:
-    with work.instance:
-        for scene in atomicity.scenes(work, SCENES):  # a state, and a call that is made there
-            in_scene(work, scene)
-    _note_if_no_place(work)
-
-
-def _note_if_no_place(work: Work) -> None:
-    """An operation on files may do without places, as by one ``unlink``. On a server, its statements went unseen."""
-    system = work.explored.system
-    has_no_place = work.did["processes killed"] and not work.disturbed
-    if has_no_place and work.explored.writes(work.part) and not system.storage.kind:
-        work.disturbed.add(work.part)
-        work.untried = "it has no place, so it was killed only after it had returned"
+KILLS = Stat("processes killed", singular="process killed")
+KILLS_AT_HOOKS = Stat("at a hook")
+NO_FAILPOINT = "it has no place, so it was killed only after it had returned"
 
 
-def in_scene(work: Work, scene: Scenario) -> None:
-    hooks = work.explored.system.model.hooked(*scene[1:])  # such as {"after-claim": False, "after-commit": True}
-    places: list[str] = []
-    while RETURNED not in places:
-        trial = atomicity.begin(work, scene)
-        place, was_open = _kill(trial, scene.call, len(places))
-        places.append(place)
-        _expect(trial, scene, places, hooks)
-        atomicity.check(work, trial)  # Wrong unless the storage is in one of these states
-        work.count(scene.call, "processes killed", inside=was_open and place != RETURNED)
-        work.did["at a hook"] += place in hooks
+@dataclass(frozen=True)
+class Pause:
+    """Where a process has paused, to be killed."""
+
+    failpoint: Failpoint | None
+    """None if the call has returned."""
+    is_open: bool
+    """Whether the handle is open. The first failpoints are those of ``open``."""
 
 
-def _kill(trial: Trial, call: Call, number: int) -> tuple[str, bool]:
-    """Start a process that makes the call, and kill it at its place of this number.
+class Kill(ScenarioTechnique):
+    name = "kill"
+    summary = (
+        "A process is killed in the middle of a call: its change must be there whole or not at all,"
+        " and others can go on."
+    )
+    profile = Profile(runs_in_chaos=True)
 
-    Returns the name of the place, and whether the handle was open by then: the first places are those of ``open``.
-    """
+    def parts(self, target: Target) -> Sequence[str]:
+        return parts_with_first_open(target)
+
+    def run(self, context: CheckContext) -> None:
+        checker = CrashChecker(context)
+        with context.session:
+            for scenario in scenarios_with_first_open(context, MAX_SCENARIOS):
+                _kill_at_each_failpoint(context, checker, scenario)
+        _note_missing_failpoints(context)
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        _kill_at_each_failpoint(context, CrashChecker(context), scenario)
+
+
+def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenario: Scenario) -> None:
+    # Such as {"after-claim": False, "after-commit": True}: whether the change survives a kill at each hook.
+    hooks = context.target.model.hooked(scenario.before, scenario.call, scenario.after, scenario.result)
+    passed: list[Failpoint] = []
+    while True:
+        trial = start_trial(context, scenario)
+        pause = _kill_at(trial, scenario.call, failpoint_number=len(passed))
+        failpoint = pause.failpoint
+        is_hook = failpoint is not None and failpoint.text in hooks
+        _record_kill(trial, scenario, failpoint, passed, hooks)
+        checker.check(trial)
+
+        context.count_fault(scenario.call, KILLS, during_call=pause.is_open and failpoint is not None)
+        context.stats[KILLS_AT_HOOKS] += 1 if is_hook else 0
+        if failpoint is None:
+            return
+        passed.append(failpoint)
+
+
+def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
+    """Make the call in a new process, and kill that at a failpoint or, if there are fewer, after the call."""
 
     def make_call(pipe: Connection) -> None:
-        def stop(place: str) -> None:
-            pipe.send((place, bool(trial.instance.handles)))
-            while True:  # stand still, here and now
+        def pause(failpoint: Failpoint | None) -> NoReturn:
+            pipe.send(Pause(failpoint, is_open=trial.session.clients.any_open))
+            while True:  # a signal that has a handler ends ``pause()``
                 signal.pause()
 
-        with at_failpoint(number, lambda failpoint: stop(failpoint.text)):
-            trial.instance.call(call)
-        stop(RETURNED)
+        with at_failpoint(failpoint_number, pause):
+            trial.call(call)
+        pause(None)
 
-    with Process(make_call) as process:
-        stopped: tuple[str, bool] | None = process.hear()
-        (victim := psutil.Process(process.pid)).kill()
+    with trial.session.fork(make_call) as fork:
+        pause: Pause | None = fork.receive()
+        victim = psutil.Process(fork.pid)
+        victim.kill()
         victim.wait()
-    if stopped is None:
-        trial.story.append(Operation(call, INDETERMINATE))
-        raise trial.wrong("ends its process")
-    return stopped
+    if pause is None:
+        trial.steps.append(Operation(call, INDETERMINATE))
+        raise trial.violation(ProcessExited())
+    return pause
 
 
-def _expect(trial: Trial, scene: Scenario, places: Sequence[str], hooks: Mapping[str, bool]) -> None:
-    """Tell the trial that the process was killed at the last of these places, and which states are right now."""
-    *before, place = places
-    done = Operation(scene.call, INDETERMINATE)  # so both are right: the whole change is there, or nothing of it
-    if place in hooks:
-        trial.story.append(f"its process is killed at {place}:")
-        trial.judge(done)
+def _record_kill(
+    trial: Trial,
+    scenario: Scenario,
+    failpoint: Failpoint | None,
+    passed: Sequence[Failpoint],
+    hooks: Mapping[str, bool],
+) -> None:
+    """Record the killed call. It may or may not have happened, unless it had returned or was at a hook."""
+    operation = Operation(scenario.call, INDETERMINATE)
+    if failpoint is None:
+        trial.check(FaultEvent(Killed(statement=None), operation))
+        if not isinstance(scenario.call, CancelledCall):  # that returns without having done its work
+            _require_effect(trial, scenario)
+    elif failpoint.text in hooks:
+        trial.remark(f"its process is killed at {failpoint.text}:")
+        trial.check(operation)
+        if hooks[failpoint.text]:
+            _require_effect(trial, scenario)
+        else:
+            trial.states = {scenario.before}
     else:
-        statement = 0 if place == RETURNED else 1 + sum(each not in hooks for each in before)
-        trial.judge(done, cut=Cut(killed, statement, done))
-    if hooks.get(place) or (place == RETURNED and not isinstance(scene.call, Cancelled)):  # only all of it is right
-        trial.states = {after for after, _ in steps(trial.model, scene.before, scene.call)}
-    elif place in hooks:  # only nothing of it is right
-        trial.states = {scene.before}
+        statements = [earlier for earlier in passed if earlier.text not in hooks]  # a reproducer has no hooks
+        trial.check(FaultEvent(Killed(statement=len(statements) + 1), operation))
+
+
+def _require_effect(trial: Trial, scenario: Scenario) -> None:
+    trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
+
+
+def _note_missing_failpoints(context: CheckContext) -> None:
+    """Accept, and say, that an operation on files may write without any failpoint, as with a single ``unlink``.
+
+    On a server, that would mean that its statements went unseen, so there the operation stays undisturbed.
+    """
+    coverage = context.coverage
+    killed_only_after_return = context.stats[KILLS] > 0 and not coverage.disturbed
+    if killed_only_after_return and context.exploration.is_writer(context.part) and context.target.storage.kind is None:
+        coverage.disturbed.add(context.part)
+        coverage.gap = NO_FAILPOINT

@@ -1,60 +1,84 @@
-"""The moments in a call at which Python may do something else: raise a signal, or go on with another thread."""
+"""Finds the moments of a call at which Python can run a signal handler, or switch to another thread.
+
+Both happen when a function that is written in C returns. ``fencepost.program.moments`` acts at such a moment.
+"""
 
 import sys
 from collections import Counter
+from dataclasses import dataclass
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any
 
-from fencepost.engine.instance import Instance
-from fencepost.engine.trial import Trial
+from fencepost.engine.session import Session
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import Now, at_return, returned
-from fencepost.target.loader import Target
+from fencepost.program.moments import MomentMatcher, at_moment, nth_return
+from fencepost.reproducer.faults import FunctionReturn
+from fencepost.target.target import Target
 
-WATCHING = {"fencepost", "time_machine"}
-"""Their code runs within a call only while it is watched."""
-
-
-class Moment(NamedTuple):
-    """A function in C returns for the time of this number. ``place``: its caller; None for the database."""
-
-    function: str
-    number: int
-    place: object = None
-
-    def now(self) -> Now:
-        """For the tools: the same, if the call is watched."""
-        counts = returned(self.number, self.function)
-        return lambda caller, function: _package(caller) not in WATCHING and counts(caller, function)
+INSTRUMENTATION = {"fencepost", "time_machine"}
+"""Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
+DRIVERS_IN_PYTHON = {"psycopg"}
+"""A check file imports these, but they are not the code under test."""
 
 
-def _package(caller: FrameType) -> str:
-    return str(caller.f_globals.get("__name__")).partition(".")[0]
+@dataclass(frozen=True)
+class CodeLocation:
+    """One instruction of a function."""
+
+    code_id: int
+    offset: int
 
 
-def _own_packages(system: Target) -> set[str]:
-    """Those of the system: its file, and what that imports, but neither Python's own nor the database's."""
-    values = vars(system.subject).values()
-    names = {str(getattr(value, "__module__", None) or getattr(value, "__name__", "")) for value in values}
-    packages = {name.partition(".")[0] for name in {*names, system.subject.__name__, system.name}}
-    return packages - {*sys.stdlib_module_names, *WATCHING, "psycopg"}
+@dataclass(frozen=True)
+class Moment:
+    """The return of a C function within a call."""
+
+    at: FunctionReturn
+    location: CodeLocation | None
+    """Where the target's own code has called the function. None if the storage has just answered."""
+
+    def matcher(self) -> MomentMatcher:
+        """Return a matcher for one call."""
+        is_nth_return = nth_return(self.at.number, self.at.function)
+
+        def matches(caller: FrameType, function: Any) -> bool:
+            return _package_of(caller) not in INSTRUMENTATION and is_nth_return(caller, function)
+
+        return matches
 
 
-def moments_of(instance: Instance, scene: Scenario) -> list[Moment]:
-    """Those to which the call comes if nothing disturbs it: answers, and places in the system's own packages."""
-    found, returned, own = list[Moment](), Counter[str](), _own_packages(instance.system)
+def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
+    """Make the call of a scenario, and return its moments: the storage's answers, and those in the target's code."""
+    moments = []
+    returns: Counter[str] = Counter()
+    own_packages = _own_packages(session.target)
 
-    def look(caller: FrameType, function: Any) -> bool:
-        if (package := _package(caller)) not in WATCHING:
-            name = function.__name__
-            returned[name] += 1
-            if instance.system.storage.answers(function):
-                found.append(Moment(name, returned[name]))
-            elif package in own:
-                found.append(Moment(name, returned[name], (id(caller.f_code), caller.f_lasti)))
-        return False
+    def record(caller: FrameType, function: Any) -> bool:
+        package = _package_of(caller)
+        if package not in INSTRUMENTATION:
+            returns[function.__name__] += 1
+            at = FunctionReturn(function.__name__, returns[function.__name__])
+            if session.storage.is_driver_return(function):
+                moments.append(Moment(at, location=None))
+            elif package in own_packages:
+                moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))
+        return False  # never match, so that the profiler sees the whole call
 
-    Trial(instance, scene)
-    instance.open_two()
-    at_return(lambda: instance.call(scene.call), look, lambda: None)
-    return found
+    session.go_to(scenario)
+    session.clients.open_two()
+    at_moment(lambda: session.invoker.call(scenario.call), record, action=lambda: None)
+    return moments
+
+
+def _package_of(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _own_packages(target: Target) -> set[str]:
+    """Return the packages of the code under test: the check file and what it imports, without the standard library."""
+    modules = {target.module.__name__, target.name}
+    for value in vars(target.module).values():
+        # A function or a class has a ``__module__``, and a module has only its ``__name__``.
+        modules.add(str(getattr(value, "__module__", None) or getattr(value, "__name__", "")))
+    packages = {module.partition(".")[0] for module in modules}
+    return packages - sys.stdlib_module_names - INSTRUMENTATION - DRIVERS_IN_PYTHON

@@ -1,59 +1,90 @@
-"""What others ask in the middle of a call."""
+"""Rivals: the calls that another client makes in the middle of a call."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
+from random import Random
+from typing import TypeVar
 
-from fencepost.engine.context import Work
-from fencepost.errors import Violation
-from fencepost.model.base import Call, Model, Operation, Ticket, allowed, in_any_order, steps
+from fencepost.model.base import WAIT, Call, Model, Ticket
 from fencepost.model.explore import Scenario
+from fencepost.model.history import Operation
+from fencepost.model.queries import allowed_calls, allowed_in_any_order, steps
+from fencepost.violations import Violation
 
-TRIES, CALLS = 8, 3
+PauseT = TypeVar("PauseT")
+
+MAX_ATTEMPTS = 8
+MAX_RIVALS = 3  # enough to change a row and change it back, which defeats a comparison of the old and the new value
+FIRST_RIVAL_TICKET = 1000  # far above the tickets of any scenario
 
 
-def rivals_of(work: Work, model: Model, scene: Scenario) -> list[Call]:
-    """Calls that the model allows before, between and after that of the scene; none if chance finds no such calls."""
-    drawn = (_drawn(work, model, scene) for _ in range(TRIES))
-    return next((each for each in drawn if in_any_order(model.large, scene.before, [[scene.call], each])), [])
+def draw_rivals(random: Random, model: Model, scenario: Scenario) -> list[Call]:
+    """Return calls that the model allows before, around and after the scenario's call; none if none are found."""
+    for _ in range(MAX_ATTEMPTS):
+        rivals = _draw_sequence(random, model, scenario)
+        if allowed_in_any_order(model.large, scenario.before, [[scenario.call], rivals]):
+            return rivals
+    return []
 
 
-def _drawn(work: Work, model: Model, scene: Scenario) -> list[Call]:
-    """Up to three calls; all but the last change something. So a row may change, and look as before again."""
-    calls: list[Call] = []
-    state, most = work.chance.choice([scene.before, scene.after]), work.chance.randint(1, CALLS)
-    usual = sorted(allowed(model, state).keys() - {"wait"})  # the large world has whole sessions, too
-    while len(calls) < most:
-        by_reply: dict[type, list[Call]] = {}
-        for name in work.chance.sample(usual, len(usual)):  # the first operation that has such calls
-            for call in () if by_reply else allowed(model.large, state).get(name, ()):
-                for after, reply in steps(model, state, call):
-                    if after != state or len(calls) == most - 1:
-                        by_reply.setdefault(type(reply), []).append(call)
-        if not by_reply:
+def _draw_sequence(random: Random, model: Model, scenario: Scenario) -> list[Call]:
+    """Draw a few calls, of which all but the last one change the state."""
+    state = random.choice([scenario.before, scenario.after])
+    length = random.randint(1, MAX_RIVALS)
+    # Arguments come from the large world. Its additional operations, such as whole sessions, would be too slow.
+    operations = sorted(allowed_calls(model, state).keys() - {WAIT})
+    rivals: list[Call] = []
+    while len(rivals) < length:
+        is_last = len(rivals) == length - 1
+        call = _draw_call(random, model, state, operations, must_write=not is_last)
+        if call is None:
             break
-        call = work.chance.choice(work.chance.choice(list(by_reply.values())))
         if call.ticket is not None:
-            call = call._replace(ticket=Ticket(1000 + len(calls)))  # one that the scene does not use
-        calls.append(call)
+            call = call._replace(ticket=Ticket(FIRST_RIVAL_TICKET + len(rivals)))
+        rivals.append(call)
         state, _ = steps(model, state, call)[0]
-    return calls
+    return rivals
 
 
-def met(meet: Callable[[Any, list[Call]], Sequence[Operation]], stop: Any, rivals: list[Call]) -> Sequence[Operation]:
-    """``meet(stop, rivals)``. If that is Wrong, the error has as few rivals as can be, and no needless stop."""
+def _draw_call(
+    random: Random, model: Model, state: object, operations: Sequence[str], *, must_write: bool
+) -> Call | None:
+    """Draw an operation, then a type of result, and then a call. That gives rare results a fair chance."""
+    for operation in random.sample(operations, len(operations)):
+        calls_by_result_type: dict[type, list[Call]] = {}
+        for call in allowed_calls(model.large, state).get(operation, ()):
+            for after, result in steps(model, state, call):
+                if after != state or not must_write:
+                    calls_by_result_type.setdefault(type(result), []).append(call)
+        if calls_by_result_type:
+            return random.choice(random.choice(list(calls_by_result_type.values())))
+    return None
+
+
+def run_and_shrink(
+    trial: Callable[[PauseT | None, Sequence[Call]], Sequence[Operation]], pause: PauseT | None, rivals: Sequence[Call]
+) -> Sequence[Operation]:
+    """Return ``trial(pause, rivals)``, where ``pause`` says where the rivals pause themselves, if they do.
+
+    If the trial raises ``Violation``, raise the one with the fewest rivals, and without the pause if it is needless.
+    """
     try:
-        return meet(stop, rivals)
-    except Violation as wrong:
-        shorter = (_with_fewer(rivals, partial(meet, place)) for place in dict.fromkeys([None, stop]))
-        raise next(filter(None, shorter), wrong) from None
+        return trial(pause, rivals)
+    except Violation as violation:
+        simplest = _shrink_rivals(partial(trial, None), rivals)
+        if simplest is None and pause is not None:
+            simplest = _shrink_rivals(partial(trial, pause), rivals)
+        raise simplest or violation from None
 
 
-def _with_fewer(rivals: list[Call], meet: Callable[[list[Call]], object]) -> Violation | None:
-    """How it goes wrong with as few of these rivals as can be; None if it does not."""
+def _shrink_rivals(trial: Callable[[Sequence[Call]], object], rivals: Sequence[Call]) -> Violation | None:
+    """Return the violation with as few of these rivals as possible, or None if the trial passes with all of them."""
     try:
-        meet(rivals)
-    except Violation as wrong:
-        shorter = (_with_fewer([each for each in rivals if each is not rival], meet) for rival in rivals)
-        return next(filter(None, shorter), wrong)
+        trial(rivals)
+    except Violation as violation:
+        for removed in rivals:
+            fewer = [rival for rival in rivals if rival is not removed]
+            if smaller := _shrink_rivals(trial, fewer):
+                return smaller
+        return violation
     return None

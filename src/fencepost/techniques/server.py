@@ -1,91 +1,131 @@
-"""The database is a server, and something happens to it in the middle of a call.
+"""Lets the connection to a database server fail in the middle of a call, or crashes the server.
 
-A statement is lost, or the answer to it; the server ends the session; or it dies, and recovers from its log. After an
-error, the call must have been made whole or not at all. One that was answered must have done what it says.
+A request is lost, or its response; the server ends the session; or it dies and recovers from its log. After an error,
+the call must have happened completely or not at all. A call that returns must have done what it says.
 """
 
+import contextlib
 import itertools
-from contextlib import suppress
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
 
-from fencepost.engine.context import Explored, Work, by_operation
-from fencepost.engine.instance import Instance
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
+from fencepost.errors import Unsupported
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
-from fencepost.model.base import Operation
 from fencepost.model.explore import Scenario
 from fencepost.patching import patched
-from fencepost.program.network import disconnected, unanswered
-from fencepost.reproducer.render import Cut
-from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
-from fencepost.storage.files import Files
-from fencepost.techniques import atomicity
+from fencepost.reproducer.faults import RequestLost, ResponseLost
+from fencepost.stats import Stat
+from fencepost.storage.base import ConnectionFaultKind, ServerStorage
+from fencepost.target.target import Target
+from fencepost.techniques.atomicity import check_failed_call
+from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.text import shorten
-from fencepost.transitional import instruments
+from fencepost.timeline import Fault
 
-SCENES = 6
-"""So many situations. In the first that changes something, the server dies as well."""
+MAX_SCENARIOS = 6
+STATEMENT_WIDTH = 60  # in the remark of a reproducer
 
-
-def parts(explored: Explored) -> list[str]:
-    return [] if isinstance(explored.system.storage, Files) else by_operation(explored)
+BROKEN_CALLS = Stat("broken calls")
 
 
-def server(work: Work) -> None:
-    storage = work.explored.system.storage
-    with work.instance:
-        changes = list[Scenario]()
-        for scene in work.scenes(SCENES):
-            changes += [scene] if storage.is_ours and scene.after != scene.before else []
-            in_scene(work, scene, dies=changes == [scene])
+@dataclass(frozen=True)
+class _Failure:
+    """Something that can happen to the server or to a connection."""
+
+    description: str
+    inject: Callable[[], bool]
+    """Returns False if the connection is gone already."""
+    reproduce_at: Callable[[int], Fault]
+    """Returns the fault that does the same, or the closest thing to it, at the statement with this number."""
 
 
-def in_scene(work: Work, scene: Scenario, *, dies: bool = False) -> None:
-    storage = work.explored.system.storage
+class Server(ScenarioTechnique):
+    name = "server"
+    summary = "The database is a server, and something happens to it in the middle of a call."
+    profile = Profile(runs_in_chaos=True)
+    adds_waits = True
 
-    def crash() -> bool:
+    def parts(self, target: Target) -> Sequence[str]:
+        return operation_parts(target) if isinstance(target.storage, ServerStorage) else []
+
+    def run(self, context: CheckContext) -> None:
+        storage = _server_of(context.target)
+        may_crash = storage.is_ours
+        with context.session:
+            for scenario in context.scenarios(MAX_SCENARIOS):
+                self.run_scenario(context, scenario)
+                if may_crash and scenario.changes_state:
+                    may_crash = False  # a recovery takes long, so only one scenario gets crashes
+                    _fail_at_each_request(context, scenario, _crash(storage))
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        for fault in _server_of(context.target).connection_faults:
+            reproduce_at = ResponseLost if fault.kind is ConnectionFaultKind.RESPONSE_LOST else RequestLost
+            _fail_at_each_request(context, scenario, _Failure(fault.description, fault.inject, reproduce_at))
+
+
+def _server_of(target: Target) -> ServerStorage[Any]:
+    if not isinstance(target.storage, ServerStorage):
+        raise Unsupported("its storage is no server")
+    return target.storage
+
+
+def _crash(storage: ServerStorage[Any]) -> _Failure:
+    def inject() -> bool:
         storage.crash()
         return True
 
-    faults = list(storage.connection_faults)
-    if dies:
-        faults.append(ConnectionFault(ConnectionFaultKind.SESSION_ENDED, "the server dies", crash))
-    for fault in faults:
-        for number in itertools.count():
-            if not _happens(work, work.instance, scene, number, fault):
-                break
+    return _Failure("the server dies", inject, RequestLost)
 
 
-def _happens(work: Work, instance: Instance, scene: Scenario, number: int, fault: ConnectionFault) -> bool:
-    """Let it happen before the call's statement of this number. If there are not so many: after the call, and False.
+def _fail_at_each_request(context: CheckContext, scenario: Scenario, failure: _Failure) -> None:
+    for number in itertools.count():
+        if not _fail_at(context, scenario, failure, number):
+            return
 
-    It happens to the connection that the call has used last, which may be closed after the call.
-    """
-    storage = instance.system.storage
-    trial, places = Trial(instance, scene), list[str]()
-    instance.handle()
 
-    def inject() -> None:
-        if fault.inject():
-            work.count(scene.call, "broken calls", inside=number < len(places))
+def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, number: int) -> bool:
+    """Inject the failure before the request with this number. If there is none, do it at the end and return False."""
+    session = context.session
+    trial = Trial(session, scenario)
+    session.clients.open()
+    requests: list[Failpoint] = []
 
-    def happen(failpoint: Failpoint) -> None:
+    def inject(*, during_call: bool) -> None:
+        if failure.inject():
+            context.count_fault(scenario.call, BROKEN_CALLS, during_call=during_call)
+
+    def count_request(failpoint: Failpoint) -> None:
         if failpoint.kind is FailpointKind.REQUEST:
-            places.append(failpoint.text)
-            if len(places) == number + 1:
-                inject()
+            requests.append(failpoint)
+            if len(requests) == number + 1:
+                inject(during_call=True)
 
-    with on_failpoint(happen), patched(instruments, "counts_prepares", value=False):
-        reply = instance.call(scene.call)
-    if len(places) <= number:
-        inject()
-    with suppress(Exception):  # the line may be broken
-        instance.close()
-    instance.close()
-    storage.recover()
-    storage.settle(instance.folder)
-    where = f"before {shorten(places[number], 60)}" if number < len(places) else "after this call"
-    tool = unanswered if fault.kind is ConnectionFaultKind.RESPONSE_LOST else disconnected
-    cut = Cut(tool, number + 1, Operation(scene.call, reply)) if number < len(places) else None
-    atomicity.judge_disturbed(trial, scene, reply, f"{fault.description} {where}:", cut)
-    trial.go_on(handles=(0,))
-    return number < len(places)
+    with on_failpoint(count_request), patched(session.target.instruments, "counts_prepares", value=False):
+        operation = trial.call(scenario.call)
+    was_reached = number < len(requests)
+    if not was_reached:
+        inject(during_call=False)
+    _recover(session)
+
+    if was_reached:
+        remark = f"{failure.description} before {shorten(requests[number].text, STATEMENT_WIDTH)}:"
+        check_failed_call(trial, scenario, operation, remark=remark, fault=failure.reproduce_at(number + 1))
+    else:
+        check_failed_call(trial, scenario, operation, remark=f"{failure.description} after this call:")
+    trial.check_recovery(clients=[0])
+    return was_reached
+
+
+def _recover(session: Session) -> None:
+    """Drop the broken handle, and wait until the server is ready for a new one."""
+    with contextlib.suppress(Exception):  # closing a broken connection may fail
+        session.clients.close()
+    session.clients.close()  # the event loops and threads, if that has happened
+    session.storage.wait_until_available()
+    session.storage.wait_until_idle(session.directory)

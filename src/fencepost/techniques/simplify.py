@@ -1,67 +1,116 @@
-"""Looks for a simpler program that shows what a check has found."""
+"""Looks for a simpler reproducer after a check has failed: one without any fault, or one that needs no lucky timing."""
 
 import contextlib
 from collections.abc import Sequence
-from itertools import chain, pairwise, permutations
+from dataclasses import replace
+from itertools import permutations
 
-from fencepost.engine.context import Work
-from fencepost.engine.trial import shortest
-from fencepost.errors import Violation
-from fencepost.failpoints import replaced
-from fencepost.model.base import (
-    INDETERMINATE,
-    LOCKED,
-    Call,
-    Operation,
-    Raised,
-    first,
-    follow,
-    in_any_order,
-    one_by_one,
-    steps,
-)
+from fencepost.engine.context import CheckContext
+from fencepost.engine.shrink import shrink_calls
+from fencepost.engine.snapshots import Prefix
+from fencepost.model.base import LOCKED, Call, Model, Raised
 from fencepost.model.explore import Scenario
-from fencepost.reproducer.render import Cancelled, opened_at_once
-from fencepost.techniques import interleave, kill
+from fencepost.model.history import INDETERMINATE, Operation, in_sequence
+from fencepost.model.linearizability import final_states
+from fencepost.model.queries import allowed_in_any_order, first_by_repr, steps
+from fencepost.techniques.interleave import try_all_schedules_of_pair
+from fencepost.techniques.kill import Kill
+from fencepost.timeline import CancelledCall
+from fencepost.violations import FirstOpens, Violation
 
 
-def undisturbed(work: Work, wrong: Violation) -> Violation | None:
-    """How the same calls go wrong one after another, as ``replay`` tells it; None if they are right then."""
-    if wrong.calls and not work.explored.system.solution:
-        with contextlib.suppress(Exception), work.instance as instance:
-            with replaced(Cancelled, "patience_s", 0):  # search quickly, then confirm
-                found = shortest(instance, wrong.calls)
-            return shortest(instance, found.calls) if found and Cancelled.patience_s else found
+def without_faults(context: CheckContext, violation: Violation) -> Violation | None:
+    """Return the shrunk violation if the same calls fail when they are simply made one after another."""
+    operations = violation.operations
+    if not operations or violation.layout is not None or context.target.traits.must_finish_checks:
+        return None
+    patience_s = max(_patience_s(operation.call) for operation in operations)
+    with contextlib.suppress(Exception), context.session as session:  # the original violation stands, whatever happens
+        # Search without waiting for the cleanup of cancelled tasks, and then confirm the result with it.
+        found = shrink_calls(session, context.deadline, _with_patience(operations, 0))
+        if found and patience_s:
+            return shrink_calls(session, context.deadline, _with_patience(found.operations, patience_s))
+        return found
     return None
 
 
-def without_luck(work: Work, wrong: Violation) -> Violation:
-    """Try to repeat a race with two calls in fixed turns, or with one killed call. Returns ``wrong`` if that fails."""
-    system, calls, program = work.explored.system, wrong.calls, tuple[Call, ...]()
-    rounds = [calls[a:b] for a, b in pairwise([*(at for at, done in enumerate(calls) if done.client == 0), None])]
-    errors = [
-        done for made in rounds[-1:] for done in made if isinstance(done.result, Raised) and done.result != LOCKED
-    ]
-    if errors and len(rounds) == 1 and (others := [done for done in calls if done is not errors[0]]):
-        return wrong.having(program=opened_at_once(system.subject, errors[0], others[0]))
-    with contextlib.suppress(Exception), work.instance:
+def _patience_s(call: Call) -> float:
+    return call.cancellation.patience_s if isinstance(call, CancelledCall) else 0
+
+
+def _with_patience(operations: Sequence[Operation], patience_s: float) -> list[Operation]:
+    changed = []
+    for operation in operations:
+        call = operation.call
+        if isinstance(call, CancelledCall):
+            call = CancelledCall(call.plain, replace(call.cancellation, patience_s=patience_s))
+        changed.append(replace(operation, call=call))
+    return changed
+
+
+def with_fixed_schedule(context: CheckContext, violation: Violation) -> Violation | None:
+    """Try to repeat a race between processes with two calls in a fixed schedule, or with one killed call."""
+    rounds = _split_into_rounds(violation.operations)
+    errors = _errors_in(rounds[-1]) if rounds else []
+    if errors and len(rounds) == 1 and len(rounds[0]) > 1:  # most likely a race to create the storage
+        other = next(operation for operation in rounds[0] if operation is not errors[0])
+        return replace(violation, layout=FirstOpens(errors[0], other))
+    if context.target.traits.must_finish_checks:
+        return None
+
+    with contextlib.suppress(Exception), context.session:  # the original violation stands, whatever happens
         try:
-            for made in () if system.solution else rounds:  # its checks cannot end early, and this may take long
-                program = _try_pairs(work, program, made)
-        except Violation as found:  # another error is another bug
-            return found if all(error.result in [done.result for done in found.calls] for error in errors) else wrong
-    return wrong
+            prefix: Prefix = ()
+            for operations in rounds:
+                prefix = _try_round(context, prefix, operations)
+        except Violation as found:
+            results = [operation.result for operation in found.operations]
+            if all(error.result in results for error in errors):  # otherwise this is a different bug
+                return found
+    return None
 
 
-def _try_pairs(work: Work, program: tuple[Call, ...], made: Sequence[Operation]) -> tuple[Call, ...]:
-    """After the program, try each pair of calls of this round. Returns a program that leads to the next round."""
-    instance, model = work.instance, work.explored.system.model.large
-    state = first(follow(model, one_by_one(instance.after(program).made)))
-    for (call, reply, _), (rival, _, _) in permutations(made, 2):
-        instance.go(scene := Scenario(program, state, call, *steps(model, state, call)[0]))
-        if instance.can(call) and in_any_order(model, state, [[call], [rival]]):
-            was_killed = reply == INDETERMINATE and not isinstance(call, Cancelled)
-            kill.in_scene(work, scene) if was_killed else interleave.in_scene(work, scene, rival)
-    counted = ([done for done in made if done.result not in out] for out in ([LOCKED, INDETERMINATE], [LOCKED]))
-    order = next(each for each in chain(*map(permutations, counted)) if follow(model, one_by_one(each), [state]))
-    return (*program, *(done.call for done in order))
+def _split_into_rounds(operations: Sequence[Operation]) -> list[list[Operation]]:
+    """Split the operations of a crowd into its rounds, each of which starts with client 0."""
+    rounds: list[list[Operation]] = []
+    for operation in operations:
+        if operation.client == 0:
+            rounds.append([])
+        rounds[-1].append(operation)
+    return rounds
+
+
+def _errors_in(operations: Sequence[Operation]) -> list[Operation]:
+    return [
+        operation for operation in operations if isinstance(operation.result, Raised) and operation.result != LOCKED
+    ]
+
+
+def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Operation]) -> Prefix:
+    """Race each pair of calls of a round after the prefix. If all pass, return a prefix that includes the round."""
+    session = context.session
+    model = context.target.model.large
+    state = first_by_repr(final_states(model, in_sequence(session.snapshots.after(prefix).operations)))
+    for operation, rival in permutations(operations, 2):
+        call = operation.call
+        after, result = steps(model, state, call)[0]
+        scenario = Scenario(prefix, state, call, after, result)
+        session.go_to(scenario)
+        if not session.progress.has_tickets_for(call) or not allowed_in_any_order(model, state, [[call], [rival.call]]):
+            continue
+        if operation.result is INDETERMINATE and not isinstance(call, CancelledCall):
+            Kill().run_scenario(context, scenario)
+        else:
+            try_all_schedules_of_pair(context, scenario, rival.call)
+    return (*prefix, *_sequential_order(model, state, operations))
+
+
+def _sequential_order(model: Model, state: object, operations: Sequence[Operation]) -> list[Call]:
+    """Return an order of the calls that gives their results. Killed calls are left out if possible."""
+    not_refused = [operation for operation in operations if operation.result != LOCKED]
+    returned = [operation for operation in not_refused if operation.result is not INDETERMINATE]
+    for candidates in (returned, not_refused):
+        for order in permutations(candidates):
+            if final_states(model, in_sequence(order), [state]):
+                return [operation.call for operation in order]
+    raise LookupError("the round has no sequential order")

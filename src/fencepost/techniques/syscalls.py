@@ -1,99 +1,172 @@
-"""Each system call with which a call reads or writes its files fails once, or the process is killed there.
+"""Makes the system calls fail by which a call reads or writes its files, or kills the process at one of them.
 
-So a COMMIT is cut in its middle. The change must be there whole or not at all; a call that was answered did what it
-says. Others can go on, and so can the process itself, once the disk works again. What a power cut would undo is not
-shown here, but by ``power_cut``.
+That reaches into the middle of a COMMIT. The change must be there completely or not at all, and a call that returns
+must have done what it says. Other processes must be able to go on, and so must this one once the disk works again.
+What a power loss would undo is the subject of ``power_cut``.
 """
 
+import contextlib
 import math
 import socket
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from dataclasses import dataclass
 from multiprocessing.connection import Connection, wait
 
-from fencepost.engine.context import SHORT, Work
-from fencepost.engine.process import Process
-from fencepost.errors import Unsupported, Violation
-from fencepost.model.base import INDETERMINATE
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import SHORT
+from fencepost.engine.fork import Fork
+from fencepost.errors import Unsupported
 from fencepost.model.explore import Scenario
-from fencepost.techniques import atomicity
-from fencepost.techniques.disk import strace
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.problems import ProcessExited
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.atomicity import (
+    CONTINUE_PROBABILITY,
+    FIRST_OPEN,
+    CrashChecker,
+    check_failed_call,
+    parts_with_first_open,
+    scenarios_with_first_open,
+    start_trial,
+)
+from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.techniques.disk.injections import Injection, error_was_injected, injecting, possible_injections
+from fencepost.techniques.disk.strace import require_strace, wait_for_detach, wait_for_strace
+from fencepost.violations import Violation
 
-SCENES, INJECTIONS, IN_ONE = 10, 40, 5
+MAX_SCENARIOS = 10
+# Each injection starts strace, which takes tens of milliseconds.
+INJECTIONS = 40
+SHORT_INJECTIONS = 10
+INJECTIONS_PER_CANCELLATION = 5
+
+FAILED_SYSCALLS = Stat("system calls cut")
 
 
-def syscalls(work: Work) -> None:
-    strace.check(work)
-    most = INJECTIONS // 4 if work.part == SHORT else INJECTIONS
-    with work.instance:
-        if not in_scenes(work, *(scenes := [*atomicity.scenes(work, SCENES)]), most=most):
-            raise Unsupported(f"{work.part} {'touches no file' if scenes else 'is never reached'}")
+class Syscalls(ScenarioTechnique):
+    name = "syscalls"
+    summary = "Each system call with which a call reads or writes its files fails once, or the process is killed there."
+    profile = Profile(runs_in_chaos=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return parts_with_first_open(target)
+
+    def run(self, context: CheckContext) -> None:
+        require_strace(context.target.storage)
+        with context.session:
+            scenarios = list(scenarios_with_first_open(context, MAX_SCENARIOS))
+            if not scenarios:
+                raise Unsupported(f"{context.part} is never reached")
+            if not _inject_at_random(context, scenarios, SHORT_INJECTIONS if context.part == SHORT else INJECTIONS):
+                raise Unsupported(f"{context.part} touches no file")
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        require_strace(context.target.storage)
+        _inject_at_random(context, [scenario], INJECTIONS_PER_CANCELLATION)
 
 
-def in_scenes(work: Work, *scenes: Scenario, most: int = IN_ONE) -> bool:
-    """Cut so many of their system calls, by lot. False if they have none."""
-    strace.check(work)
-    with Caller(work, scenes) as caller:
-        traces, folder = enumerate(map(caller.call, range(len(scenes)))), work.instance.folder
-        possible = [(scene, each) for scene, trace in traces for each in possible_injections(trace, folder)]
-        chosen = work.chance.sample(possible, min(len(possible), math.ceil(most * work.effort)))
-        for scene, what in work.tracked(chosen, "fault"):
-            if error_was_injected(caller.call(scene, what)) or not caller.process:
-                work.count(scenes[scene].call, "system calls cut")
+def _inject_at_random(context: CheckContext, scenarios: Sequence[Scenario], limit: int) -> bool:
+    """Trace each scenario, and try a sample of the faults that are possible. Return False if none is."""
+    with _TracedCaller(context, scenarios) as caller:
+        possible: list[tuple[int, Injection]] = []
+        for index in range(len(scenarios)):
+            trace = caller.run_trial(index, injection=None)
+            possible += [(index, injection) for injection in possible_injections(trace, context.session.directory)]
+        chosen = context.random.sample(possible, min(len(possible), math.ceil(limit * context.effort)))
+        for index, injection in context.tracked(chosen, "fault"):
+            trace = caller.run_trial(index, injection)
+            if error_was_injected(trace) or caller.was_killed:
+                context.count_fault(scenarios[index].call, FAILED_SYSCALLS)
     return bool(possible)
 
 
-class Caller(ExitStack):
-    """Makes the calls of these scenes in another process, which is used again until it is killed."""
+@dataclass(frozen=True)
+class RunTrial:
+    """Tells the traced process to make a call and check it. It answers with the same message if all is well."""
 
-    def __init__(self, work: Work, scenes: Sequence[Scenario]) -> None:
+    scenario_index: int
+    remark: str | None
+    """What happens to the call, if anything."""
+    clients: tuple[int, ...]
+    """The clients that make another call afterwards."""
+
+
+class _TracedCaller(contextlib.ExitStack):
+    """Runs trials in a fork under strace. The fork serves many trials, until it is killed."""
+
+    def __init__(self, context: CheckContext, scenarios: Sequence[Scenario]) -> None:
         super().__init__()
-        self.work, self.scenes, self.trace, self.reuses = work, scenes, work.folder / "trace", True
-        self.over, self.end = map(self.enter_context, socket.socketpair())  # strace does not make a send fail
-        self.process: Process | None = None
+        self._context = context
+        self._scenarios = scenarios
+        self._crash_checker = CrashChecker(context)
+        self._trace_file = context.scratch / "trace"
+        self._fork: Fork | None = None
+        self._may_reuse_fork = True
+        # The fork signals the end of its call by send(), which strace leaves alone. The pipe uses write().
+        receiver, sender = socket.socketpair()
+        self._call_ended_receiver = self.enter_context(receiver)
+        self._call_ended_sender = self.enter_context(sender)
 
-    def call(self, scene: int, what: Injection | None = None) -> str:
-        """Make the call, let this happen to it, and judge it. Returns its system calls."""
-        lot = self.work.chance.getstate()
-        if used := self.process:
-            if self.reuses:
-                with suppress(Violation):  # an earlier call may be the reason: from now on, new processes decide
-                    return self._call(scene, what)
-            used.kill()
-            self.process, self.reuses = None, False
-        self.work.chance.setstate(lot)
-        return self._call(scene, what)
+    @property
+    def was_killed(self) -> bool:
+        """Whether the last trial has killed the fork."""
+        return self._fork is None
 
-    def _call(self, scene: int, what: Injection | None) -> str:
-        handles = (0, 1) if self.work.part == atomicity.NEW_FILE or self.work.chance.random() < 0.5 else ()
-        trial = atomicity.begin(self.work, self.scenes[scene])
-        told = what.description if what else ""
-        process = self.process = self.process or self.enter_context(Process(self._serve))
-        process.pipe.send((scene, told, handles))
-        with injecting(process, what, self.trace):
-            if self.over in wait([self.over, process.pipe]):
-                self.over.recv(1)
-        if not process.hear():
-            process.kill()
-            atomicity.judge_disturbed(trial, self.scenes[scene], INDETERMINATE, told)
-            if not (what and what.kills):
-                raise trial.wrong("ends its process")
-            atomicity.check(self.work, trial)
-            self.process = None
-        return self.trace.read_text()
+    def run_trial(self, index: int, injection: Injection | None) -> str:
+        """Make and check the call of the scenario with this index, and return its trace."""
+        random_state = self._context.random.getstate()
+        if self._fork is not None:
+            used_fork = self._fork
+            if self._may_reuse_fork:
+                with contextlib.suppress(Violation):  # an earlier trial may be to blame, so only a new fork counts
+                    return self._attempt(index, injection)
+            used_fork.kill()
+            self._fork = None
+            self._may_reuse_fork = False
+        self._context.random.setstate(random_state)
+        return self._attempt(index, injection)
+
+    def _attempt(self, index: int, injection: Injection | None) -> str:
+        context = self._context
+        scenario = self._scenarios[index]
+        continues = context.part == FIRST_OPEN or context.random.random() < CONTINUE_PROBABILITY
+        remark = injection.description if injection else None
+        trial = start_trial(context, scenario)
+        if self._fork is None:
+            self._fork = self.enter_context(context.session.fork(self._serve))
+        fork = self._fork
+
+        fork.pipe.send(RunTrial(index, remark, clients=(0, 1) if continues else ()))
+        with injecting(fork, injection, self._trace_file):
+            if self._call_ended_receiver in wait([self._call_ended_receiver, fork.pipe]):
+                self._call_ended_receiver.recv(1)
+        if fork.receive() is None:  # it has died, and cannot check the trial itself
+            fork.kill()
+            check_failed_call(trial, scenario, Operation(scenario.call, INDETERMINATE), remark=remark)
+            if injection is None or not injection.kills:
+                raise trial.violation(ProcessExited())
+            self._crash_checker.check(trial)
+            self._fork = None
+        return self._trace_file.read_text()
 
     def _serve(self, pipe: Connection) -> None:
-        """In the process. After each call, some handles go on; with none, it only looks."""
-        for number, told, handles in iter(pipe.recv, None):
-            trial = atomicity.begin(self.work, scene := self.scenes[number])
-            if self.work.part != atomicity.NEW_FILE:
-                trial.instance.handle()
-            strace.wait_for_strace(pipe)
-            reply = trial.instance.call(scene.call)
-            self.end.send(b".")
-            strace.wait_for_detach(pipe)
-            atomicity.judge_disturbed(trial, scene, reply, told)
-            trial.go_on(handles)
-            trial.instance.close()
-            pipe.send("right")
+        """In the fork: run trials. A violation ends it, and is raised in the parent."""
+        session = self._context.session
+        session.tasks.watches_threads = False
+        while True:
+            order: RunTrial = pipe.recv()
+            scenario = self._scenarios[order.scenario_index]
+            trial = start_trial(self._context, scenario)
+            if self._context.part != FIRST_OPEN:
+                session.clients.open()
+
+            wait_for_strace(pipe)
+            operation = trial.call(scenario.call)
+            self._call_ended_sender.send(b".")
+            wait_for_detach(pipe)
+
+            check_failed_call(trial, scenario, operation, remark=order.remark)
+            trial.check_recovery(order.clients)
+            session.clients.close()
+            pipe.send(order)

@@ -1,74 +1,108 @@
-"""Two threads use one handle: the second makes a few calls while the first stands still in the middle of its own.
+"""Lets two threads share one handle: the second makes a few calls while the first is paused in the middle of its own.
 
-It stands still wherever ``interrupt`` lets a signal arrive. In half of the trials, the second does so, too, until the
-first call is over. If one of them has to wait for the other, both go on.
-Some order of the calls must explain all replies, what is left, and what the same handle does next. Much can also happen
-within a function that is written in C: so at last, both run at full speed.
+The first thread pauses at each moment that ``interrupt`` uses. In every other round, the second one pauses too, until
+the first call has returned. If one has to wait for the other, both continue. A switch can also happen within a C
+function, so one part lets both run at full speed.
+
+Some sequential order of the calls must explain their results, the final state, and the next call on the handle.
 """
 
 from collections.abc import Sequence
 from functools import partial
 
-from fencepost.engine.context import SHORT, Explored, Work, by_operation
-from fencepost.engine.instance import Instance
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import operation_parts
+from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
 from fencepost.errors import Unsupported
-from fencepost.model.base import Call, Operation, Raised
+from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario
-from fencepost.program.tools import at_once, beside, in_two_threads
-from fencepost.reproducer.render import Cut
+from fencepost.model.history import Operation
+from fencepost.program.moments import no_moment
+from fencepost.program.threads import at_once, preempt_at_moment
+from fencepost.reproducer.faults import ThreadPreempted, ThreadsRacing
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Technique
 from fencepost.techniques.moments import Moment, moments_of
-from fencepost.techniques.rivals import met, rivals_of
-from fencepost.transitional import instruments
+from fencepost.techniques.rivals import draw_rivals, run_and_shrink
+from fencepost.timeline import Fault, FaultEvent
 
-SCENES, RIVALS, TIMES = 8, 4, 40
+MAX_SCENARIOS = 8
+ROUNDS = 4  # each round draws new rivals
+RACES_PER_ROUND = 40  # at full speed, most races do not overlap
 FULL_SPEED = "full speed"
+SQLITE_THREAD_ERROR = "in that same thread"  # from sqlite3, for a connection with check_same_thread=True
+
+RIVAL_CALLS = Stat("calls in another thread")
 
 
-def parts(explored: Explored) -> list[str]:
-    return [*by_operation(explored), FULL_SPEED] if explored.system.threads else []
+class Threads(Technique):
+    name = "threads"
+    summary = (
+        "Two threads use one handle: the second makes a few calls while the first stands still in the middle of"
+        " its own."
+    )
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [*operation_parts(target), FULL_SPEED] if target.options.threads else []
+
+    def run(self, context: CheckContext) -> None:
+        at_full_speed = context.part == FULL_SPEED
+        with context.session as session:
+            scenarios = context.short_scenarios(MAX_SCENARIOS) if at_full_speed else context.scenarios(MAX_SCENARIOS)
+            for scenario in scenarios:
+                if context.target.model.between(scenario.before, scenario.call):
+                    continue  # the call commits more than once, so the model could rarely tell; see ``interleave``
+                moments = [None] * RACES_PER_ROUND if at_full_speed else moments_of(session, scenario)
+                _race_at_each_moment(context, scenario, moments)
 
 
-def threads(work: Work) -> None:
-    chance = work.part == FULL_SPEED
-    work.part = SHORT if chance else work.part
-    with work.instance as instance:
-        for scene in work.scenes(SCENES):
-            if instance.system.model.between(scene.before, scene.call):
-                continue  # ``interleave`` says so
-            moments = [None] * TIMES if chance else moments_of(instance, scene)
-            for turn in range(RIVALS):
-                stop = work.chance.choice(moments) if turn % 2 and moments else None
-                rivals = rivals_of(work, instance.system.model, scene)
-                for moment in moments:
-                    made = met(partial(_met, instance, scene, moment), stop, rivals)
-                    work.count(scene.call, "calls in another thread", len(made))
+def _race_at_each_moment(context: CheckContext, scenario: Scenario, moments: Sequence[Moment | None]) -> None:
+    for round_number in range(ROUNDS):
+        rival_pause = None
+        if round_number % 2 == 1 and moments:
+            rival_pause = context.random.choice(moments)
+        rivals = draw_rivals(context.random, context.target.model, scenario)
+        for moment in moments:
+            operations = run_and_shrink(partial(_race, context.session, scenario, moment), rival_pause, rivals)
+            context.count_fault(scenario.call, RIVAL_CALLS, len(operations))
 
 
-def _met(
-    instance: Instance, scene: Scenario, moment: Moment | None, stop: Moment | None, rivals: list[Call]
+def _race(
+    session: Session, scenario: Scenario, moment: Moment | None, rival_pause: Moment | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
-    """The calls of the second thread, made at this moment or else at full speed. It stands still at ``stop``."""
-    trial, made, done = Trial(instance, scene), list[Operation](), list[Operation]()
+    """Run the rivals in a second thread, at this moment or else at full speed, and return them."""
+    trial = Trial(session, scenario)
+    own_operations: list[Operation] = []
+    rival_operations: list[Operation] = []
 
-    def other() -> None:
-        made.extend(Operation(rival, instance.call(rival)) for rival in rivals if instance.can(rival))
+    def make_call() -> None:
+        own_operations.append(trial.call(scenario.call))
 
-    def call() -> None:
-        done.append(Operation(scene.call, instance.call(scene.call)))
+    def make_rival_calls() -> None:
+        for rival in filter(trial.can_call, rivals):
+            rival_operations.append(trial.call(rival))  # noqa: PERF401 - keep those that were made if one raises
 
-    instance.handle()
-    instruments.untrace_shared_connections()
-    if moment:
-        stops = [str(stop.number), repr(stop.function)] if stop else []
-        beside(call, moment.now(), other, *([stop.now()] if stop else []))
-        cut = Cut(in_two_threads, moment.number, done[0], made, [repr(moment.function), *stops])
+    session.clients.open()
+    session.target.instruments.untrace_shared_connections()
+    fault: Fault
+    if moment is None:
+        fault = ThreadsRacing()
+        at_once(make_call, make_rival_calls)
     else:
-        at_once(call, other)
-        cut = Cut(at_once, 0, done[0], made)
-    if any(isinstance(each.result, Raised) and "in that same thread" in each.result.message for each in made):
+        fault = ThreadPreempted(moment.at, rival_pause.at if rival_pause else None)
+        rival_matcher = rival_pause.matcher() if rival_pause else no_moment
+        preempt_at_moment(make_call, moment.matcher(), make_rival_calls, rival_matcher)
+
+    if any(map(_was_refused, rival_operations)):
         raise Unsupported("its handle refuses a second thread")
-    if made:
-        trial.judge(*made, done[0], cut=cut)
-        trial.go_on(handles=(0,))
-    return made
+    if rival_operations:
+        (operation,) = own_operations
+        trial.check(FaultEvent(fault, operation, tuple(rival_operations)))
+        trial.check_recovery(clients=[0])
+    return rival_operations
+
+
+def _was_refused(operation: Operation) -> bool:
+    return isinstance(operation.result, Raised) and SQLITE_THREAD_ERROR in operation.result.message

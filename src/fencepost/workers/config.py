@@ -13,7 +13,7 @@ from types import ModuleType
 
 from fencepost.errors import ConfigError
 from fencepost.program.launcher import prepend_path
-from fencepost.target.options import Options
+from fencepost.target.options import OptionReader
 from fencepost.workers.events import TOGETHER, Event
 
 DEFAULT_LEASE_S = 3600
@@ -57,7 +57,7 @@ class WorkerConfig:
 
 def read_config(module: ModuleType) -> WorkerConfig:
     """Read the options of an imported check file. Raise ``ConfigError`` for the first that is not valid."""
-    options = Options(module)
+    options = OptionReader(module)
     has_effects = bool(options.effects())
     lease_s = options.seconds("LEASE_S", DEFAULT_LEASE_S) or 0
     if not hasattr(module, "put"):

@@ -5,8 +5,8 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import assert_never
 
-from fencepost.errors import Clause
 from fencepost.program.deployment import ReachedFailpoint
+from fencepost.violations import Clause, Force
 from fencepost.workers.events import Event
 from fencepost.workers.findings import (
     JobForgotten,
@@ -30,7 +30,7 @@ SUMMARIES = {
         "The server has done what a worker asked, but the connection breaks: the driver raises its own error."
     ),
 }
-NO_LEFTOVERS = Clause("left", "advice", "When all jobs are done, none is stored as if it were not.", "It piles up.", ())
+NO_LEFTOVERS = Clause("left", Force.ADVICE, "When all jobs are done, none is stored as if it were not.", "It piles up.")
 """The clause that a ``Leftover`` breaks."""
 
 # Why a check is skipped

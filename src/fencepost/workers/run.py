@@ -62,7 +62,7 @@ class WarpedClock(DeploymentClock):
             if skipped_ns:
                 self.board.clock_offset_ns += skipped_ns
                 self._target.storage.shift_clock(self.board.clock_offset_ns / 1e9)
-        return self._stopwatch.look() + self.warp.skipped_s
+        return self._stopwatch.elapsed() + self.warp.skipped_s
 
     def poll_interval_s(self) -> float:
         return self.warp.poll_interval_s()

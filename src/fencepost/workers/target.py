@@ -7,7 +7,6 @@ from types import ModuleType
 from typing import Any
 
 from fencepost.guard.rules import guard
-from fencepost.model.base import Model  # TRANSITIONAL
 from fencepost.program.launcher import prepend_path
 from fencepost.storage.base import ServerStorage, Storage
 from fencepost.storage.directory import restore_directory
@@ -71,13 +70,3 @@ class WorkerTarget:
         if environment.pop("PYTHONDONTWRITEBYTECODE", ""):
             environment["PYTHONPYCACHEPREFIX"] = str(self.home.with_name("compiled"))
         return environment
-
-
-class Jobs(Model):  # TRANSITIONAL: how the old engine holds a ``WorkerTarget``
-    def __init__(self, module: ModuleType, home: Path, storage: Storage[Any]) -> None:
-        from fencepost.transitional import resources  # noqa: PLC0415
-
-        self.target = WorkerTarget(module, home, storage, resources)
-        self.sets_up = False
-        self.places: list[str] = []
-        self.pickled_baseline = ""

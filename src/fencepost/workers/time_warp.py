@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TypeVar
 
-from fencepost.engine.stopwatch import family
+from fencepost.engine.stopwatch import process_tree
 from fencepost.program.worker_protocol import map_shared_file
 
 ResultT = TypeVar("ResultT")
@@ -116,7 +116,7 @@ def _threads_of(pids: Iterable[int]) -> list[int]:
     os.stat("/proc/thread-self/children")  # without CONFIG_PROC_CHILDREN, descendants would be overlooked
     threads: list[int] = []
     for root in pids:
-        for pid in family(root):
+        for pid in process_tree(root):
             threads.extend(int(name) for name in os.listdir(f"/proc/{pid}/task"))
     return threads
 

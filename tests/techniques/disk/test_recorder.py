@@ -14,7 +14,7 @@ from typing import NamedTuple
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from fencepost.engine.process import Process
+from fencepost.engine.fork import Fork
 from fencepost.storage.directory import restore_directory, snapshot_directory
 from fencepost.storage.scratch import scratch_directory
 from fencepost.techniques.disk.crash_states import crash_states
@@ -243,7 +243,7 @@ def record_program(program, directory):
         pipe.send(Message.FINISHED)
 
     directory.mkdir()
-    with Process(run) as process:
+    with Fork(run) as process:
         return record(process, directory).events
 
 

@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.engine.process import Process
+from fencepost.engine.fork import Fork
 from fencepost.techniques.disk.strace import traced
 from fencepost.techniques.disk.syscall_table import KIND_OF_SYSCALL, SYSCALL_GROUPS, SyscallKind
 
@@ -75,7 +75,7 @@ class Injection:
         return SYSCALL_GROUPS[KIND_OF_SYSCALL[self.syscall]].error
 
 
-def injecting(process: Process, injection: Injection | None, trace_file: Path) -> AbstractContextManager[object]:
+def injecting(process: Fork, injection: Injection | None, trace_file: Path) -> AbstractContextManager[object]:
     """Trace a fork into a file, and inject a fault. With None, write the trace for ``possible_injections``."""
     output = ("-o", str(trace_file), "-s0")  # -s0 leaves out the data that is read and written
     if injection is None:

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.engine.process import Process
+from fencepost.engine.fork import Fork
 from fencepost.errors import Unsupported
 from fencepost.storage.directory import Entry, snapshot_directory
 from fencepost.techniques.disk.events import (
@@ -49,7 +49,7 @@ SYNC_FLAG = re.compile("RWF_D?SYNC")
 """Matches the flags with which ``pwritev2`` syncs a single write."""
 
 
-def record(process: Process, directory: Path) -> Recording:
+def record(process: Fork, directory: Path) -> Recording:
     """Record a fork until it sends ``Message.FINISHED`` or exits. The directory must be empty.
 
     The fork starts with ``wait_for_strace`` and sends ``Message.CALL_RETURNED`` after each call. The first call is
@@ -76,14 +76,14 @@ class _Recorder:
         self._names: dict[Name, FileId | None] = {}
         self._is_setting_up = True
 
-    def follow(self, process: Process, lines: Iterable[str]) -> None:
+    def follow(self, process: Fork, lines: Iterable[str]) -> None:
         """Record each stop that strace reports in these lines, until the fork has finished."""
         with contextlib.closing(stops(lines)) as all_stops:  # closing resumes the fork after its last stop
             for syscalls in all_stops:
                 self._record_stop(syscalls)
                 # Sending a message is a write, so the fork stops right after it, and the order of events is exact.
                 while process.pipe.poll():
-                    if process.hear() in (Message.FINISHED, None):
+                    if process.receive() in (Message.FINISHED, None):
                         return
                     self._is_setting_up = False
                     self.events.append(CallReturned())
@@ -243,14 +243,3 @@ class _MemoryMapping:
 
     def file_offset_of(self, address: int) -> int:
         return self.file_offset + address - self.start
-
-
-CALLS, OPTIONS, OVER = STOPPING_SYSCALLS, STOP_OPTIONS, Message.FINISHED  # TRANSITIONAL
-
-
-class Watcher(_Recorder):  # TRANSITIONAL
-    def watch(self, process: Process, lines: Iterable[str]) -> None:
-        self.follow(process, lines)
-        self.disk, self.began_ns = self, self.start_ns
-        words = {FileSynced: "sync", RangeSynced: "sync", AllSynced: "sync", CallReturned: "returned"}
-        self.changes = [(words.get(type(event), ""), event) for event in self.events]

@@ -13,7 +13,6 @@ from collections.abc import Callable
 from typing import assert_never
 
 from fencepost.storage.directory import DirectorySnapshot, Entry
-from fencepost.storage.files import Image, Kept  # TRANSITIONAL
 from fencepost.techniques.disk.events import (
     ROOT_DIRECTORY,
     AllSynced,
@@ -245,19 +244,3 @@ class SimulatedDisk:
 
 def _round_up(number: int, multiple: int) -> int:
     return math.ceil(number / multiple) * multiple
-
-
-class Disk:  # TRANSITIONAL
-    def __init__(self, start_ns: int) -> None:
-        self.disk = SimulatedDisk(start_ns)
-
-    def files(self, cutoffs: Cutoffs) -> Image:
-        return {name: Kept(*entry) for name, entry in self.disk.after_power_loss(cutoffs).items()}
-
-    def apply(self, _what: str, event: Event) -> None:
-        self.disk.apply(event)
-
-    def cuts(self, random: object, drawn: int, *, few: bool) -> list[tuple[str, Cutoffs]]:
-        states = __import__(f"{__package__}.crash_states", fromlist=["*"]).crash_states
-        describe = __import__(f"{__package__}.losses", fromlist=["*"]).describe_loss
-        return [(describe(state.loss), state.cutoffs) for state in states(self.disk, random, samples=drawn, brief=few)]

@@ -11,13 +11,12 @@ import shutil
 import subprocess
 from collections.abc import Iterable, Iterator
 from multiprocessing.connection import Connection
-from typing import IO, Any
+from typing import IO
 
 import psutil
 
-from fencepost.engine.process import Process
+from fencepost.engine.fork import Fork
 from fencepost.errors import Unsupported
-from fencepost.program import tools  # TRANSITIONAL
 from fencepost.storage.files import FileStorage
 
 PR_SET_PTRACER = 0x59616D61
@@ -61,7 +60,6 @@ def wait_for_strace(pipe: Connection) -> None:
     """
     # strace is a sibling of this process, and with the Yama security module only an ancestor may trace it by default.
     ctypes.CDLL(None).prctl(PR_SET_PTRACER, PR_SET_PTRACER_ANY, 0, 0, 0)
-    vars(tools)["until_quiet"] = True  # TRANSITIONAL
     pipe.send(Message.READY)
     pipe.recv()
 
@@ -78,12 +76,12 @@ def syscall_set(names: Iterable[str]) -> str:
 
 
 @contextlib.contextmanager
-def traced(process: Process, syscalls: Iterable[str], *options: str) -> Iterator[IO[str]]:
+def traced(process: Fork, syscalls: Iterable[str], *options: str) -> Iterator[IO[str]]:
     """Trace these system calls in all threads and children of a fork, and yield the standard output of strace.
 
     The fork must call ``wait_for_strace``. Raise ``Unsupported`` if strace is not allowed to attach.
     """
-    process.hear()  # Message.READY
+    process.receive()  # Message.READY
     command = ["strace", "-f", "-p", str(process.pid), "-e", f"trace={syscall_set(syscalls)}", *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as strace:  # noqa: S603
         assert strace.stdout is not None  # noqa: S101 - for mypy
@@ -110,7 +108,3 @@ def _wait_for_exit(strace_stderr: IO[str], traced_pid: int) -> None:
     for _ in range(EXIT_POLLS):
         if hangup.poll(EXIT_POLL_MS) or psutil.Process(traced_pid).status() == psutil.STATUS_ZOMBIE:
             return
-
-
-def check(work: Any) -> None:  # TRANSITIONAL
-    require_strace(work.explored.system.storage)

@@ -1,0 +1,51 @@
+"""Makes the calls of a model on the target, and records their results."""
+
+from collections.abc import Callable
+from functools import partial
+
+from fencepost.engine.clients import Clients
+from fencepost.engine.progress import Progress
+from fencepost.engine.tasks import TaskRunner
+from fencepost.model.base import WAIT, Call
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.target.target import Target
+from fencepost.timeline import CancelledCall
+
+TIME_BETWEEN_CALLS_S = 0.001  # some libraries order their rows by a timestamp, so no two calls may share one
+
+
+class Invoker:
+    """Turns a ``Call`` into an ``Operation``. An exception from the code under test is a result like any other."""
+
+    def __init__(
+        self, target: Target, address: Callable[[], str], clients: Clients, tasks: TaskRunner, progress: Progress
+    ) -> None:
+        self._target = target
+        self._address = address
+        self._clients = clients
+        self._tasks = tasks
+        self._progress = progress
+        self._clock = target.instruments.clock
+
+    def call(self, call: Call, client: int = 0) -> Operation:
+        """Make the call in the thread of the client."""
+        return self._clients.threads.run(client, partial(self.call_in_this_thread, call, client))
+
+    def call_in_this_thread(self, call: Call, client: int = 0) -> Operation:
+        """Make the call. The calling thread must be that of the client."""
+        if not self._target.traits.has_plain_calls:
+            self._clock.advance(TIME_BETWEEN_CALLS_S)
+        if call.function == WAIT:
+            self._wait(*call.arguments)
+            return Operation(call, None, client)
+        if isinstance(call, CancelledCall):
+            return Operation(call, self._tasks.run_cancelled(call, client), client)
+        with self._progress.during(Operation(call, INDETERMINATE, client)):
+            result = self._clients.handles.call(call, client, self._progress.tickets)
+        return Operation(call, result, client)
+
+    def _wait(self, seconds: float) -> None:
+        self._clock.advance(seconds)
+        if self._target.defines(WAIT):  # the check file ages its stored data itself
+            self._clients.loops.resolve(self._target.module.wait(self._address(), seconds))
+            self._clock.storage_lag_s += seconds

@@ -1,0 +1,97 @@
+"""Reads the state of the storage, and works out what the model allows it to be."""
+
+from collections.abc import Callable, Hashable, Sequence
+from contextlib import closing
+from typing import Any
+
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.clients import Clients
+from fencepost.engine.invoker import Invoker
+from fencepost.engine.normalization import normalize
+from fencepost.engine.reuse import HandleReuse
+from fencepost.guard.rules import guard
+from fencepost.model.queries import steps
+from fencepost.storage.sqlite_files import fingerprint
+from fencepost.target.target import Target
+
+PROBING_CLIENT = -1
+"""Makes the probes while handles are reused. It has had no part in any trial, and needs no thread of its own."""
+
+
+class Observer:
+    """Makes *observations*: what the target's ``observe`` returns, or else the results of the model's probes."""
+
+    def __init__(
+        self,
+        target: Target,
+        address: Callable[[], str],
+        clients: Clients,
+        invoker: Invoker,
+        reuse: HandleReuse,
+        activity: ActivityMonitor,
+    ) -> None:
+        self._target = target
+        self._address = address
+        self._clients = clients
+        self._invoker = invoker
+        self._reuse = reuse
+        self._activity = activity
+        self._cache: dict[Hashable, object] = {}
+
+    def observe_final(self) -> Any:
+        """Observe through a handle that has had no part in the trial. Probes may write, so this ends the trial."""
+        if self._reuse.is_active:
+            return self.observe_now()
+        self._clients.close()
+        if not self._target.observer:
+            return self.observe_now()
+        with closing(self._clients):  # ``observe`` may have needed an event loop
+            return self.observe_now()
+
+    def observe_now(self) -> Any:
+        """Observe without closing any handle."""
+        key = self._cache_key()
+        if key is None:
+            return self._observe()
+        if key not in self._cache:
+            self._cache[key] = self._observe()
+        return self._cache[key]
+
+    def allowed_in(self, state: object) -> Sequence[Any]:
+        """Return the observations that are correct if the model is in this state."""
+        model = self._target.model
+        if self._target.observer or self._target.is_inferred:
+            return [model.view(state)]
+        # A probe may have several correct results, each of which leads to a state of its own.
+        branches: list[tuple[object, tuple[object, ...]]] = [(state, ())]
+        for probe in model.probes:
+            branches = [
+                (after, (*results, result))
+                for before, results in branches
+                for after, result in steps(model, before, probe)
+            ]
+        return [results for _, results in branches]
+
+    def _cache_key(self) -> Hashable | None:
+        """Return what determines the observation, if that is known: many trials end with the same bytes in SQLite."""
+        has_direct_state = self._target.direct_state is not None
+        if not (has_direct_state or self._reuse.is_active):
+            return None  # on new handles, the code under test gets every chance to misbehave
+        content = fingerprint(self._address())
+        if content is None:
+            return None
+        if has_direct_state:
+            return content
+        return content, self._target.instruments.clock.now()  # a lease may have expired
+
+    def _observe(self) -> object:
+        target = self._target
+        if self._reuse.is_active and target.direct_state:
+            return self._clients.reader(target.direct_state).read()
+        if target.observer:
+            running = self._activity.running("observe('queue.db')", on_reused_handle=self._clients.handles.are_reused)
+            with running, guard.setup():
+                observation = self._clients.loops.resolve(target.observer(self._address()))
+                return normalize(observation) if target.is_inferred else observation
+        client = PROBING_CLIENT if self._reuse.is_active else 0
+        return tuple(self._invoker.call(probe, client).result for probe in target.model.probes)

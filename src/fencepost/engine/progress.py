@@ -1,0 +1,40 @@
+"""What has happened on the storage of a session since it was last restored."""
+
+from dataclasses import dataclass, field
+
+from fencepost.engine.calling import Tickets
+from fencepost.model.base import Call, Ticket
+from fencepost.timeline import Step
+
+
+@dataclass
+class Progress:
+    """The steps so far, and the objects that their calls have returned."""
+
+    tickets: Tickets = field(default_factory=dict)
+    completed: list[Step] = field(default_factory=list)
+    """The steps that lead from a new storage to the present."""
+    pending: list[Step] = field(default_factory=list)
+    """The calls that have not returned yet, and remarks on them. They end the reproducer of a hang."""
+
+    def has_tickets_for(self, call: Call) -> bool:
+        """Return whether earlier calls have returned all the objects that this call needs."""
+        return all(argument in self.tickets for argument in call.arguments if isinstance(argument, Ticket))
+
+    def during(self, step: Step) -> "_Pending":
+        """Return a context within which the step is pending."""
+        return _Pending(self.pending, step)
+
+
+class _Pending:
+    """Not a ``contextlib.contextmanager``: its call of ``next`` would count as a moment of the code under test."""
+
+    def __init__(self, pending: list[Step], step: Step) -> None:
+        self._pending = pending
+        self._step = step
+
+    def __enter__(self) -> None:
+        self._pending.append(self._step)
+
+    def __exit__(self, *_: object) -> None:
+        self._pending.remove(self._step)  # not pop(): a call in another thread may have started meanwhile

@@ -1,0 +1,125 @@
+"""A session: one target at work on one storage, under a frozen clock."""
+
+import contextlib
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass
+from multiprocessing.connection import Connection
+from pathlib import Path
+from typing import Any, Self
+
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.clients import Clients
+from fencepost.engine.fork import Fork
+from fencepost.engine.handles import Handles, LocalHandles
+from fencepost.engine.invoker import Invoker
+from fencepost.engine.loops import EventLoops
+from fencepost.engine.observer import Observer
+from fencepost.engine.progress import Progress
+from fencepost.engine.reuse import HandleReuse
+from fencepost.engine.snapshots import Prefix, Snapshot, Snapshots
+from fencepost.engine.tasks import TaskRunner
+from fencepost.engine.threads import ClientThreads
+from fencepost.model.explore import Scenario
+from fencepost.model.history import Operation, in_sequence
+from fencepost.model.linearizability import final_states
+from fencepost.target.environment import STORAGE_DIRECTORY
+from fencepost.target.target import Target
+from fencepost.violations import Layout
+
+
+@dataclass(frozen=True)
+class StartingPoint:
+    """What the model says about the operations that lead to a scenario."""
+
+    history: list[Operation]
+    states: set[Any]
+    """The states in which these operations can leave the model. Empty if one of their results is wrong."""
+
+
+class Session:
+    """Wires up the parts of the engine for one storage. Use it as a context manager; it can be entered again.
+
+    ``handles`` replaces the handles in this process, and ``layout`` then says how to reproduce their calls.
+    """
+
+    def __init__(
+        self,
+        target: Target,
+        scratch: Path,
+        activity: ActivityMonitor,
+        *,
+        may_reuse_handles: bool = True,
+        handles: Handles | None = None,
+        layout: Layout | None = None,
+    ) -> None:
+        self.target = target
+        self.storage = target.storage
+        self.clock = target.instruments.clock
+        self.directory = scratch / STORAGE_DIRECTORY
+        self.activity = activity
+        self.layout = layout
+        self.progress = Progress()
+
+        loops = EventLoops(self.clock, activity, has_sessions=lambda: self.storage.has_sessions(self.directory))
+        needs_threads = not (handles or target.options.alone or target.traits.has_stateless_handles)
+        handles = handles or LocalHandles(target, self.address, loops, activity)
+        self.clients = Clients(target, self.address, handles, ClientThreads(enabled=needs_threads), loops)
+        self.tasks = TaskRunner(target, self.clients, self.progress, activity)
+        self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.progress)
+        self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.alone)
+        self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.progress)
+        self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity)
+
+        self._exit_stack = contextlib.ExitStack()
+        self._starting_points: dict[Prefix, StartingPoint] = {}
+        self._is_reachable: dict[Hashable, bool] = {}
+
+    def __enter__(self) -> Self:
+        with contextlib.ExitStack() as stack:
+            # No lock timeout: one process plays all clients, so the holder of a lock is paused while another one waits.
+            stack.enter_context(self.target.instruments.watching(0, sql_follows_clock=self.target.depends_on_time))
+            stack.enter_context(self.clock.frozen())
+            self.snapshots.restore(Snapshot())
+            self.clients.open()
+            self.snapshots.initial = self.snapshots.take()
+            self.clients.blames_check_file = False
+            stack.callback(self.clients.close)
+            self._exit_stack = stack.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._exit_stack.close()
+
+    def address(self) -> str:
+        """Return the path or URL that the target opens."""
+        return self.storage.address(self.directory)
+
+    def fork(self, function: Callable[[Connection], object]) -> Fork:
+        """Run a function in a fork that makes calls in this session, and may be killed in the middle of one."""
+        return Fork(function, on_kill=self.activity.clear)
+
+    def go_to(self, scenario: Scenario | None) -> StartingPoint:
+        """Bring the storage to the start of a scenario, or to its initial state."""
+        snapshot = self.snapshots.go_to(scenario)
+        prefix = scenario.prefix if scenario else ()
+        if prefix not in self._starting_points:
+            history = in_sequence(snapshot.operations)
+            self._starting_points[prefix] = StartingPoint(history, final_states(self.target.model, history))
+        return self._starting_points[prefix]
+
+    def can_reach(self, scenario: Scenario) -> bool:
+        """Return whether the prefix of a scenario really leads the target to the state in which the scenario starts.
+
+        It may not because of a bug, which ``replay`` reports, or because the model allows several outcomes.
+        """
+        if self.target.direct_state:
+            return True
+        key = (scenario.prefix, scenario.before)
+        if key not in self._is_reachable:
+            self._is_reachable[key] = self._try_to_reach(scenario)
+        return self._is_reachable[key]
+
+    def _try_to_reach(self, scenario: Scenario) -> bool:
+        if scenario.before not in self.go_to(scenario).states:
+            return False
+        return self.observer.observe_final() in self.observer.allowed_in(scenario.before)

@@ -1,0 +1,148 @@
+"""Brings the storage into the state in which a scenario starts, and caches the way there."""
+
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from fencepost.drivers.clock import START
+from fencepost.engine.clients import Clients
+from fencepost.engine.fork import TEMPORARY_DIRECTORY
+from fencepost.engine.invoker import Invoker
+from fencepost.engine.progress import Progress
+from fencepost.engine.reuse import HandleReuse
+from fencepost.model.base import WAIT, Call, Ticket
+from fencepost.model.explore import Scenario, history_between
+from fencepost.model.history import Operation
+from fencepost.target.direct_state import DirectState
+from fencepost.target.target import Target
+from fencepost.timeline import operations_in
+
+Prefix = tuple[Call, ...]
+"""A sequence of calls that starts on a new storage."""
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """Everything that a later call can depend on. The default is a storage that has never been opened."""
+
+    content: Any = None
+    """What ``Storage.snapshot`` has returned."""
+    time: float = START
+    tickets: Mapping[Ticket, object] = field(default_factory=dict)
+    operations: tuple[Operation, ...] = ()
+    """The operations that have led here."""
+
+
+class Snapshots:
+    """Takes and restores the snapshots of one session. Those after a prefix are cached."""
+
+    def __init__(
+        self,
+        target: Target,
+        directory: Path,
+        clients: Clients,
+        invoker: Invoker,
+        reuse: HandleReuse,
+        progress: Progress,
+    ) -> None:
+        self._target = target
+        self._directory = directory
+        self._clients = clients
+        self._invoker = invoker
+        self._reuse = reuse
+        self._progress = progress
+        self._clock = target.instruments.clock
+        self._by_prefix: dict[Prefix, Snapshot] = {}
+        self._temporary_directory = os.fspath(directory.parent / TEMPORARY_DIRECTORY)
+        self._kept_temporary_files: set[str] = set()
+
+    @property
+    def initial(self) -> Snapshot:
+        """The snapshot from which every prefix starts: a storage that has been opened once."""
+        return self._by_prefix[()]
+
+    @initial.setter
+    def initial(self, snapshot: Snapshot) -> None:
+        self._by_prefix[()] = snapshot
+
+    def is_cached(self, prefix: Prefix) -> bool:
+        return prefix in self._by_prefix
+
+    def take(self) -> Snapshot:
+        """Close all handles, so that nothing is left in a buffer, and take a snapshot."""
+        self._clients.close()
+        self._kept_temporary_files = self._temporary_files()
+        return Snapshot(
+            content=self._target.storage.snapshot(self._directory),
+            time=self._clock.now(),
+            tickets=dict(self._progress.tickets),
+            operations=tuple(operations_in(self._progress.completed)),
+        )
+
+    def restore(self, snapshot: Snapshot) -> None:
+        """Put the storage, the clock and the tickets back. Handles are closed, unless they are being reused."""
+        if not self._reuse.is_active:
+            self._clients.close()
+        in_use = self._clients.any_open
+        self._clients.handles.are_reused = in_use
+
+        self._clock.move_to(snapshot.time)  # first, or a server would expire the restored keys by the later time
+        self._clock.storage_lag_s = self._storage_lag_s(snapshot)
+        self._target.storage.restore(self._directory, snapshot.content, in_use=in_use)
+        self._clock.move_to(snapshot.time)  # again: a server whose clock was running has advanced ours
+
+        for path in self._temporary_files() - self._kept_temporary_files:
+            if os.path.isfile(path):  # an earlier trial has left it, and it may be a lock file
+                os.unlink(path)
+        self._progress.tickets = dict(snapshot.tickets)
+        self._progress.completed = list(snapshot.operations)
+
+    def go_to(self, scenario: Scenario | None) -> Snapshot:
+        """Restore the snapshot in which a scenario starts, or the initial one, and return it."""
+        if scenario is None:
+            snapshot = self.initial
+        else:
+            if self._target.direct_state and not self.is_cached(scenario.prefix):
+                self._write_directly(self._target.direct_state, scenario)
+            snapshot = self.after(scenario.prefix)
+        self.restore(snapshot)
+        return snapshot
+
+    def after(self, prefix: Prefix) -> Snapshot:
+        """Return the snapshot after a prefix. Only the calls beyond the longest cached part of it are made."""
+        if prefix in self._by_prefix:
+            return self._by_prefix[prefix]
+        cached_length = len(prefix) - 1
+        while prefix[:cached_length] not in self._by_prefix:
+            cached_length -= 1
+        self.restore(self._by_prefix[prefix[:cached_length]])
+        for call in prefix[cached_length:]:
+            if self._progress.has_tickets_for(call):  # if not, an earlier call has failed, which ``replay`` reports
+                self._progress.completed.append(self._invoker.call(call))
+        self._by_prefix[prefix] = self.take()
+        return self._by_prefix[prefix]
+
+    def _write_directly(self, direct_state: DirectState, scenario: Scenario) -> None:
+        """Cache the snapshot for a scenario without making its calls, if the schema accepts the rows."""
+        self.restore(self.initial)
+        if direct_state.write(self._target.storage.address(self._directory), scenario.before):
+            model = self._target.model
+            operations = history_between(model, model.empty, scenario.prefix, scenario.before) or ()
+            self._by_prefix[scenario.prefix] = replace(self.take(), operations=tuple(operations))
+
+    def _storage_lag_s(self, snapshot: Snapshot) -> float:
+        """Return how much time the ``wait`` function of the check file has simulated on the way to a snapshot."""
+        if not self._target.defines(WAIT):
+            return 0
+        calls = [operation.call for operation in snapshot.operations]
+        waits_s: list[float] = [call.arguments[0] for call in calls if call.function == WAIT]
+        return sum(waits_s)
+
+    def _temporary_files(self) -> set[str]:
+        try:
+            names = os.listdir(self._temporary_directory)
+        except OSError:  # only a check has this directory
+            return set()
+        return {f"{self._temporary_directory}/{name}" for name in names}

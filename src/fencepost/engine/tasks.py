@@ -1,0 +1,128 @@
+"""Makes a call in an asyncio task that is cancelled, or overtaken by another task, at chosen moments."""
+
+import mmap
+import sys
+from collections.abc import Callable, Coroutine, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from fencepost.drivers.polling import await_polling
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.calling import error_result, model_result, raise_if_mistake, start_call
+from fencepost.engine.clients import Clients
+from fencepost.engine.progress import Progress
+from fencepost.failpoints import is_listening, report_blocked
+from fencepost.model.base import Call
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.program.tasks import cancelled
+from fencepost.target.target import Target
+from fencepost.timeline import CancelledCall, Fault, FaultEvent, PendingCancellation, Step
+
+TaskTool = Callable[..., Coroutine[Any, Any, int]]
+"""``program.tasks.meanwhile``, or a function with the same parameters. Reproducers call the very same functions."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class TaskPlan:
+    """What is to happen to the task of a call."""
+
+    tool: TaskTool
+    moments: Sequence[int]
+    rivals: Sequence[Call] = ()
+    """The calls that a second task makes on the same handle, at the first of the moments."""
+    patience_s: float = 0
+    """How long the second task, and the cleanup after a cancellation, may take."""
+    cancels_by_anyio: bool = False
+
+
+@dataclass
+class TaskOutcome:
+    """What became of a ``TaskPlan``. The result of a call that was cancelled is ``INDETERMINATE``."""
+
+    operation: Operation
+    rivals: list[Operation] = field(default_factory=list)
+    moment_count: int = 0
+    """How many moments the call has had."""
+
+
+def uses_anyio() -> bool:
+    """Return whether tasks must be cancelled through an AnyIO scope: its users shield cleanup only from those."""
+    return "anyio" in sys.modules
+
+
+class TaskRunner:
+    """Carries out ``TaskPlan``s on the handles of a session."""
+
+    def __init__(self, target: Target, clients: Clients, progress: Progress, activity: ActivityMonitor) -> None:
+        self.watches_threads = True
+        """Whether /proc may be read to see when threads are idle. Under strace, that read could be the one to fail."""
+        self._target = target
+        self._clients = clients
+        self._progress = progress
+        self._activity = activity
+        # In shared memory, because most techniques make their calls in forks, and kill them.
+        self._cancellations = memoryview(mmap.mmap(-1, 8)).cast("q")
+
+    @property
+    def cancellations(self) -> int:
+        """How many ``CancelledCall``s have reached their moment so far, in this process and its forks."""
+        return self._cancellations[0]
+
+    def run_cancelled(self, call: CancelledCall, client: int) -> object:
+        """Make a call that carries its own cancellation. Return ``INDETERMINATE`` unless it returns before that."""
+        moments = call.cancellation.moments
+        plan = TaskPlan(
+            tool=cancelled, moments=moments, patience_s=call.cancellation.patience_s, cancels_by_anyio=uses_anyio()
+        )
+        outcome = self._run(call.plain, plan, PendingCancellation(call), client)
+        if outcome.moment_count < moments[0]:
+            return outcome.operation.result
+        self._cancellations[0] += 1
+        return INDETERMINATE
+
+    def run(self, call: Call, plan: TaskPlan, fault: Fault) -> TaskOutcome:
+        """Make the call on the first handle according to the plan. ``fault`` reproduces that plan, in case it hangs."""
+        rivals = tuple(Operation(rival, INDETERMINATE) for rival in plan.rivals)
+        return self._run(call, plan, FaultEvent(fault, Operation(call, INDETERMINATE), rivals), client=0)
+
+    def _run(self, call: Call, plan: TaskPlan, pending: Step, client: int) -> TaskOutcome:
+        handles = self._clients.handles
+        handle = handles.get(client)
+        outcome = TaskOutcome(
+            Operation(call, INDETERMINATE), [Operation(rival, INDETERMINATE) for rival in plan.rivals]
+        )
+
+        async def make_call() -> None:
+            outcome.operation = await self._operation(call, handle)
+
+        async def make_rival_calls() -> None:
+            outcome.rivals = []
+            for rival in plan.rivals:
+                if self._progress.has_tickets_for(rival):
+                    outcome.rivals.append(await self._operation(rival, handle))
+
+        if not is_listening():  # tasks may use the connection from several threads, and nobody needs its failpoints
+            self._target.instruments.untrace_shared_connections()
+        coroutine = plan.tool(
+            make_call,
+            *plan.moments,
+            other=make_rival_calls if plan.rivals else None,
+            patience_s=plan.patience_s,
+            scope=sys.modules["anyio"].CancelScope if plan.cancels_by_anyio else None,
+            watch_threads=self.watches_threads,
+        )
+        running = self._activity.running(f"{plan.tool.__name__}({call})", on_reused_handle=handles.are_reused)
+        with self._progress.during(pending), running:
+            # A task that waits may be waiting for a lock, which a paused client must then release.
+            outcome.moment_count = self._clients.loops.resolve(await_polling(coroutine, report_blocked))
+        return outcome
+
+    async def _operation(self, call: Call, handle: object) -> Operation:
+        tickets = self._progress.tickets
+        try:
+            coroutine: Any = start_call(self._target, call, handle, tickets)
+            returned = await coroutine
+        except Exception as error:  # noqa: BLE001 - any error is a result; a cancellation is not an ``Exception``
+            raise_if_mistake(self._target, error, uses_event_loop=True)
+            return Operation(call, error_result(self._target, error))
+        return Operation(call, model_result(self._target, call, returned, tickets))

@@ -1,0 +1,168 @@
+"""Notices what code has changed in its process, or left behind in it."""
+
+import contextlib
+import decimal
+import gc
+import locale
+import logging
+import os
+import random
+import signal
+import socket
+import sqlite3
+import sys
+import time
+import warnings
+from collections import Counter
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from fencepost.engine.fork import STDERR, STDOUT
+from fencepost.target.environment import STORAGE_DIRECTORY
+
+SETTLE_S = 1.0  # a thread or a process that has been told to end may take this long
+SETTLE_POLL_S = 0.01
+OUTPUT_BYTES = 100  # so much of what was printed is shown
+
+
+def _standard_adapters() -> dict[type, object]:
+    adapters = sqlite3.adapters.items()
+    return {cls: adapter for (cls, _), adapter in adapters if cls.__module__ in sys.stdlib_module_names}
+
+
+SETTINGS: Mapping[str, Callable[[], object]] = {
+    "the working directory": os.getcwd,
+    "the environment": lambda: dict(os.environ),
+    "the random numbers": random.getstate,
+    "the context of decimals": lambda: (decimal.getcontext().prec, decimal.getcontext().rounding),
+    "the collection of garbage": lambda: (gc.isenabled(), gc.get_threshold()),
+    "the filters of warnings": lambda: list(warnings.filters),
+    "the root logger": lambda: (logging.root.level, list(logging.root.handlers)),
+    "the locale": lambda: locale.setlocale(locale.LC_ALL),
+    "the limit of recursion": sys.getrecursionlimit,
+    "the limit of digits": sys.get_int_max_str_digits,
+    "the timeout of new sockets": socket.getdefaulttimeout,
+    "the path of imports": lambda: list(sys.path),
+    "how sqlite3 stores values": _standard_adapters,
+}
+"""The process-wide settings, and how to read each."""
+
+
+@dataclass(frozen=True)
+class Change:
+    """Something that code can do to its surroundings."""
+
+    description: str
+    may_settle: bool = False
+    """Whether it may go away by itself, as a thread does that is about to end."""
+    can_deceive_checks: bool = False
+    """Whether other checks rely on what was changed. Such a change is more than a warning."""
+
+
+class Surroundings:
+    """Records the state of this process and of its scratch directory, to compare with later.
+
+    It also prepares the process so that changes show, and does not undo that: the process must be that of one check.
+    """
+
+    def __init__(self, scratch: Path) -> None:
+        self._scratch = scratch
+        os.environ["HOME"] = str(scratch)
+        logging.root.addHandler(logging.NullHandler())  # logging is fine, but without a handler it would print
+        for descriptor in (STDOUT, STDERR):
+            os.dup2(os.open(scratch / f"output {descriptor}", os.O_RDWR | os.O_CREAT), descriptor)
+        gc.freeze()  # this makes the collections in ``find_change`` fast
+        gc.disable()  # a call of ``gc.enable()`` would not show otherwise
+
+        self._hooks = _interpreter_hooks()
+        self._functions = {name: _public_callables(name) for name in _loaded_standard_modules()}
+        self._measurements = self._measure()
+
+    def find_change(self) -> Change | None:
+        """Return the first difference to the recorded state."""
+        if replaced := self._find_replaced():
+            return Change(f"replaces {replaced}", can_deceive_checks=True)
+        deadline = time.monotonic() + SETTLE_S
+        while change := self._find_changed_measurement():
+            if not change.may_settle or time.monotonic() > deadline:
+                return change
+            gc.collect()  # an unreachable object may still hold a descriptor
+            time.sleep(SETTLE_POLL_S)
+        return None
+
+    def _find_replaced(self) -> str | None:
+        current_hooks = _interpreter_hooks()
+        for name, hook in self._hooks.items():
+            if current_hooks.get(name) != hook:
+                return name
+        for module_name, functions in self._functions.items():
+            namespace = vars(sys.modules[module_name])
+            if not functions.items() <= namespace.items():  # one fast comparison for the usual case
+                name = next(name for name, function in functions.items() if namespace.get(name) is not function)
+                return f"{module_name}.{name}"
+        return None
+
+    def _find_changed_measurement(self) -> Change | None:
+        current = self._measure()
+        for change in current | self._measurements:
+            if current.get(change) != self._measurements.get(change):
+                return change
+        return None
+
+    def _measure(self) -> dict[Change, object]:
+        """Return, for each possible change, a value that differs once it has happened."""
+        sys.stdout.flush()
+        sys.stderr.flush()
+        values: dict[Change, object] = {}
+        for descriptor in (STDOUT, STDERR):
+            if output := os.pread(descriptor, OUTPUT_BYTES, 0):
+                values[Change(f"prints {output!r}")] = True
+        for path in self._files_outside_storage():
+            values[Change(f"leaves the file {path}", may_settle=True)] = True
+        values[Change("leaves a thread", may_settle=True)] = len(os.listdir("/proc/self/task"))
+        values[Change("leaves a process", may_settle=True)] = _has_live_children()
+        for target, count in Counter(map(os.readlink, os.scandir("/proc/self/fd"))).items():
+            values[Change(f"leaves a descriptor open: {target}", may_settle=True)] = count
+        for name, read in SETTINGS.items():
+            values[Change(f"changes {name}")] = read()
+        return values
+
+    def _files_outside_storage(self) -> list[str]:
+        paths = []
+        for directory, subdirectories, files in os.walk(self._scratch):
+            for name in subdirectories + files:
+                path = os.path.join(directory, name).removeprefix(f"{self._scratch}/")
+                if path.partition("/")[0] != STORAGE_DIRECTORY:
+                    paths.append(path)
+        return paths
+
+
+def _has_live_children() -> bool:
+    with contextlib.suppress(ChildProcessError):
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)  # raises if there is none; psutil is much slower
+        return any(child.status() != psutil.STATUS_ZOMBIE for child in psutil.Process().children())
+    return False
+
+
+def _loaded_standard_modules() -> list[str]:
+    return sorted(sys.stdlib_module_names & sys.modules.keys())
+
+
+def _public_callables(module_name: str) -> dict[str, object]:
+    namespace = vars(sys.modules[module_name])
+    return {name: value for name, value in namespace.items() if not name.startswith("_") and callable(value)}
+
+
+def _interpreter_hooks() -> dict[str, object]:
+    """Return what the interpreter calls or uses on behalf of all code, by a name for the report."""
+    hooks: dict[str, object] = {f"the handler of {number.name}": signal.getsignal(number) for number in signal.Signals}
+    hooks["the function that traces"] = sys.gettrace()
+    hooks["the function that profiles"] = sys.getprofile()
+    for stream in ("stdin", "stdout", "stderr"):
+        hooks[f"sys.{stream}"] = getattr(sys, stream)
+    for name in _loaded_standard_modules():
+        hooks[f"the module {name}"] = sys.modules[name]
+    return hooks

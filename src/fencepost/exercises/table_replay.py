@@ -1,0 +1,184 @@
+"""The ``replay`` of an exercise, which has a hundred thousand transitions.
+
+Another connection writes each state into the tables, so no handle is opened or closed. One transition of each kind is
+also made with an exception in each of its fault hooks.
+"""
+
+import contextlib
+import sqlite3
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from fencepost.drivers.sqlite_library import lock_in_memory
+from fencepost.engine.context import CheckContext
+from fencepost.engine.shrink import shrink_scenario
+from fencepost.engine.trial import Trial, compare_states
+from fencepost.exercises.problems import PartialCommit, TablesNotWritable, TransactionLeftOpen, WrongHooks
+from fencepost.exercises.rows import RowsUnavailable
+from fencepost.exercises.tables import StateConnection, TableState
+from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
+from fencepost.model.base import Raised
+from fencepost.model.comparison import same_result
+from fencepost.model.explore import Scenario, StateSpace
+from fencepost.model.history import Operation
+from fencepost.problems import Problem, WrongResult, WrongState
+from fencepost.stats import STEPS, Stat
+from fencepost.storage.sqlite_files import disable_durability
+from fencepost.techniques.replay import Replay
+from fencepost.violations import Violation
+
+HOOK_ERRORS = Stat("errors in hooks")
+
+
+class Planted(Exception):
+    """Raised in a fault hook. It must reach the caller."""
+
+
+@dataclass(frozen=True)
+class _Step:
+    """A transition to make."""
+
+    scenario: Scenario
+    hooks: Mapping[str, bool]
+    """The hooks that it must call, in order, and whether the change is committed at each."""
+    failing_hook: str | None = None
+
+    @property
+    def expected_result(self) -> object:
+        return self.scenario.result if self.failing_hook is None else Raised(Planted.__name__)
+
+    @property
+    def expected_hooks(self) -> list[str]:
+        hooks = list(self.hooks)
+        return hooks if self.failing_hook is None else hooks[: hooks.index(self.failing_hook) + 1]
+
+    @property
+    def expected_state(self) -> object:
+        is_committed = self.failing_hook is None or self.hooks[self.failing_hook]
+        return self.scenario.after if is_committed else self.scenario.before
+
+
+class TableReplay(Replay):
+    def __init__(self, table_state: TableState) -> None:
+        self._table_state = table_state
+
+    def replay_states(self, context: CheckContext, space: StateSpace, indices: Sequence[int]) -> None:
+        steps = _steps_from(context, space, indices)  # all at once: between system calls, the CPU's caches are cold
+        session = context.session
+        lock_in_memory()
+        session.snapshots.restore(session.snapshots.initial)
+        handle = session.clients.open()
+        disable_durability(handle)
+        with contextlib.closing(self._table_state.open_reader(session.address())) as tables:
+            stepper = _Stepper(context, handle, tables)
+            with on_failpoint(stepper.at_failpoint):
+                for step in steps:
+                    stepper.make(step)
+                    context.stats[STEPS if step.failing_hook is None else HOOK_ERRORS] += 1
+
+
+def _steps_from(context: CheckContext, space: StateSpace, indices: Sequence[int]) -> list[_Step]:
+    first_of_each_kind = {scenario.transition for scenario in space.kinds.values()}
+    model = context.target.model
+    steps = []
+    for index in indices:
+        for scenario in space.scenarios(index):
+            hooks = model.hooked(scenario.before, scenario.call, scenario.after, scenario.result)
+            steps.append(_Step(scenario, hooks))
+            if hooks and scenario.transition in first_of_each_kind:
+                steps += [_Step(scenario, hooks, failing_hook) for failing_hook in hooks]
+    return steps
+
+
+class _Stepper:
+    """Makes steps on one handle, and reads the tables through another connection."""
+
+    def __init__(self, context: CheckContext, handle: object, tables: StateConnection) -> None:
+        self._context = context
+        self._invoker = context.session.invoker
+        self._model = context.target.model
+        self._sqlite = handle if isinstance(handle, sqlite3.Connection) else None
+        self._tables = tables
+        self._state: object = self._model.empty  # what the tables hold
+        # About the current step:
+        self._failing_hook: str | None = None
+        self._known_hooks: Mapping[str, bool] = {}
+        self._called_hooks: list[str] = []
+        self._changes_before = 0
+        self._visible_states: list[object] = []
+
+    def make(self, step: _Step) -> None:
+        """Make the call, and raise ``Violation`` unless everything is as the model says."""
+        self._prepare(step)
+        operation = self._invoker.call_in_this_thread(step.scenario.call)
+        try:
+            self._state = self._tables.read()
+        except RowsUnavailable as error:
+            self._state = str(error)  # the report shows it in place of the state
+        if problem := self._find_problem(step, operation):
+            raise self._violation(step, problem, operation)
+        self._state = step.expected_state  # equal, but ``_prepare`` compares by identity
+
+    def _prepare(self, step: _Step) -> None:
+        scenario = step.scenario
+        if self._state is not scenario.before:
+            try:
+                self._tables.write(scenario.before)
+            except RowsUnavailable as error:
+                raise self._violation(step, TablesNotWritable(str(error)), operation=None) from None
+        self._failing_hook = step.failing_hook
+        self._known_hooks = self._model.hooks.get(scenario.call.function, {})
+        self._called_hooks = []
+        self._visible_states = []
+        if self._sqlite is not None:
+            self._changes_before = self._sqlite.total_changes
+            # This replaces the interceptor's callback, which is slower. A call that changes nothing needs none.
+            self._sqlite.set_trace_callback(None if scenario.after is scenario.before else self._note_visible_state)
+
+    def at_failpoint(self, failpoint: Failpoint) -> None:
+        self._note_visible_state()
+        if failpoint.kind is FailpointKind.HOOK and failpoint.text in self._known_hooks:
+            self._called_hooks.append(failpoint.text)
+            if failpoint.text == self._failing_hook:
+                raise Planted
+
+    def _note_visible_state(self, _statement: str = "") -> None:
+        """Record the state if the call has committed something: a crash at this point would leave it."""
+        connection = self._sqlite
+        if (
+            connection is not None
+            and not connection.in_transaction
+            and connection.total_changes != self._changes_before
+        ):
+            self._visible_states.append(self._tables.read())
+
+    def _find_problem(self, step: _Step, operation: Operation) -> Problem | None:
+        scenario = step.scenario
+        if not same_result(operation.result, step.expected_result):
+            return WrongResult(operation, (step.expected_result,))
+        if self._called_hooks != step.expected_hooks:
+            return WrongHooks(self._called_hooks, step.expected_hooks)
+        if self._state != step.expected_state:
+            return WrongState.between(self._state, step.expected_state)
+        if self._sqlite is not None and self._sqlite.in_transaction:
+            return TransactionLeftOpen()
+        for state in self._visible_states:
+            if state not in (scenario.after, scenario.before, *self._model.between(scenario.before, scenario.call)):
+                return PartialCommit(WrongState.between(state, scenario.after))
+        return None
+
+    def _violation(self, step: _Step, problem: Problem, operation: Operation | None) -> Violation:
+        """Return a violation with real calls that lead to the state, shrunk if the problem shows that way too."""
+        session = self._context.session
+        deadline = self._context.deadline
+        with on_failpoint(None):  # these calls are no steps
+            if step.failing_hook is None and (shrunk := shrink_scenario(session, deadline, step.scenario)):
+                return shrunk
+            trial = Trial(session, step.scenario if operation else None)
+        if operation:
+            if step.failing_hook is not None:
+                trial.remark(f"with an error raised in the hook {step.failing_hook}:")
+            trial.steps.append(operation)
+        violation = trial.violation(problem)
+        violation.state = compare_states(self._state, step.scenario.after)
+        return violation

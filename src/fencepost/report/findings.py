@@ -1,0 +1,101 @@
+"""Turns a ``Violation`` into the ``Result`` that the user sees. This runs in the process of the check."""
+
+import inspect
+from collections.abc import Sequence
+
+from fencepost.model.linearizability import final_states
+from fencepost.report.headlines import as_title, headline
+from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult, TaskOvertaken
+from fencepost.reproducer.writer import NO_CLIENT, ReproducerWriter
+from fencepost.results import Check, Citation, Finding, Result, Status, TimelineRow
+from fencepost.target.target import Target
+from fencepost.timeline import FaultEvent, Step
+from fencepost.violations import AcrossVersions, Clause, FirstOpens, Force, Layout, Listing, OpenOnly, Violation
+
+SHARED_HINT = "; SHARED = False says that a handle is for one task"
+
+
+def writer_for(target: Target) -> ReproducerWriter:
+    dialect = target.storage.dialect()
+    return ReproducerWriter(target.module, dialect, inferred=target.is_inferred, close_style=target.close_style)
+
+
+def headline_of(violation: Violation, target: Target) -> str:
+    """Return the one line that says what is wrong."""
+    line = headline(violation.problem, writer_for(target).describe, target.storage.dialect().address)
+    if any(map(_shares_handle_between_tasks, violation.steps)):
+        return line + SHARED_HINT
+    return line
+
+
+def _shares_handle_between_tasks(step: Step) -> bool:
+    if not isinstance(step, FaultEvent) or not step.rivals:
+        return False
+    return isinstance(step.fault, TaskOvertaken | TaskCancelled | TaskCancelledBeforeResult)
+
+
+def result_of_violation(violation: Violation, target: Target, check: Check, *, without_fault: bool = False) -> Result:
+    """Return the result of a check that has found this violation. It is a warning if it breaks only advice."""
+    clauses = (
+        violation.clauses or target.clauses_on(check.technique) or target.clauses_on(violation.topic or check.part)
+    )
+    is_only_advice = bool(clauses) and all(clause.force is Force.ADVICE for clause in clauses)
+    status = Status.WARNING if is_only_advice and not violation.is_mandatory else Status.FAILED
+    message = headline_of(violation, target)
+    lanes = writer_for(target).lanes(violation.steps)
+    finding = Finding(
+        title=as_title(message),
+        clauses=citations(clauses),
+        timeline=[TimelineRow(None if client == NO_CLIENT else client, text) for client, text in lanes],
+        state=list(violation.state),
+        files=dict(violation.files),
+        without_fault=without_fault,
+        variants=_variants_that_allow(violation, target),
+        followed_variant=check.variants[-1] if check.variants else "",
+    )
+    return Result(status, message, _reproducer(violation, target), finding)
+
+
+def citations(clauses: Sequence[Clause]) -> list[Citation]:
+    return [Citation(clause.sentence, clause.source) for clause in clauses]
+
+
+def _variants_that_allow(violation: Violation, target: Target) -> list[str]:
+    if violation.history is None:
+        return []
+    return [repr(variant) for variant in target.model.variants if final_states(variant, violation.history)]
+
+
+def _reproducer(violation: Violation, target: Target) -> list[str]:
+    writer = writer_for(target)
+    epilogue = _observation_lines(violation, target)
+    match violation.layout:
+        case None:
+            return writer.program(violation.steps, epilogue=epilogue, prints=True)
+        case AcrossVersions(versions):
+            return writer.program_for_versions(versions, violation.steps, epilogue=epilogue, prints=True)
+        case OpenOnly(clients):
+            return writer.program([], clients=clients)
+        case FirstOpens(first, second):
+            return writer.program_for_first_opens(first, second)
+        case Listing(lines):
+            return list(lines)
+
+
+def _observation_lines(violation: Violation, target: Target) -> list[str]:
+    """Return the call of ``observe`` that shows the wrong state, if the check file has a function to paste."""
+    observe = getattr(target.module, "observe", None)
+    if not violation.observation or not inspect.isfunction(observe) or observe.__name__ != "observe":
+        return []
+    call = f"observe({target.storage.dialect().address!r})"
+    if target.is_coroutine("observe"):
+        call = f"asyncio.run({call})"
+    return [f"{call}  # {violation.observation}"]
+
+
+def reproducer_so_far(steps: Sequence[Step], layout: Layout | None, target: Target) -> list[str]:
+    """Return a reproducer for steps that end in a call that hangs."""
+    writer = writer_for(target)
+    if isinstance(layout, AcrossVersions):
+        return writer.program_for_versions(layout.versions, steps)
+    return writer.program(steps)

@@ -1,0 +1,195 @@
+"""The checks of a target whose functions Fencepost calls: a check file, or the solution of an exercise."""
+
+import gc
+import importlib
+import math
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import SHORT, Exploration
+from fencepost.engine.inferred import InferredModel
+from fencepost.errors import ConfigError
+from fencepost.exercises.exercise import Exercise
+from fencepost.notices import post_internal_error
+from fencepost.registry import checks_in_order, techniques_for
+from fencepost.report import endings
+from fencepost.results import Check, Result, Status, Variants
+from fencepost.runner.check_job import CheckJob
+from fencepost.runner.child import Hang
+from fencepost.runner.protocol import Ready, TechniqueInfo
+from fencepost.runner.suite import reporting_failed
+from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
+from fencepost.runner.variants import WHOLE_REPLAY, best_variant
+from fencepost.settings import RunSettings
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile
+from fencepost.techniques.replay import Replay, repeat_baseline
+
+SOFT_LIMIT_SHARE = 0.55  # the rest of the time is needed to tell a slow call from one that hangs
+STATES_PER_VARIANT = 100  # a replay of so many states is enough to tell the variants of a model apart ...
+MIN_VARIANT_EFFORT = 0.25  # ... but it covers at least this share of them
+MAX_HINTS = 5  # each one takes a replay
+
+CheckFunction = Callable[[CheckContext], None]
+
+
+class CallSuite:
+    """Implements ``Suite``. ``path`` is the file as the user has named it."""
+
+    def __init__(self, path: str, target: Target, supervisor: Supervisor, settings: RunSettings) -> None:
+        self._target = target
+        self._supervisor = supervisor
+        self._settings = settings
+        self._techniques = {technique.name: technique for technique in techniques_for(target)}
+        self._explorations: dict[Variants, Exploration] = {(): Exploration(target)}
+        self._replays: dict[Variants, Result] = {}
+        self._may_reuse_handles = True
+        self._require_working_file(path)
+
+    def describe(self) -> Ready:
+        techniques = self._techniques.values()
+        infos = {
+            technique.name: TechniqueInfo(technique.summary, technique.profile.runs_in_chaos)
+            for technique in techniques
+        }
+        return Ready(checks_in_order(techniques, self._target), extra_checks=[], techniques=infos)
+
+    def run(self, check: Check) -> Result:
+        technique = self._techniques[check.technique]
+        result = self._run(technique.run, technique.profile, check)
+        if self._may_follow_a_variant(result) and not technique.profile.checks_the_model:
+            followed, _ = best_variant(self._replay)
+            if followed:  # ``replay`` reports the difference; this check should look for other bugs
+                check = replace(check, variants=followed)
+                result = self._run(technique.run, technique.profile, check)
+        if result.finding and check.part != WHOLE_REPLAY:
+            candidates = result.finding.variants[:MAX_HINTS]
+            hints = [name for name in candidates if not self._replay((*check.variants, name)).failed]
+            result = replace(result, finding=replace(result.finding, hints=hints))
+        return result
+
+    # Before the first check
+
+    def _require_working_file(self, path: str) -> None:
+        """Raise ``ConfigError`` for a mistake that every check would run into, so that it is reported once."""
+        imported = self._run(CheckContext.import_code, Profile(needs_exploration=False), Check("import", ""))
+        if not imported.status.found_nothing:
+            raise ConfigError(f"{path} cannot be imported: {imported.message}")
+
+        if self._target.traits.may_have_mistakes:
+            opened = self._run(_open_and_close, Profile(), Check("open", ""))
+            if opened.status is Status.ERROR:
+                raise ConfigError(opened.message, opened.reproducer)
+
+        if isinstance(self._target.model, InferredModel):
+            self._target.model.require_useful_calls()
+            repeated = self._run(repeat_baseline, Profile(), Check("repeat", ""))
+            if repeated.status is Status.FAILED:
+                raise ConfigError(f"{endings.NOT_REPEATABLE}: {repeated.message}", repeated.reproducer)
+            if repeated.status is Status.ERROR:
+                raise ConfigError(repeated.message, repeated.reproducer)
+
+    # Variants of the model
+
+    def _may_follow_a_variant(self, result: Result) -> bool:
+        """Return whether a result could be due to the wrong variant of the model. Finding out takes many replays."""
+        if not self._target.model.variants:
+            return False
+        if result.finding:
+            return bool(result.finding.variants) or result.finding.without_fault
+        return result.status is Status.ERROR
+
+    def _replay(self, variants: Variants) -> Result:
+        """Return the result of a replay against a variant of the model."""
+        if variants not in self._replays:
+            state_count = sum(len(space.states) for space in self._explorations[()].spaces)
+            effort = max(MIN_VARIANT_EFFORT, STATES_PER_VARIANT / state_count)
+            replay = self._techniques[Replay.name]
+            check = Check(replay.name, WHOLE_REPLAY, effort=effort, variants=variants)
+            self._replays[variants] = self._run(replay.run, replay.profile, check)
+        return self._replays[variants]
+
+    def _exploration(self, variants: Variants) -> Exploration:
+        if variants not in self._explorations:
+            parent = self._exploration(variants[:-1]).target
+            model = next(model for model in parent.model.variants if repr(model) == variants[-1])
+            self._explorations[variants] = Exploration(replace(parent, model=model))
+        return self._explorations[variants]
+
+    # One check
+
+    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> Result:
+        exploration = self._exploration(check.variants)
+        if isinstance(self._target.model, InferredModel):
+            self._target.model.baseline.restart_if_dead()
+        try:
+            _prepare_for_fork(exploration, profile, check)
+        except ConfigError as error:
+            return Result.from_config_error(error)
+        except Exception as error:  # noqa: BLE001 - the user's model can raise anything
+            post_internal_error(error, f"while exploring {self._target.name}")
+            return endings.exploration_failed(error, self._target)
+
+        started = time.monotonic()
+        ending = self._supervise(function, profile, check, exploration)
+        if isinstance(ending, Hang) and ending.activity.on_reused_handle:
+            self._may_reuse_handles = False  # reuse may have caused the hang, so only new handles count
+            started = time.monotonic()
+            ending = self._supervise(function, profile, check, exploration)
+        result = replace(self._result_of(ending, check), seconds=time.monotonic() - started)
+        if profile.injects_faults and exploration.is_writer(check.part):
+            return replace(result, writer=check.part)
+        return result
+
+    def _supervise(
+        self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
+    ) -> Result | Hang | Exit | Killed:
+        def run_on_solution(context: CheckContext) -> None:
+            if check.solution and isinstance(context.target, Exercise):
+                context.target.solution = Path(check.solution)  # in the child only
+            function(context)
+
+        job = CheckJob(
+            function=run_on_solution,
+            profile=profile,
+            check=check,
+            exploration=exploration,
+            settings=self._settings,
+            may_reuse_handles=self._may_reuse_handles,
+        )
+        hard_s = check.limit_s * max(1, check.effort)
+        soft_s = math.inf if self._target.traits.must_finish_checks else hard_s * SOFT_LIMIT_SHARE
+        try:
+            return self._supervisor.run(job, Limits(soft_s=soft_s, hard_s=hard_s, call_s=check.patience_s))
+        except Exception as error:  # noqa: BLE001 - it must not end the runner, nor count as a pass
+            return reporting_failed(error, check, self._target.name)
+
+    def _result_of(self, ending: Result | Hang | Exit | Killed, check: Check) -> Result:
+        match ending:
+            case Result():
+                return ending
+            case Hang(activity, reproducer, stats):
+                result = endings.fatal_call(endings.hang_message(activity.call, check), self._target, check)
+                return replace(result, reproducer=reproducer, stats=stats)
+            case Exit():
+                return endings.fatal_call(endings.exit_message(), self._target, check)
+            case Killed(seconds):
+                return endings.killed_at_limit(seconds)
+
+
+def _open_and_close(context: CheckContext) -> None:
+    with context.session:
+        pass
+
+
+def _prepare_for_fork(exploration: Exploration, profile: Profile, check: Check) -> None:
+    """Do the slow preparations in this process, so that every child inherits them."""
+    if not profile.needs_exploration:
+        return
+    _ = exploration.short_scenarios if check.part == SHORT else exploration.scenarios  # both are cached
+    for module in profile.slow_imports:
+        importlib.import_module(module)
+    gc.freeze()  # a collection in the child would touch, and so copy, every page of states

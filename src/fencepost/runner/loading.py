@@ -1,0 +1,62 @@
+"""Finds out what kind of file the user has named, and loads it."""
+
+import contextlib
+from collections.abc import Iterator
+from pathlib import Path
+
+from fencepost.engine.inferred import with_inferred_model
+from fencepost.errors import ConfigError
+from fencepost.exercises.exercise import exercise_solved_by, load_exercise
+from fencepost.settings import database_from_environment
+from fencepost.target.environment import Environment, prepared_environment
+from fencepost.target.loader import import_check_file, load_target
+from fencepost.target.options import WORKER_OPTIONS, warn_of_ignored_options
+from fencepost.target.source import Source
+from fencepost.target.target import Target
+from fencepost.workers.target import WorkerTarget
+
+CALL_NAMES = {"open", "MODEL"}
+"""A file that defines one of these has functions for Fencepost to call."""
+WORKER_NAMES = {"WORKER", "worker"}
+"""Otherwise, a file that defines one of these starts a whole worker."""
+
+
+def read_source(path: Path, exercise: str = "") -> Source:
+    """Parse a file, and raise ``ConfigError`` unless it can be checked. ``exercise`` says that it solves that one."""
+    source = Source(path.resolve())
+    if not (exercise or exercise_solved_by(source) or source.names & (CALL_NAMES | WORKER_NAMES)):
+        raise ConfigError(f"{source.path} defines no open(path), which returns what its other functions work with")
+    return source
+
+
+def load(source: Source, environment: Environment, exercise: str = "") -> Target | WorkerTarget:
+    """Return the target in a file that ``read_source`` has accepted."""
+    exercise = exercise or exercise_solved_by(source)
+    if exercise:
+        return load_exercise(exercise, source.path, environment)
+    if not source.names & CALL_NAMES:
+        return _load_worker(source, environment)
+    target = load_target(source, environment)
+    if target.is_inferred:
+        return with_inferred_model(target, environment.resources)
+    return target
+
+
+def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
+    home = environment.import_directory
+    environment.resources.callback(environment.storage.remove, home)
+    with contextlib.chdir(home):  # a worker may keep its files in its working directory
+        module = import_check_file(source, source.path.stem)  # a worker finds its jobs under this name
+    warn_of_ignored_options(source, WORKER_OPTIONS)
+    return WorkerTarget(module, home, environment.storage, environment.resources)
+
+
+@contextlib.contextmanager
+def loaded_target(path: Path) -> Iterator[Target]:
+    """Load a file into this process, for a command that calls its functions itself. The guard must be installed."""
+    source = read_source(path)
+    with prepared_environment(source, database_from_environment()) as environment:
+        target = load(source, environment)
+        if isinstance(target, WorkerTarget):
+            raise ConfigError(f"{path} starts a worker: only `fencepost gate` and `fencepost chaos` are for these")
+        yield target

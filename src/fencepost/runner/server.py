@@ -1,0 +1,138 @@
+"""The runner process: it loads one file, and forks for each check that its client asks for.
+
+``protocol`` describes the conversation. Because it forks, this process must have no thread and no open database.
+"""
+
+import contextlib
+import ctypes
+import fcntl
+import os
+import select
+import signal
+import warnings
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import TextIO
+
+from fencepost import guard, notices
+from fencepost.engine.fork import STDERR, STDOUT
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerURL
+from fencepost.guard.policy import Policy
+from fencepost.report.endings import describe_error
+from fencepost.results import Check
+from fencepost.runner.call_suite import CallSuite
+from fencepost.runner.loading import load, read_source
+from fencepost.runner.protocol import Refusal, decode, encode, expect
+from fencepost.runner.suite import Suite
+from fencepost.runner.supervisor import Supervisor
+from fencepost.runner.worker_suite import WorkerSuite
+from fencepost.settings import RunSettings
+from fencepost.target.environment import prepared_environment
+from fencepost.text import add_secret, one_line, printable_lines
+from fencepost.workers.target import WorkerTarget
+
+STDIN = 0
+PR_SET_CHILD_SUBREAPER = 36
+"""The option of prctl(2) that makes orphaned descendants our children, so that we can find and kill them."""
+
+
+class ClientGone(BaseException):
+    """The client has closed the connection, so whatever is running must end and clean up."""
+
+
+def serve(path: str) -> None:
+    """Serve the client on stdin and stdout until it closes the connection."""
+    requests = os.fdopen(os.dup(STDIN), "rb", buffering=0)
+    replies = os.fdopen(os.dup(STDOUT), "w", buffering=1)
+    _prepare_process()
+    cleanup = contextlib.ExitStack()
+    try:
+        try:
+            _raise_when_closed(requests.fileno())
+            _converse(path, requests, replies, cleanup)
+        finally:
+            signal.signal(signal.SIGIO, signal.SIG_IGN)  # nothing may interrupt the cleanup
+    except (ClientGone, BrokenPipeError):
+        pass
+    except ConfigError as error:
+        _refuse(replies, str(error), error.program)
+    except Exception as error:  # noqa: BLE001 - it must not look like a mistake in the user's file
+        notices.post_internal_error(error, f"in the runner of {path}")
+        _refuse(replies, f"internal error: {describe_error(error)}")
+    finally:
+        _clean_up(cleanup)
+
+
+def _prepare_process() -> None:
+    # The code under test must neither read our requests nor print into our replies.
+    os.dup2(os.open(os.devnull, os.O_RDONLY), STDIN)
+    os.dup2(STDERR, STDOUT)
+    # The import of a library may start a thread, and Python would then warn of every fork.
+    warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the client gets Ctrl-C too, and then closes the connection
+    guard.install_permanently(Policy.from_environment())
+
+
+def _raise_when_closed(descriptor: int) -> None:
+    """Raise ``ClientGone`` as soon as the other end of this pipe is closed, even during a long import."""
+    hangup = select.poll()
+    hangup.register(descriptor, select.POLLHUP)
+
+    def raise_if_closed(*_: object) -> None:
+        if hangup.poll(0):  # the signal also comes for data
+            signal.signal(signal.SIGIO, signal.SIG_IGN)
+            raise ClientGone
+
+    # With O_ASYNC, the kernel sends SIGIO to the owner of the descriptor whenever its state changes.
+    signal.signal(signal.SIGIO, raise_if_closed)
+    fcntl.fcntl(descriptor, fcntl.F_SETOWN, os.getpid())
+    fcntl.fcntl(descriptor, fcntl.F_SETFL, fcntl.fcntl(descriptor, fcntl.F_GETFL) | os.O_ASYNC)
+    raise_if_closed()
+
+
+def _converse(path: str, requests: Iterator[bytes], replies: TextIO, cleanup: contextlib.ExitStack) -> None:
+    first_line = next(requests, None)
+    if first_line is None:
+        return
+    settings = expect(RunSettings, decode(first_line))
+    _apply(settings)
+    suite = _load_suite(path, settings, cleanup)
+    replies.write(encode(suite.describe()))
+    for line in requests:
+        result = suite.run(expect(Check, decode(line)))
+        replies.write(encode(result.printable()))
+
+
+def _apply(settings: RunSettings) -> None:
+    if settings.hypothesis_directory:  # Hypothesis reads this variable, and may never be imported
+        os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = settings.hypothesis_directory
+    for text in (settings.database, settings.examples):
+        with contextlib.suppress(ConfigError):  # it is empty or a directory; a bad URL is refused where it is used
+            add_secret(ServerURL.parse(text).password)
+
+
+def _load_suite(path: str, settings: RunSettings, cleanup: contextlib.ExitStack) -> Suite:
+    source = read_source(Path(path), settings.exercise)
+    environment = cleanup.enter_context(prepared_environment(source, settings.database))
+    supervisor = Supervisor(environment)
+    cleanup.callback(supervisor.kill_orphans)
+    target = load(source, environment, settings.exercise)
+    if isinstance(target, WorkerTarget):
+        return WorkerSuite(target, supervisor)
+    return CallSuite(path, target, supervisor, settings)
+
+
+def _refuse(replies: TextIO, message: str, reproducer: Iterable[str] = ()) -> None:
+    with contextlib.suppress(BrokenPipeError):
+        replies.write(encode(Refusal(one_line(message), printable_lines(reproducer))))
+
+
+def _clean_up(cleanup: contextlib.ExitStack) -> None:
+    try:
+        cleanup.close()
+    except Exception as error:  # noqa: BLE001 - a server may have gone, for example
+        notices.post_internal_error(error, "while cleaning up")
+    with contextlib.suppress(KeyError, OSError):  # the client removes the file too, unless it has been killed
+        os.unlink(os.environ[notices.VARIABLE])

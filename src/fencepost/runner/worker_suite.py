@@ -1,0 +1,126 @@
+"""The checks of a whole worker. They run real processes, so they share nothing with the techniques that make calls."""
+
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from fencepost.errors import ConfigError, Unsupported
+from fencepost.notices import post_internal_error
+from fencepost.report import endings
+from fencepost.report.findings import citations
+from fencepost.results import Check, Finding, Result, Status
+from fencepost.runner.child import Hang, Job, Workspace
+from fencepost.runner.protocol import Ready, TechniqueInfo
+from fencepost.runner.suite import reporting_failed
+from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
+from fencepost.stats import Stat, Stats
+from fencepost.workers import messages
+from fencepost.workers.baseline import Baseline, observe_baseline
+from fencepost.workers.events import TOGETHER, Event
+from fencepost.workers.findings import Severity, WorkerFinding
+from fencepost.workers.target import WorkerTarget
+from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_together
+
+OutcomeT = TypeVar("OutcomeT")
+
+MIN_EFFORT = 2  # for the time limit: real workers take seconds to start
+
+WORKERS_DISTURBED = Stat("workers disturbed")
+CONCURRENT_JOBS_DONE = Stat("jobs done by several workers")
+
+
+@dataclass(frozen=True)
+class _WorkerJob(Job[OutcomeT | Result]):
+    """Calls a function with the scratch directory. An exception becomes a ``Result``."""
+
+    function: Callable[[Path], OutcomeT]
+    check: Check
+    target_name: str
+
+    def run(self, workspace: Workspace) -> OutcomeT | Result:
+        try:
+            return self.function(workspace.scratch)
+        except Unsupported as error:
+            return Result(Status.SKIPPED, str(error))
+        except ConfigError as error:
+            return Result.from_config_error(error)
+        except Exception as error:  # noqa: BLE001 - the code under test runs elsewhere, so this is our own bug
+            post_internal_error(error, f"in {self.check.name} of {self.target_name}, seed {self.check.seed}")
+            return Result(Status.ERROR, endings.describe_error(error))
+
+
+class WorkerSuite:
+    """Implements ``Suite``. Its constructor lets the worker run once without faults, to find its failpoints."""
+
+    def __init__(self, target: WorkerTarget, supervisor: Supervisor) -> None:
+        self._target = target
+        self._supervisor = supervisor
+        self._baseline = self._observe_baseline()
+
+    def describe(self) -> Ready:
+        parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: ["1"]}
+        ranks = {}
+        for technique, names in parts.items():
+            for turn, part in enumerate(names):
+                # The techniques take turns. Stopping comes first, since every deployment does it.
+                ranks[Check(technique, part)] = (turn, technique != Event.STOPPED)
+        summaries = {event.value: messages.SUMMARIES[event] for event in Event} | {TOGETHER: ""}
+        return Ready(
+            checks=sorted(ranks, key=ranks.__getitem__),
+            extra_checks=[Check(event.value, part) for event in Event for part in self._baseline.all_parts()],
+            techniques={name: TechniqueInfo(summary, in_chaos=True) for name, summary in summaries.items()},
+        )
+
+    def run(self, check: Check) -> Result:
+        started = time.monotonic()
+        function = self._check_together if check.technique == TOGETHER else partial(self._check_event, check)
+        result = self._supervise(function, check)
+        return replace(result, seconds=time.monotonic() - started)
+
+    def _observe_baseline(self) -> Baseline:
+        check = Check("undisturbed", "")
+        first = self._supervise(partial(observe_baseline, self._target), check)
+        if isinstance(first, Baseline):
+            return first
+        # Perhaps the import works only on a new storage, because it creates its tables unconditionally.
+        second = self._supervise(partial(observe_baseline, self._target, import_sets_up=True), check)
+        if isinstance(second, Baseline):
+            return second
+        raise ConfigError(first.message)
+
+    def _check_event(self, check: Check, scratch: Path) -> Result:
+        finding = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
+        result = _result_of(finding) if finding else Result(Status.PASSED)
+        return replace(result, stats=Stats({WORKERS_DISTURBED: 1}))
+
+    def _check_together(self, scratch: Path) -> Result:
+        if finding := check_together(self._target, self._baseline, scratch):
+            return _result_of(finding)
+        return Result(Status.PASSED, stats=Stats({CONCURRENT_JOBS_DONE: len(CONCURRENT_JOBS)}))
+
+    def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
+        # A part of a worker's run shows nothing, so there is no soft limit.
+        limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_EFFORT, check.effort), call_s=math.inf)
+        try:
+            ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
+        except Exception as error:  # noqa: BLE001 - it must not end the runner, nor count as a pass
+            return reporting_failed(error, check, self._target.name)
+        if isinstance(ending, Killed):
+            return endings.killed_at_limit(ending.seconds)
+        if isinstance(ending, Exit | Hang):
+            return endings.fatal_call(endings.exit_message(), None, check)
+        return ending
+
+
+def _result_of(finding: WorkerFinding) -> Result:
+    is_warning = finding.severity is Severity.LEFTOVER
+    details = Finding(
+        severity=int(finding.severity),
+        clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
+        script=finding.script,
+    )
+    return Result(Status.WARNING if is_warning else Status.FAILED, finding.headline, finding.story, details)

@@ -1,0 +1,85 @@
+"""The kinds of storage, and how a check file chooses one. To add a storage, add its entry to ``STORAGE_TYPES``."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.drivers.instruments import Instruments
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerKind, ServerURL, parse_option
+from fencepost.storage.base import Storage
+from fencepost.storage.files import FileStorage
+from fencepost.storage.resources import Resources
+
+# ruff: noqa: PLC0415 - a server's storage is imported only if it is used: its driver may be missing, and is slow to load
+
+
+@dataclass(frozen=True, kw_only=True)
+class StorageType:
+    """One kind of storage."""
+
+    prefixes: tuple[str, ...]
+    """``STORAGE = "..."`` chooses it if the value starts with one of these."""
+    create: Callable[[Instruments, Resources, str], Storage[Any]]
+    """Constructs it. The last argument is the URL given by ``--database``, or empty."""
+    packages: frozenset[str] = frozenset()
+    """Without ``STORAGE``, importing one of these packages chooses it."""
+    words: frozenset[str] = frozenset()
+    """So does a name with one of these words: ``taskiq_redis`` and ``RedisHuey``, but not ``redistribute``."""
+
+
+def _create_files(instruments: Instruments, resources: Resources, _database: str) -> Storage[Any]:
+    return FileStorage(instruments, resources)
+
+
+def _create_redis(instruments: Instruments, resources: Resources, database: str) -> Storage[Any]:
+    from fencepost.storage.redis import Redis
+
+    return Redis(instruments, resources, _given_server(database, ServerKind.REDIS))
+
+
+def _create_postgres(instruments: Instruments, resources: Resources, database: str) -> Storage[Any]:
+    try:
+        from fencepost.storage.postgres import Postgres
+    except ImportError as error:
+        raise ConfigError(f"PostgreSQL needs the extra: pip install 'fencepost[postgres]' ({error})") from None
+    return Postgres(instruments, resources, _given_server(database, ServerKind.POSTGRES))
+
+
+def _given_server(database: str, kind: ServerKind) -> ServerURL | None:
+    """Return the server that ``--database`` names, if it is of this kind."""
+    if not database:
+        return None
+    url = parse_option("--database", database, ServerKind.POSTGRES, ServerKind.REDIS)
+    return url if url.kind is kind else None
+
+
+FILES = StorageType(
+    prefixes=("files", "sqlite"),
+    create=_create_files,
+    packages=frozenset({"aiosqlite", "apsw", "sqlite3"}),
+)
+REDIS = StorageType(
+    prefixes=("redis", "valkey"),
+    create=_create_redis,
+    packages=frozenset({"rq"}),
+    words=frozenset({"aioredis", "aredis", "coredis", "redis", "rediscluster", "redisvl", "valkey"}),
+)
+POSTGRES = StorageType(
+    prefixes=("postgres",),
+    create=_create_postgres,
+    packages=frozenset(
+        {"aiopg", "asyncpg", "pg8000", "pgqueuer", "procrastinate", "psycopg", "psycopg2", "psycopg_pool"}
+    ),
+)
+
+STORAGE_TYPES = (REDIS, POSTGRES, FILES)
+"""If the imports of a check file match several of these, the first one is used."""
+
+
+def storage_named(name: str, location: str) -> StorageType:
+    """Return the type that ``STORAGE = name`` chooses. ``location`` is the place of that line, for the error."""
+    for storage_type in STORAGE_TYPES:
+        if name.lower().startswith(storage_type.prefixes):
+            return storage_type
+    raise ConfigError(f"{location}: STORAGE must be 'files', 'postgresql' or 'redis', not {name!r}")

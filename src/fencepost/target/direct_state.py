@@ -1,0 +1,29 @@
+"""Access to the state of a target that bypasses the code under test."""
+
+from typing import Protocol
+
+
+class StateReader(Protocol):
+    """An open connection that reads the state again and again."""
+
+    def read(self) -> object:
+        """Return the committed state, in the form that the model has."""
+
+    def close(self) -> None: ...
+
+
+class DirectState(Protocol):
+    """Maps the states of a model to stored rows, and back.
+
+    This saves most of the time of a trial: the engine writes the state in which a scenario starts instead of making the
+    calls that lead there, and reads the state while handles stay open. An implementation must guarantee that the rows
+    are the entire state, that reading changes nothing, and that neither is announced as a failpoint.
+    """
+
+    def write(self, address: str, state: object) -> bool:
+        """Replace the stored state. Return False if the schema of the code under test refuses the rows."""
+
+    def open_reader(self, address: str) -> StateReader: ...
+
+    def partial_schema(self, address: str) -> tuple[str, ...]:
+        """Return the tables that exist if some do and some do not; otherwise nothing."""

@@ -1,0 +1,93 @@
+"""One trial in which the task of a call is cancelled. ``cancel`` and ``with_cancellation`` choose the moments."""
+
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import TypeVar
+
+from fencepost.engine.context import CheckContext
+from fencepost.engine.tasks import TaskPlan, uses_anyio
+from fencepost.engine.trial import Trial
+from fencepost.model.base import Call, Raised
+from fencepost.model.explore import Scenario
+from fencepost.model.history import INDETERMINATE
+from fencepost.problems import ResourceLeaked
+from fencepost.program.network import cancelled_unanswered
+from fencepost.program.tasks import cancelled
+from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
+from fencepost.stats import Stat
+from fencepost.timeline import Fault, FaultEvent, Leak
+from fencepost.violations import Violation
+
+ResultT = TypeVar("ResultT")
+
+CLEANUP_PATIENCE_S = 0.5
+
+CANCELLATIONS = Stat("tasks cancelled")
+SWALLOWED = Stat("swallowed the cancellation")
+
+
+def retry_with_patience(attempt: Callable[[float], ResultT]) -> ResultT:
+    """Call ``attempt(patience_s)`` without any patience, which is fast. If that fails, only a patient attempt counts.
+
+    Some libraries clean up a little after the cancellation, which is no bug.
+    """
+    with contextlib.suppress(Violation):
+        return attempt(0)
+    return attempt(CLEANUP_PATIENCE_S)
+
+
+class Canceller:
+    """Runs the trials. Leaks and swallowed cancellations are looked for only if cancellation ``is_main_subject``."""
+
+    def __init__(self, context: CheckContext, *, is_main_subject: bool) -> None:
+        self._context = context
+        self._session = context.session
+        self._is_main_subject = is_main_subject
+
+    def cancel(
+        self,
+        scenario: Scenario,
+        moments: tuple[int, ...],
+        *,
+        rivals: Sequence[Call] = (),
+        delays_response: bool = False,
+    ) -> int:
+        """Cancel the call at these moments, and check what follows. Return how many moments the call has had."""
+        fault: Fault
+        if delays_response:
+            plan = TaskPlan(tool=cancelled_unanswered, moments=moments, rivals=rivals)
+            fault = TaskCancelledBeforeResult(moments)
+        else:
+            plan = TaskPlan(tool=cancelled, moments=moments, rivals=rivals, cancels_by_anyio=uses_anyio())
+            fault = TaskCancelled(moments, anyio_scope=uses_anyio())
+        return retry_with_patience(partial(self._attempt, scenario, plan, fault))
+
+    def _attempt(self, scenario: Scenario, plan: TaskPlan, fault: Fault, patience_s: float) -> int:
+        session = self._session
+        trial = Trial(session, scenario)
+        session.clients.open_two()
+        session.clients.loops.leaks = set() if self._is_main_subject else None
+        outcome = session.tasks.run(scenario.call, replace(plan, patience_s=patience_s), fault)
+
+        if outcome.moment_count >= plan.moments[-1]:
+            operation = outcome.operation
+            if isinstance(operation.result, Raised):  # the cancellation may have caused the error
+                operation = replace(operation, result=INDETERMINATE)
+            was_swallowed = self._is_main_subject and operation.result is not INDETERMINATE
+            self._context.stats[SWALLOWED] += 1 if was_swallowed else 0
+            trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
+            trial.check_recovery(clients=[1, 0])
+        _check_for_leaks(trial)
+        return outcome.moment_count
+
+
+def _check_for_leaks(trial: Trial) -> None:
+    leaks = trial.session.clients.loops.leaks or set()
+    for leak in Leak:
+        if leak in leaks:
+            trial.steps.append(leak)
+            violation = trial.violation(ResourceLeaked(leak))
+            violation.history = None  # no variant of the model would allow a leak
+            raise violation

@@ -1,0 +1,182 @@
+"""Handles that live in Python processes of their own, each with one version of the code under test.
+
+Such a process runs ``main``, and imports the check file anew.
+"""
+
+import contextlib
+import enum
+import os
+import pickle
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from multiprocessing.connection import Connection
+from pathlib import Path
+from typing import Any, NoReturn, Self
+
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.calling import Tickets
+from fencepost.engine.fork import Fork
+from fencepost.engine.handles import LocalHandles
+from fencepost.engine.loops import EventLoops
+from fencepost.errors import ConfigError
+from fencepost.guard import install_permanently
+from fencepost.guard.addresses import ServerURL
+from fencepost.guard.policy import Policy
+from fencepost.guard.rules import guard
+from fencepost.model.base import Call, Ticket
+from fencepost.program.versions import package_environment
+from fencepost.storage.base import ServerStorage
+from fencepost.target.environment import prepared_environment
+from fencepost.target.loader import load_target
+from fencepost.target.source import Source
+from fencepost.target.target import Target
+
+
+class Command(enum.Enum):
+    OPEN = enum.auto()
+    CLOSE = enum.auto()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    action: Command | Call
+    address: str
+    time: float
+    tickets: dict[Ticket, Any] = field(default_factory=dict)
+    """Still pickled, because the parent may not have the classes of this version."""
+
+
+@dataclass(frozen=True)
+class Response:
+    result: object = None
+    new_tickets: dict[Ticket, bytes] = field(default_factory=dict)
+
+
+class VersionHandles:
+    """Implements ``engine.handles.Handles`` with one process for each client. Use it as a context manager."""
+
+    def __init__(self, target: Target, directory: Path, versions: Sequence[str], database: str) -> None:
+        self.are_reused = False
+        self._target = target
+        self._directory = directory
+        self._open_clients: list[int] = []
+        self._processes = [Fork(partial(_execute, Path(target.module.__file__ or ""), version)) for version in versions]
+        for process in self._processes:
+            process.pipe.send(database)  # not on the command line, since the URL may hold a password
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for process in self._processes:
+            process.kill()
+
+    @property
+    def open_clients(self) -> Sequence[int]:
+        return list(self._open_clients)
+
+    def get(self, client: int) -> object:
+        """Open the handle of a client. It stays in its process, so this returns None."""
+        return self._request(client, Command.OPEN, {}).result
+
+    def call(self, call: Call, client: int, tickets: Tickets) -> object:
+        response = self._request(client, call, tickets)
+        tickets.update(response.new_tickets)
+        return response.result
+
+    def close(self, client: int) -> None:
+        try:
+            self._request(client, Command.CLOSE, {})
+        finally:
+            self._open_clients.remove(client)
+
+    def abandon(self) -> None:
+        self._open_clients.clear()
+
+    def _request(self, client: int, action: Command | Call, tickets: Tickets) -> Response:
+        if client not in self._open_clients:
+            self._open_clients.append(client)
+        process = self._processes[client]
+        address = self._target.storage.address(self._directory)
+        now = self._target.instruments.clock.now()
+        with contextlib.suppress(ConnectionError):  # it has exited, and ``receive`` finds out why
+            process.pipe.send(Request(action=action, address=address, time=now, tickets=tickets))
+        response: Response | None = process.receive()
+        if response is None:
+            raise ConfigError(f"the process with version {client + 1} has ended")
+        return response
+
+
+def _execute(check_file: Path, version: str, pipe: Connection) -> NoReturn:
+    """Replace this fork by a new Python, which finds the packages of the version first."""
+    os.set_inheritable(pipe.fileno(), True)  # noqa: FBT003 - it takes no keywords
+    directory = str(check_file.parent / version) if version else ""
+    # Not ``-m``: the classes of the messages must be pickled under the name of this module, not of ``__main__``.
+    program = f"from {__name__} import main; main()"
+    command = [sys.executable, "-P", "-c", program, str(check_file), str(pipe.fileno())]
+    os.execve(sys.executable, command, os.environ | package_environment(directory))  # noqa: S606 - our own module
+
+
+def main() -> None:
+    """Serve requests on the descriptor that the command line names, until this process is killed."""
+    _, check_file, descriptor = sys.argv
+    with Connection(int(descriptor)) as pipe, contextlib.suppress(BrokenPipeError):
+        try:
+            _serve(Path(check_file), pipe)
+        except Exception as error:  # noqa: BLE001 - the parent raises it
+            pipe.send(ConfigError(f"{type(error).__name__}: {error}"))
+
+
+def _serve(check_file: Path, pipe: Connection) -> None:
+    install_permanently(Policy.from_environment())
+    source = Source(check_file)
+    with prepared_environment(source, database=pipe.recv()) as environment:
+        target = load_target(source, environment)
+        environment.resources.close()  # the storage of the import; once killed, this process could not clean up
+        with target.instruments.watching(0, sql_follows_clock=True), target.instruments.clock.frozen():
+            server = _Server(target)
+            while True:
+                pipe.send(server.respond(pipe.recv()))
+
+
+class _Server:
+    """Carries out requests on one handle."""
+
+    def __init__(self, target: Target) -> None:
+        self._target = target
+        self._address = ""
+        self._tickets: Tickets = {}
+        activity = ActivityMonitor()  # the supervisor cannot see into this process
+        self._loops = EventLoops(target.instruments.clock, activity, has_sessions=lambda: False)
+        self._handles = LocalHandles(target, lambda: self._address, self._loops, activity)
+
+    def respond(self, request: Request) -> Response:
+        storage = self._target.storage
+        self._address = request.address
+        if isinstance(storage, ServerStorage):
+            guard.use(ServerURL.parse(request.address), owns_server=storage.is_ours)
+        self._target.instruments.clock.move_to(request.time)
+
+        if request.action is Command.OPEN:
+            self._handles.get(0)
+            return Response()
+        if request.action is Command.CLOSE:
+            self._close()
+            return Response()
+        return self._call(request.action, request.tickets)
+
+    def _call(self, call: Call, pickled_tickets: dict[Ticket, bytes]) -> Response:
+        for argument in call.arguments:
+            if isinstance(argument, Ticket) and argument not in self._tickets:  # the other version has returned it
+                self._tickets[argument] = pickle.loads(pickled_tickets[argument])  # noqa: S301 - our own process
+        result = self._handles.call(call, 0, self._tickets)
+        new_tickets = [ticket for ticket in self._tickets if ticket not in pickled_tickets]
+        return Response(result, {ticket: pickle.dumps(self._tickets[ticket]) for ticket in new_tickets})
+
+    def _close(self) -> None:
+        for client in self._handles.open_clients:
+            self._handles.close(client)
+        self._loops.close_for_this_thread()
+        self._tickets = {}

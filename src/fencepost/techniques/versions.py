@@ -1,0 +1,49 @@
+"""Lets two versions of a library share one storage, as during a deployment. Each must read the other's data."""
+
+from collections.abc import Sequence
+
+from fencepost.engine.context import CheckContext
+from fencepost.engine.session import Session
+from fencepost.errors import Unsupported
+from fencepost.report.findings import headline_of
+from fencepost.target.environment import STORAGE_DIRECTORY
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, Technique
+from fencepost.techniques.random_programs import run_random_programs
+from fencepost.techniques.version_process import VersionHandles
+from fencepost.violations import AcrossVersions, Violation
+
+SOLO_EFFORT = 0.1  # each version is first tried alone: if it fails there, a failure of the pair would say nothing
+
+
+class Versions(Technique):
+    """The part "1" pairs the first of the check file's ``VERSIONS`` with the second, and so on."""
+
+    name = "versions"
+    summary = (
+        "Two versions of a library on one storage: each handle belongs to a process of its own, which has one of them."
+    )
+    profile = Profile(injects_faults=False, slow_imports=("hypothesis",))
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [str(number) for number in range(1, len(target.options.versions))]
+
+    def run(self, context: CheckContext) -> None:
+        number = int(context.part)
+        old, new = context.target.options.versions[number - 1 : number + 1]
+        for version in (old, new):
+            try:
+                _run_pair(context, (version, version), context.effort * SOLO_EFFORT)
+            except Violation as violation:
+                context.stats.clear()
+                headline = headline_of(violation, context.target)
+                raise Unsupported(f"version {version or 'installed'!r} is wrong alone: {headline}") from None
+        _run_pair(context, (old, new), context.effort)
+
+
+def _run_pair(context: CheckContext, versions: tuple[str, str], effort: float) -> None:
+    target = context.target
+    with VersionHandles(target, context.scratch / STORAGE_DIRECTORY, versions, context.settings.database) as handles:
+        session = Session(target, context.scratch, context.activity, handles=handles, layout=AcrossVersions(versions))
+        context.current_session = session
+        run_random_programs(context, session, effort)
