@@ -12,7 +12,6 @@ from tests.cli.helpers import (
     INBOX,
     PLAIN_COMMAND,
     ROOT,
-    environment,  # noqa: F401 - TRANSITIONAL: import it from tests.cli.helpers
     fencepost,
     gate,
     result_file,

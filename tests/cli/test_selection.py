@@ -4,8 +4,8 @@ import shlex
 
 import pytest
 
+from tests.check_files import RACY
 from tests.cli.helpers import INBOX, ROOT, fencepost, gate, written
-from tests.target.test_loader import RACY
 
 QUICK = ("--seed", 1, "--effort", 0.1)
 TAKE_THAT_IGNORES_A_FAILED_COMMIT = """

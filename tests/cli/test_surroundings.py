@@ -9,9 +9,8 @@ import sys
 import psutil
 import pytest
 
+from tests.check_files import RACY, REDIS_LIST
 from tests.cli.helpers import COMMAND, environment, gate, result_file, run, written
-from tests.storage.redis.test_external_server import LIST
-from tests.target.test_loader import RACY
 
 HOSTILE = "r\xf6d \x1b[31m\n```\n# A heading\n::error::a command ##[error]another"
 IN_A_NAMESPACE = ["unshare", "--map-root-user", "--mount", "sh", "-c"]
@@ -62,7 +61,7 @@ def test_a_signal_writes_the_report_and_cleans_up(where, signal_number, tmp_path
 def test_a_noexec_mount_does_not_stop_redis(mounts, tmp_path):
     if run(tmp_path, *IN_A_NAMESPACE, "true").returncode:
         pytest.skip("this user may not make a mount namespace")
-    (tmp_path / "mine.py").write_text(LIST)
+    (tmp_path / "mine.py").write_text(REDIS_LIST)
     mount_commands = [f"mount -t tmpfs -o noexec,size=1g none {path}" for path in mounts]
     script = " && ".join([*mount_commands, 'exec "$@"'])
     variables = {"TMPDIR": mounts[-1]} if len(mounts) > 1 else {}

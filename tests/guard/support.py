@@ -11,7 +11,7 @@ from pathlib import Path
 
 import trustme
 
-from tests.cli.test_gate import gate
+from tests.cli.helpers import gate
 
 NOTES = """
 from pathlib import Path

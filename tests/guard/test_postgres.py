@@ -11,7 +11,7 @@ import pytest
 
 from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.resources import Resources
-from tests.cli.test_gate import COMMAND, environment
+from tests.cli.helpers import COMMAND, environment
 from tests.guard import support
 from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
 

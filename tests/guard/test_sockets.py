@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.cli.test_gate import COMMAND, environment, written
+from tests.cli.helpers import COMMAND, environment, written
 from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES_IN_FILES, REDIS_DELETE, check, listener
 
 SHOP = """

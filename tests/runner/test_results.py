@@ -7,8 +7,8 @@ import psutil
 import pytest
 
 from fencepost.runner import Check, Runner, Status
+from tests.check_files import COUNTERS, RACY, write_check_file
 from tests.cli.helpers import INBOX, gate, result_file, written
-from tests.target.test_loader import HEAD, RACY
 
 BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
 """The check file shares its process with the runner, so it can break a function of Fencepost."""
@@ -17,15 +17,15 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
 @pytest.mark.parametrize(
     ("module", "function", "status"),
     [
-        ("target.loader", "Target.clauses_on", 2),
+        ("target.target", "Target.clauses_on", 2),
         ("reproducer.writer", "ReproducerWriter._program", 1),
         ("reproducer.calls", "inline", 1),
-        ("runner.child", "undisturbed", 1),
-        ("engine.inferred", "Undisturbed.complain", 2),
+        ("runner.check_job", "without_faults", 1),
+        ("engine.inferred", "InferredModel.require_useful_calls", 2),
     ],
 )
 def test_an_internal_error_is_never_a_pass_and_is_logged(module, function, status, tmp_path):
-    (tmp_path / "mine.py").write_text(RACY + BREAK_FUNCTION.format(module, function))
+    write_check_file(tmp_path, RACY + BREAK_FUNCTION.format(module, function))
     process = gate(tmp_path, "mine.py::interleave[short]", "--seed", 1)
     log = result_file(tmp_path, "internal-errors.log")
     assert process.returncode == status
@@ -37,7 +37,7 @@ def test_an_internal_error_is_never_a_pass_and_is_logged(module, function, statu
 
 def test_a_check_that_runs_out_of_time_says_how_far_it_got(tmp_path):
     slow = INBOX.read_text().replace("    row =", "    __import__('threading').Event().wait(0.2)\n    row =")
-    (tmp_path / "mine.py").write_text(slow)
+    write_check_file(tmp_path, slow)
     with Runner(tmp_path / "mine.py") as runner:
         result = runner.run(Check("interleave", "take", limit_s=12))
     assert (result.status, result.disturbed) == (Status.TIMED_OUT, ["take"])
@@ -47,17 +47,17 @@ def test_a_check_that_runs_out_of_time_says_how_far_it_got(tmp_path):
 TIME_OUT_AT_CALL = """
 import itertools
 from fencepost.errors import DeadlineExceeded
-_calls, _take = itertools.count(), take
+_calls = itertools.count()
+_take = take
 def take(con, name, quantity):
     if next(_calls) == {}:
-        DeadlineExceeded.was_raised = True
         raise DeadlineExceeded
     return _take(con, name, quantity)
 """
 
 
 def test_a_timeout_is_shown_in_the_table_and_next_to_the_verdict(tmp_path):
-    (tmp_path / "mine.py").write_text(INBOX.read_text() + TIME_OUT_AT_CALL.format(30))
+    write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(30))
     process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
     assert process.stdout.rstrip().endswith("verdict: valid (timed out before the end: blocked)")
     assert "blocked     timed out" in process.stdout
@@ -66,7 +66,7 @@ def test_a_timeout_is_shown_in_the_table_and_next_to_the_verdict(tmp_path):
 
 
 def test_a_writer_whose_checks_all_timed_out_early_gives_unknown(tmp_path):
-    (tmp_path / "mine.py").write_text(INBOX.read_text() + TIME_OUT_AT_CALL.format(0))
+    write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(0))
     process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
     assert process.returncode == 2
     assert "take writes, but no check injected a fault or a rival into it (blocked: timed out)" in process.stdout
@@ -95,7 +95,7 @@ SQL = "INSERT INTO t SELECT WHERE NOT EXISTS (TABLE t); COMMIT"
     ids=["files", "server"],
 )
 def test_a_writer_that_was_never_disturbed_gives_unknown(text, technique, tmp_path):
-    (tmp_path / "mine.py").write_text(text)
+    write_check_file(tmp_path, text)
     process = gate(tmp_path, "mine.py", "-k", f"answers or {technique} and make", "--effort", 0.1)
     assert process.returncode == 2
     assert "make writes, but no check injected" in process.stdout
@@ -103,7 +103,7 @@ def test_a_writer_that_was_never_disturbed_gives_unknown(text, technique, tmp_pa
 
 
 def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
-    (tmp_path / "mine.py").write_text(WITHOUT_FAILPOINTS)
+    write_check_file(tmp_path, WITHOUT_FAILPOINTS)
     process = gate(tmp_path, "mine.py::kill[make]")
     assert "killed only after it had returned" in process.stdout
     assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: kill)")
@@ -111,14 +111,14 @@ def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
 
 def test_the_text_of_a_result_cannot_make_the_runner_retry(tmp_path):
     phrase = "on the handle of an earlier trial, "
-    (tmp_path / "mine.py").write_text(INBOX.read_text().replace("return row is not None", f"return {phrase!r}"))
+    write_check_file(tmp_path, INBOX.read_text().replace("return row is not None", f"return {phrase!r}"))
     with Runner(tmp_path / "mine.py") as runner:
         assert phrase in runner.run(Check("replay", "1-of-12")).message
 
 
 @pytest.mark.parametrize("victim", [0, 1])
 def test_a_baseline_process_that_has_died_is_not_blamed_on_open(victim, tmp_path):
-    (tmp_path / "mine.py").write_text(HEAD + "def add(con): con.execute('INSERT INTO t VALUES (NULL, 1)')\n")
+    write_check_file(tmp_path, COUNTERS + "def add(con): con.execute('INSERT INTO t VALUES (NULL, 1)')\n")
     with Runner(tmp_path / "mine.py") as runner:
         baseline = psutil.Process(runner.process.pid).children()[victim]
         os.kill(baseline.pid, signal.SIGKILL)

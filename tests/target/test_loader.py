@@ -1,6 +1,5 @@
-"""Check files as people write them, and what their options may be."""
+"""Check files work in all the forms in which people write Python."""
 
-import json
 import subprocess
 import sys
 
@@ -8,197 +7,214 @@ import pytest
 
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner
-from fencepost.target.source import Source
-from tests.cli.test_gate import INBOX, fencepost, gate, written
+from tests.check_files import COUNTERS, RACY, run_check, write_check_file
+from tests.cli.helpers import INBOX, fencepost, gate, written
 
-HEAD = """
-import sqlite3
-def open(path):
-    con = sqlite3.connect(path, isolation_level=None)
-    con.execute("CREATE TABLE IF NOT EXISTS t (k PRIMARY KEY, n)")
-    return con
-def total(con): return con.execute("SELECT total(n) FROM t").fetchone()[0]
-def _add(con, key):
-    rows = con.execute("SELECT n FROM t WHERE k = ?", (str(key),)).fetchall()
-    con.execute("INSERT OR REPLACE INTO t VALUES (?, ?)", (str(key), rows[0][0] + 1 if rows else 1))
-"""
-RACY = HEAD + "def add(con, key='a'): _add(con, key)\n"
-DECORATORS = """
+LIBRARY = """
 def logged(function):
     return lambda *arguments, **options: function(*arguments, **options)
+
 class Timed:
-    def __init__(self, function): self.function = function
-    def __call__(self, *arguments): return self.function(*arguments)
-KEY = "a"
+    def __init__(self, function):
+        self.function = function
+
+    def __call__(self, *arguments):
+        return self.function(*arguments)
 """
-FORMS = {
+FORMS_OF_ADD = {
     "keyword-only": "def add(con, *, key='a'): _add(con, key)",
     "more keywords": "def add(con, *, key: bool, **more): _add(con, 'a')",
-    "decorated by a call": "from library import logged\ndef _one(con, key='a'): _add(con, key)\nadd = logged(_one)",
-    "assigned parameter": "def add(con, key='a'):\n    key = key.upper()\n    _add(con, key)",
     "lambda": "add = lambda con: _add(con, 'a')",
-    "partial": "import functools\nadd = functools.partial(_add, key='a')",
-    "decorator": "from library import logged\n@logged\ndef add(con, *, key='a'): _add(con, key)",
-    "decorator class": "from library import Timed\n@Timed\ndef add(db, key='a'): _add(db, key)",
-    "enum": "import enum\nclass Size(enum.Enum): S = 1\ndef add(con, key: Size): _add(con, key.name)",
-    "imported enum": "import http\ndef add(con, key=http.HTTPStatus.OK): _add(con, key.phrase)",
-    "uuid": "import uuid\ndef add(con, key: uuid.UUID): _add(con, key.version and 1)",
-    "path": "import pathlib\ndef add(con, key: pathlib.Path): _add(con, key.is_absolute())",
-    "datetime": "from datetime import datetime\ndef add(con, key: datetime): _add(con, key.year)",
-    "record": "import dataclasses, decimal\n@dataclasses.dataclass\nclass Item: price: decimal.Decimal\n"
-    "def add(con, key=Item(decimal.Decimal(1))): _add(con, key.price)",
-    "type checking": "import typing\nif typing.TYPE_CHECKING:\n    import _typeshed\n    from uuid import UUID\n"
-    "def add(con: '_typeshed.Nothing', key: 'UUID') -> 'Unknown': _add(con, key.version and 1)",
-    "helpers and tests": "import functools, json, pytest\ndumps = functools.partial(json.dumps, indent=1)\n"
-    "@pytest.fixture\ndef shop(tmp_path): 1 / 0\ndef test_it(tmp_path): 1 / 0\n"
-    "def test_and_add(con): _add(con, dumps(1))",
-    "own constants": "TABLES = ['t']\nCLAUSES = ('WHERE',)\nCONTRACT = 'x'\nPLAIN = 0\nSTORAGE = {}\n"
-    "def add(con): _add(con, 1 / (PLAIN + len(STORAGE) == 0))",
+    "assigned parameter": """
+def add(con, key='a'):
+    key = key.upper()
+    _add(con, key)
+""",
+    "decorated by a call": """
+from library import logged
+def _one(con, key='a'): _add(con, key)
+add = logged(_one)
+""",
+    "partial": """
+import functools
+add = functools.partial(_add, key='a')
+""",
+    "decorator": """
+from library import logged
+@logged
+def add(con, *, key='a'): _add(con, key)
+""",
+    "decorator class": """
+from library import Timed
+@Timed
+def add(db, key='a'): _add(db, key)
+""",
+    "enum": """
+import enum
+class Size(enum.Enum): S = 1
+def add(con, key: Size): _add(con, key.name)
+""",
+    "imported enum": """
+import http
+def add(con, key=http.HTTPStatus.OK): _add(con, key.phrase)
+""",
+    "uuid": """
+import uuid
+def add(con, key: uuid.UUID): _add(con, key.version and 1)
+""",
+    "path": """
+import pathlib
+def add(con, key: pathlib.Path): _add(con, key.is_absolute())
+""",
+    "datetime": """
+from datetime import datetime
+def add(con, key: datetime): _add(con, key.year)
+""",
+    "record": """
+import dataclasses, decimal
+@dataclasses.dataclass
+class Item: price: decimal.Decimal
+def add(con, key=Item(decimal.Decimal(1))): _add(con, key.price)
+""",
+    "type checking": """
+import typing
+if typing.TYPE_CHECKING:
+    import _typeshed
+    from uuid import UUID
+def add(con: '_typeshed.Nothing', key: 'UUID') -> 'Unknown': _add(con, key.version and 1)
+""",
+    "helpers and tests": """
+import functools, json, pytest
+dumps = functools.partial(json.dumps, indent=1)
+@pytest.fixture
+def shop(tmp_path): 1 / 0
+def test_it(tmp_path): 1 / 0
+def test_and_add(con): _add(con, dumps(1))
+""",
+    "own constants": """
+TABLES = ['t']
+CLAUSES = ('WHERE',)
+CONTRACT = 'x'
+PLAIN = 0
+STORAGE = {}
+def add(con): _add(con, 1 / (PLAIN + len(STORAGE) == 0))
+""",
 }
+OPEN_THAT_RAISES = """\
+def open(path):
+    json.loads(path)
+    return 1
+import json
+"""
+BUILTINS_IN_A_CLASS = """
+import fcntl, os, time
+
+class System:
+    sleep = time.sleep
+    stat = os.stat
+    flock = fcntl.flock
+    connect = sqlite3.connect
+
+def use(con):
+    system = System()
+    descriptor = os.open(".", os.O_RDONLY)
+    system.sleep(0)
+    system.stat(".")
+    system.flock(descriptor, fcntl.LOCK_UN)
+    system.connect(":memory:")
+    os.close(descriptor)
+"""
 
 
-def assert_lost_update_is_reproduced(folder, file, import_path="."):
-    done = gate(folder, f"{file}::interleave[short]", "--seed", 1)
-    assert done.returncode == 1, done.stdout
-    program = "\n".join(written(folder)["failures"][0]["program"])
-    command = [sys.executable, "-c", f"import sys; sys.path.append({import_path!r})\n{program}"]
-    assert subprocess.check_output(command, cwd=folder, text=True).split()[-1] == "1.0", program  # noqa: S603
+def write_file(path, content):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(content)
 
 
-@pytest.mark.parametrize("form", FORMS)
+def assert_lost_update_is_reproduced(directory, file_name, import_path="."):
+    """Check the file, and run the reproducer: after two calls of ``add``, it must print a total of 1."""
+    process = gate(directory, f"{file_name}::interleave[short]", "--seed", 1)
+    assert process.returncode == 1, process.stdout
+    reproducer = "\n".join(written(directory)["failures"][0]["program"])
+    command = [sys.executable, "-c", f"import sys; sys.path.append({import_path!r})\n{reproducer}"]
+    output = subprocess.check_output(command, cwd=directory, text=True)  # noqa: S603 - our own reproducer
+    assert output.split()[-1] == "1.0", reproducer
+
+
+@pytest.mark.parametrize("form", FORMS_OF_ADD)
 def test_a_bug_is_found_and_reproduced_however_its_function_is_written(form, tmp_path):
-    (tmp_path / "library.py").write_text(DECORATORS)
-    (tmp_path / "mine.py").write_text(HEAD + FORMS[form])
+    (tmp_path / "library.py").write_text(LIBRARY)
+    write_check_file(tmp_path, COUNTERS + FORMS_OF_ADD[form])
     assert_lost_update_is_reproduced(tmp_path, "mine.py")
 
 
 @pytest.mark.parametrize(
-    ("name", "content"),
+    ("file_name", "content"),
     [
-        ("bom.py", RACY.encode("utf-8-sig")),
-        ("latin1.py", f"# coding: latin-1\n{RACY}".replace("'a'", "'\xe4'").encode("latin1")),
-        ("[id]/check [1].py", RACY.encode()),
-    ],
-    ids=["BOM", "coding line", "brackets"],
-)
-def test_a_file_is_read_as_python_reads_it(name, content, tmp_path):
-    (tmp_path / name).parent.mkdir(exist_ok=True)
-    (tmp_path / name).write_bytes(content)
-    assert_lost_update_is_reproduced(tmp_path, name)
-
-
-@pytest.mark.parametrize(
-    ("file", "line"),
-    [("src/shop/checks/mine.py", "from ..library import logged"), ("tests/mine.py", "from shop.library import logged")],
-    ids=["relative import", "src layout"],
-)
-def test_a_project_need_not_be_installed(file, line, tmp_path):
-    for name, text in {
-        "src/shop/library.py": DECORATORS,
-        file: f"{HEAD}{line}\n@logged\ndef add(c): _add(c, 1)",
-    }.items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
-    assert_lost_update_is_reproduced(tmp_path, file, import_path="src")
-
-
-@pytest.mark.parametrize(
-    ("text", "storage"),
-    [
-        ("import psycopg", "PostgreSQL"),
-        ("import os, psycopg as pg", "PostgreSQL"),
-        ("from psycopg.rows import dict_row", "PostgreSQL"),
-        ("import asyncpg", "PostgreSQL"),
-        ("import psycopg2", "PostgreSQL"),
-        ("def open(url):\n    import psycopg_pool", "PostgreSQL"),
-        ("STORAGE: str = 'postgresql'\nimport redis", "PostgreSQL"),
-        ("import os, redis", "Redis"),
-        ("try:\n    import valkey\nexcept ImportError:\n    raise", "Redis"),
-        ("from taskiq_redis import ListQueueBroker", "Redis"),
-        ("from huey import (\n    RedisHuey,\n)", "Redis"),
-        ("from rq import Queue", "Redis"),
-        ("import my_psycopg, sqlite3", None),
-        ("import sqlite3  # no Redis is needed", None),
-        ("from stock import redistribute", None),
-        ("'''\nimport redis\n'''", None),
-        ("if TYPE_CHECKING:\n    import redis", None),
-        ("import sqlite3\ntry:\n    import redis\nexcept ImportError:\n    pass", None),
-        ("import redis\nSTORAGE = 'files'", None),
-        ("psycopg = None", None),
+        pytest.param("bom.py", RACY.encode("utf-8-sig"), id="BOM"),
+        pytest.param("latin1.py", f"# coding: latin-1\n{RACY}".replace("'a'", "'ä'").encode("latin1"), id="coding"),
+        pytest.param("[id]/check [1].py", RACY.encode(), id="brackets"),
     ],
 )
-def test_the_imports_say_where_the_data_is(text, storage, tmp_path):
-    (tmp_path / "mine.py").write_text(text)
-    assert Source(tmp_path / "mine.py").storage == storage
+def test_a_file_is_read_as_python_reads_it(file_name, content, tmp_path):
+    write_file(tmp_path / file_name, content)
+    assert_lost_update_is_reproduced(tmp_path, file_name)
 
 
 @pytest.mark.parametrize(
-    ("line", "says"),
+    ("file_name", "import_line"),
     [
-        ("POWER_CUT = 'Durable'", "POWER_CUT must be 'nothing', 'atomic' or 'durable', not 'Durable'"),
-        ("ALONE = 'no'", "ALONE must be True or False"),
-        ("WAIT = '60'", "WAIT must be a number of seconds"),
-        ("VERSIONS = 'old'", "VERSIONS must be a list of at least two"),
-        ("EFFECTS = ['mail.send']", "EFFECTS must be a list of functions"),
-        ("STORAGE = 'mongodb'", "STORAGE must be 'files', 'postgresql' or 'redis'"),
-        ("STORAGE = 're' + 'dis'", "STORAGE must be a string literal"),
+        pytest.param("src/shop/checks/mine.py", "from ..library import logged", id="relative import"),
+        pytest.param("tests/mine.py", "from shop.library import logged", id="src layout"),
+    ],
+)
+def test_a_project_need_not_be_installed(file_name, import_line, tmp_path):
+    write_file(tmp_path / "src/shop/library.py", LIBRARY.encode())
+    write_file(tmp_path / file_name, f"{COUNTERS}{import_line}\n@logged\ndef add(c): _add(c, 1)".encode())
+    assert_lost_update_is_reproduced(tmp_path, file_name, import_path="src")
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
         pytest.param("x = " + "-" * 10**5 + "1", "nested more deeply", id="nesting"),
-        pytest.param("#" * 2**24, "larger than the limit of 16 MiB", id="size"),
-        (
+        pytest.param("#" * 2**24, "larger than the limit of 16 MiB", id="source"),
+        pytest.param(
             "def grow(con): con.execute('INSERT INTO t VALUES (NULL, zeroblob(40000000))')",
             "the storage holds more than the limit of 32 MiB",
+            id="storage",
         ),
     ],
 )
-def test_bad_input_is_refused(line, says, tmp_path):
-    (tmp_path / "mine.py").write_text(RACY + line)
-    with pytest.raises(ConfigError, match=says):
-        Runner(tmp_path / "mine.py").close()
-
-
-def test_what_looks_like_an_option_or_an_operation_is_not_ignored_in_silence(tmp_path):
-    more = "POWERCUT = 'durable'\nPROMISE = 'exactly once'\nimport functools\nreset = functools.partial(total, con=1)\n"
-    (tmp_path / "mine.py").write_text(RACY + more)
-    gate(tmp_path, "mine.py", "-k", "answers")
-    assert written(tmp_path)["warnings"] == [
-        "mine.py:12: POWERCUT is not an option; did you mean POWER_CUT?",
-        "mine.py:13: PROMISE has no effect in this kind of check file",
-        "mine.py:15: reset is not checked: it has no parameter for the handle",
-    ]
+def test_a_file_beyond_a_limit_is_refused(line, message, tmp_path):
+    with pytest.raises(ConfigError, match=message):
+        Runner(write_check_file(tmp_path, RACY + line)).close()
 
 
 @pytest.mark.parametrize("text", [RACY, INBOX.read_text()], ids=["without a model", "with a model"])
-def test_a_failing_open_is_shown_with_its_line_and_its_address(text, tmp_path):
-    (tmp_path / "mine.py").write_text(f"{text}def open(path):\n    json.loads(path)\n    return 1\nimport json\n")
-    done = gate(tmp_path, "mine.py")
-    line = text.count("\n") + 2
-    assert done.returncode == 2
-    assert (
-        f"/queue.db') raises JSONDecodeError: Expecting value: line 1 column 1 (char 0) (mine.py:{line})" in done.stdout
-    )
-    assert "set STORAGE" in done.stdout
+def test_an_error_in_open_is_shown_with_its_line_and_its_address(text, tmp_path):
+    write_check_file(tmp_path, text + OPEN_THAT_RAISES)
+    process = gate(tmp_path, "mine.py")
+    error = "JSONDecodeError: Expecting value: line 1 column 1 (char 0)"
+    line_number = text.count("\n") + 2
+    assert process.returncode == 2
+    assert f"/queue.db') raises {error} (mine.py:{line_number})" in process.stdout
+    assert "set STORAGE" in process.stdout
 
 
-def test_an_error_of_the_user_that_says_locked_is_an_ordinary_reply(tmp_path):
-    (tmp_path / "mine.py").write_text(INBOX.read_text().replace("the same delivery, with another", "it is locked:"))
+def test_an_error_that_merely_says_locked_is_an_ordinary_result(tmp_path):
+    write_check_file(tmp_path, INBOX.read_text().replace("the same delivery, with another", "it is locked:"))
     assert gate(tmp_path, "mine.py", "-k", "replay").returncode == 0
 
 
 def test_patched_builtins_can_be_attributes_of_a_class(tmp_path):
-    text = """
-import fcntl, os, time
-class System:
-    sleep, stat, flock, connect = time.sleep, os.stat, fcntl.flock, sqlite3.connect
-def use(con):
-    it, file = System(), os.open(".", os.O_RDONLY)
-    it.sleep(0), it.stat("."), it.flock(file, fcntl.LOCK_UN), it.connect(":memory:"), os.close(file)
-"""
-    (tmp_path / "mine.py").write_text(RACY + text)
-    with Runner(tmp_path / "mine.py") as runner:
-        assert "TypeError" not in json.dumps(runner.run(Check("answers", "all")).program)
+    table = run_check(write_check_file(tmp_path, RACY + BUILTINS_IN_A_CLASS), Check("answers", "all")).output
+    assert "use:" in table
+    assert "TypeError" not in "\n".join(table)
 
 
 def test_bench_passes_the_same_arguments_as_gate(tmp_path):
-    (tmp_path / "mine.py").write_text(HEAD + "def add(con, *, item: dict): _add(con, item.popitem())\n")
-    done = fencepost(tmp_path, "bench", "mine.py", "--seconds", 0.1)
-    assert (done.returncode, "add " in done.stdout) == (0, True), done.stdout
+    write_check_file(tmp_path, COUNTERS + "def add(con, *, item: dict): _add(con, item.popitem())\n")
+    process = fencepost(tmp_path, "bench", "mine.py", "--seconds", 0.1)
+    assert process.returncode == 0, process.stdout
+    assert "add " in process.stdout

@@ -1,0 +1,84 @@
+"""The deadline interrupts a check, but never turns a hang into a timeout, or a timeout into a finding."""
+
+import pytest
+
+from fencepost.engine import deadline as deadline_module
+from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.deadline import GRACE_SIGNALS, Deadline
+from fencepost.errors import DeadlineExceeded
+from fencepost.problems import ProcessExited
+from fencepost.violations import Violation
+from tests.engine.counter import check_counter
+
+SWALLOWS_THE_DEADLINE = """
+if not _is_in_a_fork():
+    try:
+        for _ in range(9):
+            signal.raise_signal(signal.SIGALRM)
+    except BaseException:
+        return -1
+"""
+
+
+@pytest.fixture
+def activity():
+    return ActivityMonitor()
+
+
+@pytest.fixture
+def overdue(activity):
+    """A deadline whose grace period is over."""
+    deadline = Deadline(activity)
+    for _ in range(GRACE_SIGNALS):
+        deadline.handle_signal()
+    return deadline
+
+
+def test_a_technique_can_notice_the_deadline_before_it_is_interrupted(activity):
+    deadline = Deadline(activity)
+    assert not deadline.has_expired
+    with deadline.enforced():
+        for _ in range(GRACE_SIGNALS):
+            deadline.handle_signal()
+            assert deadline.has_expired
+        assert not deadline.was_raised
+        with pytest.raises(DeadlineExceeded):
+            deadline.handle_signal()
+    assert deadline.was_raised
+
+
+def test_nothing_is_raised_once_the_deadline_is_no_longer_enforced(overdue):
+    with pytest.raises(DeadlineExceeded), overdue.enforced():
+        overdue.handle_signal()
+    overdue.handle_signal()
+
+
+def test_a_call_that_has_just_started_is_interrupted(overdue, activity):
+    with pytest.raises(DeadlineExceeded), overdue.enforced(), activity.running("put()"):
+        overdue.handle_signal()
+
+
+def test_a_call_that_may_be_hanging_is_not_interrupted(overdue, activity, monkeypatch):
+    monkeypatch.setattr(deadline_module, "SUSPECT_CALL_S", 0)
+    with overdue.enforced(), activity.running("put()"):
+        overdue.handle_signal()
+    assert not overdue.was_raised
+
+
+def test_only_a_violation_after_the_first_interruption_is_in_doubt(overdue):
+    before = Violation(ProcessExited())
+    assert not overdue.may_have_caused(before)
+    with overdue.enforced():
+        with pytest.raises(DeadlineExceeded):
+            overdue.handle_signal()
+        between = Violation(ProcessExited())
+        with pytest.raises(DeadlineExceeded):
+            overdue.handle_signal()
+    assert not overdue.may_have_caused(before)
+    assert overdue.may_have_caused(between)
+
+
+def test_a_wrong_result_of_a_call_that_has_swallowed_the_deadline_is_no_finding(tmp_path):
+    result = check_counter(tmp_path, SWALLOWS_THE_DEADLINE, technique="power_cut")
+    assert result.status.found_nothing
+    assert result.stats.by_key()["disks after a power cut"] == 1

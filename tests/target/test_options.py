@@ -1,0 +1,42 @@
+"""An option with a bad value is refused, and one without any effect is pointed out."""
+
+import pytest
+
+from fencepost.errors import ConfigError
+from fencepost.runner import Runner
+from tests.check_files import RACY, write_check_file
+from tests.cli.helpers import gate, written
+
+IGNORED_NAMES = """\
+POWERCUT = 'durable'
+PROMISE = 'exactly once'
+import functools
+reset = functools.partial(total, con=1)
+"""
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("POWER_CUT = 'Durable'", "POWER_CUT must be 'nothing', 'atomic' or 'durable', not 'Durable'"),
+        ("ALONE = 'no'", "ALONE must be True or False"),
+        ("WAIT = '60'", "WAIT must be a number of seconds"),
+        ("VERSIONS = 'old'", "VERSIONS must be a list of at least two"),
+        ("EFFECTS = ['mail.send']", "EFFECTS must be a list of functions"),
+        ("STORAGE = 'mongodb'", "STORAGE must be 'files', 'postgresql' or 'redis'"),
+        ("STORAGE = 're' + 'dis'", "STORAGE must be a string literal"),
+    ],
+)
+def test_a_bad_value_is_refused(line, message, tmp_path):
+    with pytest.raises(ConfigError, match=message):
+        Runner(write_check_file(tmp_path, RACY + line)).close()
+
+
+def test_an_ignored_name_that_looks_like_an_option_or_an_operation_gets_a_warning(tmp_path):
+    write_check_file(tmp_path, RACY + IGNORED_NAMES)
+    gate(tmp_path, "mine.py", "-k", "answers")
+    assert written(tmp_path)["warnings"] == [
+        "mine.py:12: POWERCUT is not an option; did you mean POWER_CUT?",
+        "mine.py:13: PROMISE has no effect in this kind of check file",
+        "mine.py:15: reset is not checked: it has no parameter for the handle",
+    ]
