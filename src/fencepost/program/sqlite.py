@@ -18,12 +18,11 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
     """Make the call, and run ``other`` before its SQL statement with this number, counted from 1.
 
     The call must open its own connection. Opening a data file counts as a statement.
-    With the number 0, ``other`` runs before every statement.
     """
     numbers = itertools.count(1)
 
     def count(_statement: str) -> None:
-        if next(numbers) == number or number == 0:
+        if next(numbers) == number:
             other()
 
     with tracing_statements(count), tracing_data_files(count):
