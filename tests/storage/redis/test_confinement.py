@@ -34,6 +34,8 @@ def test_selecting_another_database_is_refused(client):
         ["SWAPDB", 1, OTHER_DATABASE],
         ["FLUSHALL"],
         ["MOVE", "job", OTHER_DATABASE],
+        ["MIGRATE", "127.0.0.1", "1", "job", OTHER_DATABASE, "100"],
+        ["RESET"],
         ["COPY", "job", "copy", "DB", OTHER_DATABASE],
         ["copy", "job", "copy", "replace", "db", OTHER_DATABASE],
         ["COPY", "job", "copy", "DB", 1, "DB", OTHER_DATABASE],

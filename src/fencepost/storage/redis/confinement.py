@@ -14,7 +14,8 @@ from fencepost.guard.callers import calling_line
 from fencepost.guard.rules import guard
 from fencepost.program.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
 
-SERVER_WIDE_COMMANDS = (b"FLUSHALL", b"SWAPDB")
+# MIGRATE makes the server itself write to any database, and RESET returns the connection to database 0.
+UNCONFINABLE_COMMANDS = (b"FLUSHALL", b"SWAPDB", b"MIGRATE", b"RESET")
 
 # Only a literal name can be recognized, not one that the script computes. `server` is Valkey's alias of `redis`.
 _CALL_THAT_LEAVES_DATABASE = re.compile(
@@ -55,7 +56,7 @@ class Confinement:
     def _check_command(self, command: RedisCommand) -> None:
         """Refuse a command that reaches from the borrowed database into another."""
         name = command[0].upper()
-        if name in SERVER_WIDE_COMMANDS:
+        if name in UNCONFINABLE_COMMANDS:
             self._refuse_command(name.decode())
         if any(database != self._url.database.encode() for database in _destination_databases(command)):
             self._refuse_command(name.decode())
