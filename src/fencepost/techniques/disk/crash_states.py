@@ -3,7 +3,7 @@
 There are exponentially many, so the extreme ones are enumerated, and the rest are sampled at random.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random
 
@@ -21,7 +21,7 @@ from fencepost.techniques.disk.losses import (
     UnitLost,
 )
 from fencepost.techniques.disk.simulator import SimulatedDisk
-from fencepost.techniques.disk.units import Cutoffs, FileMode, FileSize, NameGroup, NameWrite, Sector, Step, Unit, Write
+from fencepost.techniques.disk.units import Cutoffs, NameWrite, Sector, Step, Unit, Write
 
 BEFORE_ALL_CHANGES: Step = 0
 """The cutoff with which a unit keeps its synced value."""
@@ -43,7 +43,7 @@ def crash_states(disk: SimulatedDisk, random: Random, *, samples: int, brief: bo
     """
     unsynced = _UnsyncedUnits(disk)
     yield CrashState(NothingLost(), {})
-    single_units = _in_hash_order(unsynced.metadata) if brief else [*unsynced.metadata, *unsynced.sectors]
+    single_units = unsynced.metadata if brief else [*unsynced.metadata, *unsynced.sectors]
     for unit in single_units:
         yield unsynced.lose_unit(unit)
     yield CrashState(AllUnsyncedLost(), unsynced.cut_all_at(BEFORE_ALL_CHANGES))
@@ -112,22 +112,3 @@ class _UnsyncedUnits:
             return NameLost(NameOperation.CREATE, self.disk.path_of_name(added[0]))
         operation = NameOperation.RENAME if added else NameOperation.DELETE
         return NameLost(operation, self.disk.path_of_name(removed[0]))
-
-
-def _in_hash_order(metadata: Sequence[Unit]) -> list[Unit]:
-    """Return units of metadata in the iteration order of a set of integer pairs, one for each unit.
-
-    Neither the order nor the pairs mean anything. They are fixed because they decide which of several failing states
-    a seed reports.
-    """
-    units_by_pair: dict[tuple[int, int], Unit] = {}
-    for unit in metadata:
-        match unit:
-            case NameGroup(step):
-                units_by_pair[0, step] = unit
-            case FileSize(file):
-                units_by_pair[file, -1] = unit
-            case FileMode(file):
-                units_by_pair[file, -2] = unit
-    pairs = set(units_by_pair.keys())  # a set that is built from the dict itself has another size, and so another order
-    return [units_by_pair[pair] for pair in pairs]
