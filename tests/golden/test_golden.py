@@ -35,7 +35,6 @@ PROGRESS = re.compile(r"^(\d+ of \d+ checks, (about|after) .*|importing, and run
 NORMALIZED = {
     r" +\d+\.\d s\b": "  _ s",
     r"(127\.0\.0\.1|localhost):\d+": r"\1:PORT",
-    r"from fencepost\.[\w.]+ import": "from fencepost.MODULE import",
     r'(SQLite finds a fault in the file: )[^"\n]*': r"\1...",  # each version of SQLite has its own words
 }
 
@@ -255,7 +254,11 @@ CASES = {
     ),
     "postgres-wrong": Gate({"postgres_two_commits.py": "interleave[move], interrupt[move], kill[move], server[move]"}),
     "postgres-async": Gate({"asyncpg_two_commits.py": "answers[all], cancel[move], kill[move]"}),
-    "redis-right": Gate({"redis_list.py": f"answers[all], {SHORT}, server[give_back]"}),
+    "redis-right": Gate(
+        {"redis_list.py": "answers[all], blocked[short], interleave[short], kill[short], server[give_back]"}
+    ),
+    # How often the client reads from its socket, and so the number of interrupts, depends on timing.
+    "redis-interrupt": Gate({"redis_list.py": "interrupt[short]"}, only_verdicts=True),
     "redis-wrong": Gate(
         {
             "redis_list_two_commands.py": "blocked[give_back], interleave[give_back], kill[give_back]",
