@@ -53,7 +53,7 @@ class Campaign:
 
     def run(self) -> Verdict:
         """Run the campaign. The report is written even if it is interrupted."""
-        _print(f"for {self._options.minutes:g} minutes, from seed {self._first_seed} on, {self._pool.size} at a time")
+        _print(terminal.chaos_heading(self._options.minutes, self._first_seed, self._pool.size))
         try:
             self._run_batches()
             if reason := blind_spots(self._outcomes):
@@ -114,7 +114,7 @@ class Campaign:
         now = time.monotonic()
         if now - self._last_progress > PROGRESS_INTERVAL_S:
             self._last_progress = now
-            _print(f"{len(self._outcomes):,} checks, about {self._seconds_left():.0f} s left")
+            _print(terminal.chaos_progress(len(self._outcomes), self._seconds_left()))
 
     def _report(self) -> Verdict:
         verdict = decide(self._outcomes, is_finished=True, strict=False)  # a campaign has no fixed list of checks

@@ -13,8 +13,8 @@ from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
 from fencepost.errors import ConfigError
 from fencepost.report.answers import answer_table, distinct_answers
+from fencepost.report.draft import draft_lines
 from fencepost.runner.loading import loaded_target
-from fencepost.text import one_line, printable_lines
 
 
 def run(options: DraftOptions) -> int:
@@ -25,7 +25,7 @@ def run(options: DraftOptions) -> int:
             raise ConfigError(f"{path} is there already")
         draft = draft_for(cls)
         return_values = _write_what_works(draft, path, options.class_name)
-        _print_draft(draft, path, return_values)
+        print(*draft_lines(path, draft.source, draft.left_out, return_values), sep="\n")
     return 0
 
 
@@ -61,14 +61,3 @@ def _tabulate_return_values(path: Path) -> list[str]:
         lines = answer_table(distinct_answers(Exploration(target)))
         cast(InferredModel, target.model).require_useful_calls()
     return lines
-
-
-def _print_draft(draft: Draft, path: Path, return_values: list[str]) -> None:
-    print(f"{path}:", "", draft.source, sep="\n")
-    if draft.left_out:
-        print("left out:")
-        for name, reason in draft.left_out.items():
-            print(one_line(f"  {name}: {reason}"))
-        print()
-    print("while nobody disturbs it, it answers:", *printable_lines(return_values), "", sep="\n")
-    print(f"Take out what nobody uses, correct the examples, and run: fencepost gate {path}")

@@ -1,7 +1,6 @@
 """``fencepost judge HISTORY``: checks whether a history that was recorded elsewhere is linearizable."""
 
 import codecs
-import math
 import sys
 import time
 from collections.abc import Hashable, Mapping, Sequence
@@ -11,21 +10,19 @@ from fencepost.cli.in_process import guarded
 from fencepost.cli.options import JudgeOptions
 from fencepost.errors import ConfigError
 from fencepost.histories.calls import calls_by_part
-from fencepost.histories.events import Events, read_events
+from fencepost.histories.events import read_events
 from fencepost.model.base import Model
 from fencepost.model.history import Operation
 from fencepost.model.linearizability import Undecided, shortest_failing_prefix
 from fencepost.model.registers import BUILT_IN_MODELS
+from fencepost.report import judge
 from fencepost.results import Verdict
 from fencepost.target.source import module_at
-from fencepost.text import counted, one_line
 
 MIB = 2**20
 MAX_FILE_BYTES = 256 * MIB  # the whole file is parsed in memory
 MAX_CONFIGURATIONS = 5_000_000  # about 2 GB of memory
 PROGRESS_INTERVAL_S = 10
-MAX_SHOWN_CALLS = 12  # the end of a counterexample is what matters, and it should fit on the screen
-MAX_SHOWN_LINE_NUMBERS = 5
 
 
 def run(options: JudgeOptions) -> int:
@@ -38,11 +35,12 @@ def run(options: JudgeOptions) -> int:
         raise ConfigError(f"{options.history}: {error}") from None
     if not parts:
         raise ConfigError(f"{options.history}: it holds no calls")
-    _print_ignored_input(events)
+    for line in judge.ignored_input_lines(events):
+        print(line)
 
     verdict = _check_parts(model, parts, SearchBudget(options.timeout_s))
-    calls = counted(sum(len(history) for history in parts.values()), "call")
-    print(f"{calls} in {len(parts):,} parts: {verdict}" if len(parts) > 1 else f"{calls}: {verdict}")
+    calls = sum(len(history) for history in parts.values())
+    print(judge.verdict_line(verdict, calls=calls, parts=len(parts)))
     return verdict.exit_status
 
 
@@ -62,7 +60,7 @@ class SearchBudget:
             raise Undecided(f"the search reached its limit of {MAX_CONFIGURATIONS:,} configurations")
         if elapsed_s > self._next_progress_s:
             self._next_progress_s += PROGRESS_INTERVAL_S
-            print(f"searching: {elapsed_s:.0f} of at most {self._timeout_s:g} s", file=sys.stderr, flush=True)
+            print(judge.progress(elapsed_s, self._timeout_s), file=sys.stderr, flush=True)
 
 
 def _load_model(name: str) -> Model:
@@ -103,27 +101,9 @@ def _check_parts(model: Model, parts: Mapping[Hashable, Sequence[Operation]], bu
             problem = f"{type(error).__name__}: {error}"
             raise ConfigError(f"the model cannot make a call of this history: {problem}") from None
         if counterexample:
-            _print_counterexample(part, counterexample)
+            print(*judge.counterexample_lines(part, counterexample), sep="\n")
             return Verdict.INVALID
     if undecided:
         print(undecided)
         return Verdict.UNKNOWN
     return Verdict.VALID
-
-
-def _print_counterexample(part: Hashable, operations: Sequence[Operation]) -> None:
-    of_part = "" if part is None else f" of {part!r}"
-    print(one_line(f"no order explains the first {len(operations)} calls{of_part}:"))
-    for operation in operations[-MAX_SHOWN_CALLS:]:
-        end = "" if operation.end == math.inf else operation.end
-        print(one_line(f"  {operation.start}-{end}  {operation.call}  # {operation.result!r}"))
-
-
-def _print_ignored_input(events: Events) -> None:
-    if events.of_nemesis:
-        print(f"ignored {counted(events.of_nemesis, 'event')} of the nemesis")
-    if skipped := events.skipped_lines:
-        numbers = [str(line) for line in skipped[:MAX_SHOWN_LINE_NUMBERS]]
-        if len(skipped) > MAX_SHOWN_LINE_NUMBERS:
-            numbers.append("...")
-        print(f"skipped {counted(len(skipped), 'line')} without an event: {', '.join(numbers)}")

@@ -55,6 +55,14 @@ def gate_closing_lines(run: Run, page: Path) -> list[str]:
     return ["", f"seed     {run.seed}", *_report_and_verdict(run, page)]
 
 
+def chaos_heading(minutes: float, first_seed: int, processes: int) -> str:
+    return f"for {minutes:g} minutes, from seed {first_seed} on, {processes} at a time"
+
+
+def chaos_progress(checks: int, seconds_left: float) -> str:
+    return f"{checks:,} checks, about {seconds_left:.0f} s left"
+
+
 def chaos_closing_lines(run: Run, page: Path) -> list[str]:
     table = [_format_row(row) for row in _technique_rows(run)]
     return ["", *table, "", *_report_and_verdict(run, page)]
