@@ -1,6 +1,4 @@
-"""Fencepost as somebody has it who only installed it: ``tox run -e install`` puts the wheel beside other plugins."""
-
-from __future__ import annotations
+"""Tests of the installed package. ``tox run -e install`` installs the wheel next to other pytest plugins."""
 
 import shutil
 import subprocess
@@ -14,66 +12,105 @@ import pytest
 import fencepost
 
 ROOT = Path(__file__).parents[1]
-HERE = Path(fencepost.__file__).parent
+PACKAGE = Path(fencepost.__file__).parent
 
 
-def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([sys.executable, "-m", *words], cwd=folder, capture_output=True, text=True, check=False)  # noqa: S603
+def run(directory, *command):
+    return subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)  # noqa: S603
 
 
-def written() -> list[Path]:
-    """All that lies beside the package, but for what Python itself keeps there."""
-    return sorted(path for path in HERE.parent.rglob("*") if "__pycache__" not in path.parts)
+def run_module(directory, *arguments):
+    return run(directory, sys.executable, "-m", *arguments)
 
 
-def test_there_is_one_name_and_no_plugin(tmp_path: Path) -> None:
+def succeed(directory, *command):
+    process = run(directory, *command)
+    assert process.returncode == 0, process.stdout + process.stderr
+
+
+def files_in_site_packages():
+    return sorted(path for path in PACKAGE.parent.rglob("*") if "__pycache__" not in path.parts)
+
+
+@pytest.fixture
+def source(tmp_path):
+    """A copy of the project, without its environments and its repository."""
+    copy = tmp_path / "source"
+    shutil.copytree(ROOT, copy, symlinks=True, ignore=shutil.ignore_patterns(".?*", "build", "__pycache__"))
+    return copy
+
+
+def assert_builds_the_installed_package(requirement, directory):
+    succeed(directory, sys.executable, "-m", "pip", "wheel", "--no-deps", "--no-build-isolation", requirement)
+    (wheel,) = directory.glob("*.whl")
+    with ZipFile(wheel) as archive:
+        built = {name: archive.read(name) for name in archive.namelist() if name.startswith("fencepost/")}
+    files = [file for file in metadata.files("fencepost") if file.parts[0] == "fencepost"]
+    assert built == {str(file): file.read_binary() for file in files}
+
+
+def test_the_distribution_has_one_package_and_no_pytest_plugin(tmp_path):
     distribution = metadata.distribution("fencepost")
-    names = {file.parts[0] for file in distribution.files or ()}
-    assert names == {"fencepost", f"fencepost-{distribution.version}.dist-info", ".."}  # the last one is the command
+    names = {file.parts[0] for file in distribution.files}
+    assert names == {"fencepost", f"fencepost-{distribution.version}.dist-info", ".."}  # the command is in ../bin
+    assert {"worker.py", "client.py", "worker_postgres.py"} <= {path.name for path in PACKAGE.iterdir()}
     assert {entry.group for entry in distribution.entry_points} == {"console_scripts"}
-    assert "site-packages" in HERE.parts
-    assert run(tmp_path, "fencepost", "--version").stdout == f"fencepost {distribution.version}\n"
+    assert "site-packages" in PACKAGE.parts
+    assert run_module(tmp_path, "fencepost", "--version").stdout == f"fencepost {distribution.version}\n"
 
 
-def test_it_can_be_built_from_a_zip(tmp_path: Path) -> None:
-    """There, pip finds the links as files with their text."""
-    source = tmp_path / "source"
-    shutil.copytree(ROOT, source, symlinks=True, ignore=shutil.ignore_patterns(".?*", "build", "*.egg-info", "exam"))
-    for link in (path for path in source.rglob("*") if path.is_symlink()):
+def test_it_can_be_installed_from_a_zip(source, tmp_path):
+    """When pip unpacks a ZIP, each link becomes a text file that contains the target."""
+    for link in [path for path in source.rglob("*") if path.is_symlink()]:
         target = str(link.readlink())
         link.unlink()
         link.write_text(target)
-    done = run(tmp_path, "pip", "wheel", "--no-deps", "--no-build-isolation", str(source))
-    assert done.returncode == 0, done.stderr
-    (wheel,) = tmp_path.glob("*.whl")
-    files = {str(file) for file in metadata.files("fencepost") or () if file.parts[0] == "fencepost"}
-    assert {name for name in ZipFile(wheel).namelist() if name.startswith("fencepost/")} == files
+    assert_builds_the_installed_package(str(source), tmp_path)
 
 
-def test_somebody_elses_tests_run_as_before(tmp_path: Path) -> None:
+def test_it_can_be_installed_from_an_sdist(source, tmp_path):
+    succeed(source, sys.executable, "-m", "hatchling", "build", "--target", "sdist")
+    (sdist,) = source.glob("dist/*.tar.gz")
+    assert_builds_the_installed_package(str(sdist), tmp_path)
+
+
+def test_it_can_be_installed_from_a_git_url(source, tmp_path):
+    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
+    succeed(source, *git, "init")
+    succeed(source, *git, "add", "--all")
+    succeed(source, *git, "commit", "--message", "Add the project")
+    assert_builds_the_installed_package(f"git+{source.as_uri()}", tmp_path)
+
+
+def test_the_shipped_solutions_are_checked_against_their_contracts(tmp_path):
+    shutil.copy(PACKAGE / "worker.py", tmp_path)
+    process = run_module(
+        tmp_path, "fencepost", "gate", "--worker", "worker.py", "-k", "clauses or replay", "--effort=0.1"
+    )
+    assert "clauses" in process.stdout
+    assert (process.returncode, process.stderr) == (0, ""), process.stdout
+
+
+def test_the_tests_of_another_project_are_not_affected(tmp_path):
     for name in ("model", "chaos", "stateful_tests"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "__init__.py").write_text("ANSWER = 42\n")
     (tmp_path / "test_mine.py").write_text(
         "from model import ANSWER\nfrom chaos import ANSWER as other\ndef test_it(): assert ANSWER == other == 42\n"
     )
-    done = run(tmp_path, "pytest", "--profile", "-p", "randomly")
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "--randomly-seed" in done.stdout
-    assert "fencepost" not in run(tmp_path, "pytest", "--help").stdout
+    process = run_module(tmp_path, "pytest", "--profile", "-p", "randomly")
+    assert process.returncode == 0, process.stdout + process.stderr
+    assert "--randomly-seed" in process.stdout
+    assert "fencepost" not in run_module(tmp_path, "pytest", "--help").stdout
 
 
-@pytest.mark.parametrize(("change", "status"), [("", 0), ("    return True\n", 1)])
-def test_a_file_is_judged_and_nothing_is_written_beside_the_package(change: str, status: int, tmp_path: Path) -> None:
-    inbox = (
-        (ROOT / "examples" / "inbox.py")
-        .read_text()
-        .replace("    return row is not None\n", change or "    return row is not None\n")
-    )
-    (tmp_path / "mine.py").write_text(inbox)
-    before = written()
-    done = run(tmp_path, "fencepost", "gate", "mine.py", "--effort", "0.2")
-    assert (done.returncode, done.stderr) == (status, "")
-    assert "tox" not in done.stdout
-    assert written() == before
+@pytest.mark.parametrize(("return_value", "status"), [("row is not None", 0), ("True", 1)])
+def test_the_gate_writes_nothing_to_site_packages(return_value, status, tmp_path):
+    inbox = (ROOT / "examples" / "inbox.py").read_text()
+    (tmp_path / "mine.py").write_text(inbox.replace("    return row is not None\n", f"    return {return_value}\n"))
+    before = files_in_site_packages()
+    process = run_module(tmp_path, "fencepost", "gate", "mine.py", "--effort", "0.2")
+    assert (process.returncode, process.stderr) == (status, "")
+    assert "tox" not in process.stdout
+    assert files_in_site_packages() == before
     assert sorted(path.name for path in tmp_path.iterdir()) == ["fencepost-results", "mine.py"]
