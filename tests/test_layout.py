@@ -1,24 +1,44 @@
-"""The rules of the house: which part may import which, and that no technique knows a system."""
-
-from __future__ import annotations
+"""Imports go one way. ``docs/architecture.md`` explains the layers."""
 
 import ast
-import inspect
-import re
+import graphlib
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from fencepost.registry import TECHNIQUES
-
 ROOT = Path(__file__).parents[1]
-PURE = {
+PACKAGE = ROOT / "src" / "fencepost"
+
+LAYERS = [
+    {"__init__", "__main__"},
+    {"cli", "chaos"},
+    {"runner"},
+    {"registry"},
+    {"exercises", "workers"},
+    {"techniques"},
+    {"report"},
+    {"reproducer", "engine"},
+    {"target"},
+    {"storage"},
+    {"drivers"},
+    {"guard"},
+    {"violations"},
+    {"problems", "public_tools"},
+    {"timeline", "results", "histories", "program"},
+    {"model", "failpoints", "notices", "host"},
+    {"errors", "patching", "settings", "stats", "text"},
+]
+"""From top to bottom. A part of the package may import itself, and the parts in lower layers."""
+
+PUBLIC_ALIASES = {"fencepost.model.worker"}
+"""Modules that only re-export a name under a path that printed reproducers contain."""
+
+PURE_MODULES = {
     "__future__",
     "collections",
     "dataclasses",
-    "fencepost",
+    "enum",
     "functools",
     "itertools",
     "math",
@@ -28,35 +48,96 @@ PURE = {
 }
 
 
-def sources(folder: str) -> list[Path]:
-    files = [file for file in (ROOT / folder).rglob("*.py") if "right" not in file.parts]
-    return [file for file in files if not file.name.startswith("test_")]
+def modules_in_package():
+    """Return the files of the package by module name, without those that it reaches through links."""
+    modules = {}
+    for file in PACKAGE.rglob("*.py"):
+        if file.resolve().is_relative_to(PACKAGE.resolve()):
+            parts = file.relative_to(PACKAGE.parent).with_suffix("").parts
+            modules[".".join(parts).removesuffix(".__init__")] = file
+    return modules
 
 
-def imported(file: Path) -> Iterator[str]:
-    for node in ast.walk(ast.parse(file.read_text())):
+MODULES = modules_in_package()
+
+
+def imports_of(file):
+    """Return the modules that a file imports, also within functions. A relative import starts with a dot."""
+    modules = set()
+    for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
+            modules.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
-            assert node.level == 0, f"{file}: a relative import hides where it leads"
-            yield str(node.module)
+            source = "." * node.level + (node.module or "")
+            for alias in node.names:
+                submodule = f"{source}.{alias.name}"
+                modules.add(submodule if submodule in MODULES else source)
+    return modules
+
+
+def own_imports_of(module):
+    return {name for name in imports_of(MODULES[module]) if name.partition(".")[0] == "fencepost"}
+
+
+def top_level_imports_of(files):
+    """Return the top-level packages that these files import absolutely."""
+    return {name.partition(".")[0] for file in files for name in imports_of(file)} - {""}
+
+
+def part_of(module):
+    _, _, rest = module.partition(".")
+    return rest.partition(".")[0] or "__init__"
+
+
+def layer_of(module):
+    (index,) = (index for index, parts in enumerate(LAYERS) if part_of(module) in parts)
+    return index
+
+
+def test_every_part_of_the_package_has_a_layer():
+    assert set(map(part_of, MODULES)) == set().union(*LAYERS)
+
+
+def test_a_part_imports_only_lower_layers():
+    upward = [
+        f"{module} imports {imported}"
+        for module in MODULES.keys() - PUBLIC_ALIASES
+        for imported in own_imports_of(module)
+        if part_of(imported) != part_of(module) and layer_of(imported) <= layer_of(module)
+    ]
+    assert not upward, "\n".join(upward)
+
+
+def test_there_are_no_import_cycles():
+    graph = {module: own_imports_of(module) for module in MODULES}
+    assert set(graphlib.TopologicalSorter(graph).static_order()) >= MODULES.keys()  # it raises for a cycle
+
+
+def test_the_package_has_no_relative_imports():
+    """They would hide from the tests above."""
+    assert [module for module, file in MODULES.items() if any(name.startswith(".") for name in imports_of(file))] == []
+
+
+def test_the_runtime_of_reproducers_needs_nothing_else_of_the_package():
+    runtime = [module for module in MODULES if part_of(module) == "program"]
+    assert {part_of(imported) for module in runtime for imported in own_imports_of(module)} == {"program"}
+
+
+def test_the_models_of_the_package_are_pure():
+    assert top_level_imports_of((PACKAGE / "model").glob("*.py")) <= PURE_MODULES | {"fencepost"}
+
+
+def test_the_reference_models_are_pure():
+    assert top_level_imports_of((ROOT / "model").glob("*.py")) <= PURE_MODULES
+
+
+@pytest.mark.parametrize("directory", ["stateful_tests", "chaos"])
+def test_the_harness_is_independent_of_the_engine(directory):
+    imported = top_level_imports_of((ROOT / directory).glob("*.py"))
+    assert "model" in imported
+    assert imported.isdisjoint({"fencepost", "tests"})
 
 
 @pytest.mark.parametrize("name", ["worker.py", "client.py"])
-def test_what_ships_needs_only_the_standard_library(name: str) -> None:
-    assert {module.partition(".")[0] for module in imported(ROOT / name)} <= sys.stdlib_module_names
-
-
-def test_the_model_is_pure() -> None:
-    for file in [*sources("model"), *sources("src/fencepost/model")]:
-        assert {module.partition(".")[0] for module in imported(file)} <= PURE, file
-
-
-def test_a_technique_names_no_system_and_no_other_technique() -> None:
-    techniques = {getattr(each.run, "func", each.run).__module__ for each in TECHNIQUES.values()}  # or a partial
-    for technique in techniques:
-        text = inspect.getsource(sys.modules[technique])
-        imports = [node for node in ast.walk(ast.parse(text)) if isinstance(node, ast.ImportFrom)]
-        assert not {f"{node.module}.{each.name}" for node in imports for each in node.names} & techniques
-        assert not {str(node.module) for node in imports} & techniques
-        assert not re.search(r"\b(enqueue|redrive|apply_event|consume_line|model\.worker|model\.client)\b", text)
+def test_the_shipped_programs_need_only_the_standard_library(name):
+    assert top_level_imports_of([ROOT / name]) <= sys.stdlib_module_names

@@ -11,14 +11,25 @@ from typing import Any
 
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
-from fencepost.program.event_loops import awaited, in_own_loop
-from fencepost.program.forks import beside_a_copy, copied_within, in_a_copy
 from fencepost.program.inside import did
-from fencepost.program.signals import interrupted
-from fencepost.program.sqlite import before_statement, both_halfway, killed, while_read, while_written
-from fencepost.program.tasks import cancelled, meanwhile
-from fencepost.program.threads import at_once, in_two_threads
-from fencepost.program.versions import python
+from fencepost.public_tools import (
+    at_once,
+    awaited,
+    before_statement,
+    beside_a_copy,
+    both_halfway,
+    cancelled,
+    copied_within,
+    in_a_copy,
+    in_own_loop,
+    in_two_threads,
+    interrupted,
+    killed,
+    meanwhile,
+    python,
+    while_read,
+    while_written,
+)
 
 __all__ = [  # noqa: RUF022 - grouped by use
     # For check files and test suites.

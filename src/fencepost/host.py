@@ -6,8 +6,12 @@ import importlib.util
 import os
 import sys
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 
 from fencepost.errors import ConfigError
+
+IMPORT_ROOT = Path(__file__).parents[1]
+"""The directory that another process needs on its path to import this same Fencepost, even if it is not installed."""
 
 
 def require_posix() -> None:

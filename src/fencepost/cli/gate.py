@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-import fencepost
 from fencepost.cli import plugin
 from fencepost.cli.options import GateOptions
 from fencepost.cli.plugin.hooks import GatePlugin
@@ -14,7 +13,7 @@ from fencepost.cli.plugin.settings import GateSettings
 from fencepost.errors import ConfigError
 from fencepost.guard import environment
 from fencepost.guard.addresses import ServerKind, parse_option
-from fencepost.host import changed_environment
+from fencepost.host import IMPORT_ROOT, changed_environment
 from fencepost.report.outcomes import UNJUDGED, path_of
 from fencepost.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.results import Verdict, random_seed
@@ -129,7 +128,7 @@ def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
 
 def _pytest_environment() -> dict[str, str | None]:
     # Runners do not search the current directory, so they could not import a Fencepost that was started from there.
-    python_path = [str(Path(fencepost.__file__).parents[1])]
+    python_path = [str(IMPORT_ROOT)]
     if inherited := os.environ.get("PYTHONPATH"):
         python_path.append(inherited)
     return {

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable, Sequence
 from types import ModuleType
 
-import fencepost
+from fencepost import public_tools
 from fencepost.reproducer.dependencies import needed
 
 RUNTIME_PACKAGE = "fencepost.program"
@@ -63,13 +63,10 @@ def _collect_bodies(module: ModuleType, bodies: dict[str, list[ast.stmt]]) -> No
 
 def _module_of_tool(imported_from: str, name: str) -> ModuleType | None:
     """Return the runtime module behind ``from ... import name``, or None if the name is not a tool."""
-    if imported_from != fencepost.__name__:
+    if imported_from.startswith(RUNTIME_PACKAGE):
         return importlib.import_module(imported_from)
-    if name == "did":  # part of the runtime, but imported by the check file and not by the writer
-        return None
-    module = inspect.getmodule(getattr(fencepost, name, None))
-    if module and module.__name__.startswith(RUNTIME_PACKAGE):
-        return module
+    if name in public_tools.__all__:
+        return inspect.getmodule(getattr(public_tools, name))
     return None
 
 

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 from types import ModuleType
 
-import fencepost
+from fencepost import public_tools
 from fencepost.model.base import Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.notices import post_internal_error
@@ -266,5 +266,6 @@ def _run_in(interpreter: str, lines: Iterable[str]) -> list[str]:
 
 def _import_statement(tool: Tool) -> str:
     """Import a tool by its public name if it has one, and otherwise from its module."""
-    is_public = getattr(fencepost, tool.__name__, None) is tool
-    return f"from {fencepost.__name__ if is_public else tool.__module__} import {tool.__name__}"
+    is_public = getattr(public_tools, tool.__name__, None) is tool
+    module = "fencepost" if is_public else tool.__module__
+    return f"from {module} import {tool.__name__}"

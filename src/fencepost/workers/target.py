@@ -7,6 +7,7 @@ from types import ModuleType
 from typing import Any
 
 from fencepost.guard.rules import guard
+from fencepost.host import IMPORT_ROOT
 from fencepost.program.launcher import prepend_path
 from fencepost.storage.base import ServerStorage, Storage
 from fencepost.storage.directory import restore_directory
@@ -15,7 +16,6 @@ from fencepost.workers.bootstrap import BootstrapSettings
 from fencepost.workers.config import prefer_this_python, read_config
 from fencepost.workers.pending import Rows
 
-FENCEPOST_PARENT = Path(__file__).parents[2]
 OPTIONAL_DRIVERS = ("asyncpg",)
 """Drivers that a storage supports, but does not need itself."""
 
@@ -63,7 +63,7 @@ class WorkerTarget:
     def environment(self) -> dict[str, str]:
         """Return the environment for a new worker process. It inherits the variables that lead to the storage."""
         environment = os.environ.copy()
-        prepend_path(environment, "PYTHONPATH", FENCEPOST_PARENT)  # the same Fencepost, even if it is not installed
+        prepend_path(environment, "PYTHONPATH", IMPORT_ROOT)
         if self.config.command:
             prefer_this_python(environment)
         # Many containers forbid bytecode, and each start would take seconds. Cache it where it leaves no trace.
