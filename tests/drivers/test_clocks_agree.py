@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.runner import Runner
+from fencepost.runner import Runner, Status
 
 GUIDE = (Path(__file__).parents[2] / "docs" / "your-system.md").read_text(encoding="utf-8")
 LOCK_MODEL = GUIDE.partition("class Lock(Model)")[2].partition("def open")[0]
@@ -87,8 +87,8 @@ def nack(q, ticket):
 
 def assert_passes(check_file, techniques):
     with Runner(check_file) as runner:
-        messages = {str(check): runner.run(check).headline for check in runner.checks if check.technique in techniques}
-    assert set(messages.values()) == {""}, messages
+        results = {check.name: runner.run(check) for check in runner.checks if check.technique in techniques}
+    assert {result.status for result in results.values()} == {Status.PASSED}, results
 
 
 @pytest.mark.parametrize(

@@ -1,22 +1,20 @@
-"""A handle that a copy of the process has, too."""
-
-from __future__ import annotations
-
-import subprocess
-import sys
-from pathlib import Path
+"""``forks`` lets a fork use the handle that its parent has opened."""
 
 import pytest
 
-from fencepost.runner import Check, Result, Runner
+from fencepost.runner import Check, Status
+from fencepost.techniques.forks import FORKS
+from tests.techniques.support import assert_passed, run_check, run_program
+from tests.techniques.counters import counter
 
-NOTES = """
+LIBRARY = """
 import os
 from pathlib import Path
 
 class Notes:
     def __init__(self, path):
-        self.path, self.owner = path, os.getpid()
+        self.path = path
+        self.owner = os.getpid()
         self.session = Path(path + ".session")
         self.session.touch()
 
@@ -30,48 +28,111 @@ class Notes:
         return Path(self.path).read_text() if os.path.exists(self.path) else ""
 
     def close(self):
-        {}:
-            self.session.unlink(missing_ok=True)
+        self.session.unlink(missing_ok=True)
+
+class ForkSafeNotes(Notes):
+    def close(self):
+        if os.getpid() == self.owner:
+            super().close()
+
+class FinalizedNotes(ForkSafeNotes):
+    def __del__(self):
+        if os.getpid() != self.owner:
+            Notes.close(self)
 """
-MINE = """
-from notes import Notes
+
+CHECK_FILE = """
+from notes import {notes_class}
+
 FORKS = True
-def open(path): return Notes(path)
-def add(notes, text: str): notes.add(text)
-def all(notes): return notes.all()
+
+def open(path):
+    return {notes_class}(path)
+
+def add(notes, text: str):
+    notes.add(text)
+
+def all(notes):
+    return notes.all()
 """
 
+ADD_ONLY_FOR_THE_OWNER = """
+import os
 
-def judged(folder: Path, close: str, part: str) -> Result:
-    (folder / "notes.py").write_text(NOTES.format(close))
-    (file := folder / "mine.py").write_text(MINE)
-    with Runner(file) as runner:
-        return runner.run(Check("forks", part, seed=1, effort=0.3))
+def add(notes, text: str):
+    if notes.owner != os.getpid():
+        raise RuntimeError
+    notes.add(text)
+"""
+
+FORKED_TAKES_OWNERSHIP = """
+def forked(notes):
+    notes.owner = os.getpid()
+"""
+
+APPENDS_WITHOUT_ANY_LOCK = """
+from pathlib import Path
+
+THREADS = True
+FORKS = True
+
+def open(path):
+    file = Path(path)
+    file.touch()
+    return file
+
+def add(file, line=("a", "b")):
+    with file.open("a") as notes:
+        notes.write(line)
+
+def count(file):
+    return len(file.read_text())
+"""
+
+IN_THE_MIDDLE = Check("forks", "in the middle", seed=1)
 
 
-def test_a_copy_that_closes_what_both_use_is_found(tmp_path: Path) -> None:
-    found = judged(tmp_path, "if True", "add")
-    assert found.verdict == "wrong"
-    assert "in_a_copy(call)" in found.program
+def check_notes(directory, notes_class, part, *, additions="", effort=0.3):
+    (directory / "notes.py").write_text(LIBRARY)
+    source = CHECK_FILE.format(notes_class=notes_class) + additions
+    return run_check(directory, source, Check("forks", part, seed=1, effort=effort))
+
+
+def test_a_fork_that_closes_the_session_of_its_parent_is_found(tmp_path):
+    result = check_notes(tmp_path, "Notes", "add")
+    assert result.status is Status.FAILED
+    assert "in_a_copy(call)" in result.reproducer
+    assert "RuntimeError: closed" in run_program(tmp_path, result.reproducer).stderr
+
+
+def test_a_finalizer_that_closes_the_session_of_the_parent_is_found(tmp_path):
+    result = check_notes(tmp_path, "FinalizedNotes", "add")
+    assert result.status is Status.FAILED
+    assert "closed" in result.message
 
 
 @pytest.mark.parametrize("part", ["add", "all", "at the same time"])
-def test_a_handle_that_knows_its_process_is_right(tmp_path: Path, part: str) -> None:
-    found = judged(tmp_path, "if os.getpid() == self.owner", part)
-    assert (found.verdict, found.did["copies of the process"] > 0) == ("right", True)
+def test_a_handle_that_knows_its_process_passes(part, tmp_path):
+    result = check_notes(tmp_path, "ForkSafeNotes", part)
+    assert_passed(result)
+    assert result.stats[FORKS] > 0
 
 
-def test_a_copy_may_have_something_to_do_first(tmp_path: Path) -> None:
-    count = "\ndef add(notes, text: str):\n    if notes.owner != os.getpid(): raise RuntimeError\n    notes.add(text)\n"
-    (tmp_path / "notes.py").write_text(NOTES.format("if os.getpid() == self.owner"))
-    for forked, verdict in (("", "wrong"), ("def forked(notes): notes.owner = os.getpid()\n", "right")):
-        (tmp_path / "mine.py").write_text("import os\n" + MINE + count + forked)
-        with Runner(tmp_path / "mine.py") as runner:
-            assert runner.run(Check("forks", "at the same time", seed=1)).verdict == verdict
+@pytest.mark.parametrize(
+    ("forked", "status"), [("", Status.FAILED), (FORKED_TAKES_OWNERSHIP, Status.PASSED)], ids=["without", "with"]
+)
+def test_a_fork_calls_forked_before_it_uses_the_handle(forked, status, tmp_path):
+    additions = ADD_ONLY_FOR_THE_OWNER + forked
+    assert check_notes(tmp_path, "ForkSafeNotes", "at the same time", additions=additions, effort=1).status is status
 
 
-def test_the_program_shows_it(tmp_path: Path) -> None:
-    found = judged(tmp_path, "if True", "add")
-    (tmp_path / "shown.py").write_text("\n".join(found.program))
-    done = subprocess.run([sys.executable, "shown.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert "RuntimeError: closed" in done.stderr
+def test_a_fork_never_gets_a_lock_that_another_thread_was_holding(tmp_path):
+    result = run_check(tmp_path, counter() + "THREADS = True\nFORKS = True\n", IN_THE_MIDDLE)
+    assert "the copy waits for ever" in result.message
+    assert any(line.startswith("copied_within(call, ") for line in result.reproducer)
+
+
+def test_a_target_without_locks_may_fork_in_the_middle_of_a_call(tmp_path):
+    result = run_check(tmp_path, APPENDS_WITHOUT_ANY_LOCK, IN_THE_MIDDLE)
+    assert_passed(result)
+    assert result.stats[FORKS] > 0

@@ -1,18 +1,24 @@
-"""A signal comes wherever Python calls its handler in the code of the system, and nowhere else."""
-
-from __future__ import annotations
-
-import subprocess
-import sys
-from pathlib import Path
+"""``interrupt`` delivers a signal wherever Python would run its handler in the code under test, and nowhere else."""
 
 import pytest
-from fencepost.reproducer.render import alone
 
-from fencepost.runner import Check, Runner
+from fencepost.reproducer.standalone import standalone
+from fencepost.runner import Check, Status
+from tests.techniques.inboxes import INBOX, TAKE_IN_TWO_TRANSACTIONS, TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT
+from tests.techniques.support import (
+    assert_passed,
+    assert_technique_passes,
+    first_failure,
+    first_result,
+    run_check,
+    run_program,
+    run_reproducer,
+    write_check_file,
+)
 
-INBOX = (Path(__file__).parents[2] / "examples" / "inbox.py").read_text()
-LOCKED = """
+TAKE = Check("interrupt", "take")
+
+LOCKS_BEFORE_ITS_TRY = """
 import threading
 
 class Con(sqlite3.Connection):
@@ -29,47 +35,70 @@ def take(con, name, quantity):
     if not con.lock.acquire(timeout=0.1):
         raise RuntimeError("the lock is kept")
     try:
-        new = "INSERT INTO inbox VALUES (?, ?) ON CONFLICT DO NOTHING RETURNING 1"
-        row = con.execute(new, (name, quantity)).fetchone()
+        insert = "INSERT INTO inbox VALUES (?, ?) ON CONFLICT DO NOTHING RETURNING 1"
+        row = con.execute(insert, (name, quantity)).fetchone()
         if row is None and con.execute("SELECT quantity FROM inbox WHERE id = ?", (name,)).fetchone() != (quantity,):
             raise ValueError
         return row is not None
     finally:
         con.lock.release()
 """
-LOGGING = """
+
+LOGS_EACH_CALL = """
 import io, logging
+
 logging.basicConfig(stream=io.StringIO(), level=logging.INFO)
-_take = take
+plain_take = take
 
 def take(con, name, quantity):
     logging.info("%s", name)
-    return _take(con, name, quantity)
+    return plain_take(con, name, quantity)
 """
-ENDS = """
+
+SIGNAL_HANDLERS = """
 import signal, sys
+
+stop_requests = []
+signal.signal(signal.SIGINT, lambda *_: None)
+signal.signal(signal.SIGTERM, lambda *_: {on_sigterm})
+"""
+
+EXITS_ON_SIGTERM = """
+import signal, sys
+
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 """
 
 
-def found(tmp_path: Path, more: str) -> list[str]:
-    """The program that shows what is wrong."""
-    (tmp_path / "system.py").write_text(INBOX + more)
-    with Runner(tmp_path / "system.py") as runner:
-        result = runner.run(Check("interrupt", "take"))
-    assert (result.verdict == "wrong") == bool(result.program), result
-    return list(result.program)
+def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):
+    result = run_check(tmp_path, INBOX + LOCKS_BEFORE_ITS_TRY, TAKE)
+    assert result.status is Status.FAILED
+    assert "interrupted(call, 1, 'acquire')" in result.reproducer
+    assert "the lock is kept" in run_reproducer(tmp_path, result).stderr
 
 
-def test_a_lock_that_is_taken_before_the_try_is_kept(tmp_path: Path) -> None:
-    program = found(tmp_path, LOCKED)
-    assert "interrupted(call, 1, 'acquire')" in program
-    command = [sys.executable, "-c", "\n".join(alone(program))]
-    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)  # noqa: S603
-    assert "the lock is kept" in ran.stderr
+def test_the_standard_library_is_not_interrupted(tmp_path):
+    """``logging`` acquires its lock before a ``try``, too."""
+    assert_passed(run_check(tmp_path, INBOX + LOGS_EACH_CALL, TAKE))
 
 
-@pytest.mark.parametrize("more", [LOGGING, ENDS])
-def test_a_right_system_is_right(more: str, tmp_path: Path) -> None:
-    """Logging takes its lock before a ``try``, but is none of the system's code; a handler may end the program."""
-    assert not found(tmp_path, more)
+def test_a_handler_may_end_the_program(tmp_path):
+    assert_passed(run_check(tmp_path, INBOX + EXITS_ON_SIGTERM, TAKE))
+
+
+def test_a_handler_that_only_notes_the_signal_lets_the_call_finish(tmp_path):
+    handlers = SIGNAL_HANDLERS.format(on_sigterm="stop_requests.append(True)")
+    assert_technique_passes(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS + handlers), "interrupt")
+
+
+def test_a_handler_that_raises_in_the_middle_of_a_call_is_found(tmp_path):
+    handlers = SIGNAL_HANDLERS.format(on_sigterm="1 / 0")
+    failure = first_failure(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS + handlers), "interrupt")
+    assert any("signal.SIGTERM)" in line for line in failure.reproducer)
+
+
+@pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])
+def test_the_reproducer_leaves_the_database_locked(form, tmp_path):
+    result = first_result(write_check_file(tmp_path, INBOX + TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT), "interrupt")
+    assert len(result.reproducer) < len(standalone(result.reproducer)) - 10
+    assert "database is locked" in run_program(tmp_path, form(result.reproducer)).stderr

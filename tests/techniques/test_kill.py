@@ -1,71 +1,149 @@
-"""A process is really killed at each hook of ``worker.py``; and what goes wrong only in such a process is told."""
+"""``kill`` kills a real process at each failpoint of a call."""
 
-from __future__ import annotations
-
-from pathlib import Path
+import contextlib
+import sqlite3
 
 import pytest
 
 from fencepost.exercises.worker_model import QUEUE
-from fencepost.runner import Check, Runner
+from fencepost.reproducer.standalone import standalone
+from fencepost.runner import Check, Runner, Status
+from tests.techniques.inboxes import INBOX, TAKE_IN_TWO_TRANSACTIONS
+from tests.techniques.support import (
+    ROOT,
+    assert_passed,
+    first_result,
+    replace_once,
+    run_check,
+    run_program,
+    run_reproducer,
+    write_check_file,
+)
+from tests.techniques.transfers import TRANSFER
 
-ROOT = Path(__file__).parents[2]
 HOOKS = [(operation, hook) for operation, hooks in QUEUE.hooks.items() for hook in hooks]
-COMMIT = 'con.execute("ROLLBACK" if con.total_changes == before else "COMMIT")'
-IN_A_NEW_PROCESS = """
+
+MISBEHAVES_IN_A_NEW_PROCESS = """
 import os
-take_it, runner = take, os.getpid()
+
+plain_take = take
+runner_pid = os.getpid()
 
 def take(con, name, quantity):
-    if os.getppid() != runner:  # the process of the check is a child of the runner
-        {}
-    return take_it(con, name, quantity)
+    if os.getppid() != runner_pid:  # the process of the check is a child of the runner
+        {statement}
+    return plain_take(con, name, quantity)
 """
 
+KEEPS_ITS_TOTAL_IN_A_FILE = """
+import builtins, contextlib
 
-@pytest.mark.parametrize(("operation", "hook"), HOOKS)
-def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation: str, hook: str, tmp_path: Path) -> None:
-    if hook == "after-commit":
-        old, new = COMMIT, f'_reach(fault, "{hook}"); {COMMIT}'
-    else:
-        old, new = f'_reach(fault, "{hook}")', f'con.execute("COMMIT"); _reach(fault, "{hook}"); con.execute("BEGIN")'
-    text = (ROOT / "worker.py").read_text()
-    assert text.count(old) == 1
-    (tmp_path / "worker.py").write_text(text.replace(old, new))
-    with Runner(tmp_path / "worker.py") as runner:
-        found = runner.run(Check("kill", operation))
-    assert found.verdict == "wrong"
-    assert f"# its process is killed at {hook}:" in found.program
+class Con(sqlite3.Connection):
+    pass
 
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None, factory=Con)
+    con.execute("CREATE TABLE IF NOT EXISTS inbox (id TEXT PRIMARY KEY, quantity INTEGER)")
+    con.file = path + "-files"
+    return con
 
-@pytest.mark.parametrize(
-    ("does", "verdict", "headline"), [("os._exit(0)", "wrong", "ends its process"), ("typo", "unknown", "NameError")]
-)
-def test_what_goes_wrong_only_in_a_new_process_is_told(does: str, verdict: str, headline: str, tmp_path: Path) -> None:
-    inbox = (ROOT / "examples" / "inbox.py").read_text()
-    (tmp_path / "wrong.py").write_text(inbox + IN_A_NEW_PROCESS.format(does))
-    with Runner(tmp_path / "wrong.py") as runner:
-        found = runner.run(Check("kill", "take"))
-    assert (found.verdict, headline in found.headline) == (verdict, True)
+def take(con, name, quantity):
+    new = con.execute("INSERT INTO inbox VALUES (?, ?) ON CONFLICT DO NOTHING RETURNING 1", (name, quantity)).fetchone()
+    if new:
+        with builtins.open(con.file, "a") as file:
+            print(quantity, file=file)
+    elif con.execute("SELECT quantity FROM inbox WHERE id = ?", (name,)).fetchone() != (quantity,):
+        raise ValueError
+    return bool(new)
 
+def observe(path):
+    rows = sqlite3.connect(path).execute("SELECT id, quantity FROM inbox ORDER BY id").fetchall()
+    with contextlib.suppress(FileNotFoundError), builtins.open(path + "-files") as file:
+        return State(tuple(rows), sum(map(int, file)))
+    return State(tuple(rows), 0)
+"""
 
-MOVES = """
+MOVES_FILES_TO_THE_TEMPORARY_DIRECTORY = """
 import io, os, shutil, tempfile
+
 ALONE = True
+
 def open(path):
     os.makedirs(path, exist_ok=True)
     return path
-def put(path): io.open(f"{path}/{os.urandom(8).hex()}", "w").close()
+
+def put(path):
+    io.open(f"{path}/{os.urandom(8).hex()}", "w").close()
+
 def take(path):
     for name in sorted(os.listdir(path))[:1]:
-        io.open(moved := shutil.move(f"{path}/{name}", tempfile.gettempdir())).close()
+        moved = shutil.move(f"{path}/{name}", tempfile.gettempdir())
+        io.open(moved).close()
         os.remove(moved)
-def count(path): return len(os.listdir(path))
+
+def count(path):
+    return len(os.listdir(path))
+"""
+
+MOVE_IN_TWO_COMMITS = """
+async def move(con):
+    (left,), = await con.do(DEBIT)
+    await con.do(CREDIT)
+    return left
 """
 
 
-def test_a_temporary_file_of_a_killed_process_is_not_in_the_way_of_the_next_trial(tmp_path: Path) -> None:
-    (tmp_path / "mine.py").write_text(MOVES)
-    with Runner(tmp_path / "mine.py") as runner:
-        result = runner.run(Check("kill", "take"))
-    assert (result.verdict, result.headline) == ("right", "")
+def worker_that_commits_on_the_wrong_side_of(hook):
+    source = (ROOT / "worker.py").read_text()
+    reach = f'_reach(fault, "{hook}")'
+    if hook == "after-commit":
+        commit = 'con.execute("ROLLBACK" if con.total_changes == before else "COMMIT")'
+        return replace_once(source, commit, f"{reach}; {commit}")
+    return replace_once(source, reach, f'con.execute("COMMIT"); {reach}; con.execute("BEGIN")')
+
+
+@pytest.mark.parametrize(("operation", "hook"), HOOKS)
+def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation, hook, tmp_path):
+    with Runner(write_check_file(tmp_path, worker_that_commits_on_the_wrong_side_of(hook), "worker.py")) as runner:
+        result = runner.run(Check("kill", operation))
+    assert result.status is Status.FAILED
+    assert f"# its process is killed at {hook}:" in result.reproducer
+
+
+@pytest.mark.parametrize(
+    ("statement", "status", "message"),
+    [("os._exit(0)", Status.FAILED, "ends its process"), ("typo", Status.ERROR, "NameError")],
+)
+def test_what_goes_wrong_only_in_the_new_process_is_reported(statement, status, message, tmp_path):
+    source = INBOX + MISBEHAVES_IN_A_NEW_PROCESS.format(statement=statement)
+    result = run_check(tmp_path, source, Check("kill", "take"))
+    assert result.status is status
+    assert message in result.message
+
+
+def test_opening_a_file_is_a_failpoint(tmp_path):
+    result = first_result(write_check_file(tmp_path, INBOX + KEEPS_ITS_TOTAL_IN_A_FILE), "kill")
+    assert result.message == "afterwards total is 0, must be 1"
+
+
+def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path):
+    result = run_check(tmp_path, TRANSFER + MOVE_IN_TWO_COMMITS, Check("kill", "short", seed=1))
+    assert result.status is Status.FAILED
+
+    process = run_reproducer(tmp_path, result)
+    assert process.stdout == "(4, 5)\n"
+    assert not process.stderr
+
+
+def test_the_temporary_file_of_a_killed_process_is_gone_in_the_next_trial(tmp_path):
+    assert_passed(run_check(tmp_path, MOVES_FILES_TO_THE_TEMPORARY_DIRECTORY, Check("kill", "take")))
+
+
+@pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])
+def test_the_reproducer_leaves_half_of_the_change(form, tmp_path):
+    result = first_result(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS), "kill")
+    assert len(result.reproducer) < len(standalone(result.reproducer)) - 10
+
+    run_program(tmp_path, form(result.reproducer))
+    with contextlib.closing(sqlite3.connect(tmp_path / "queue.db")) as connection:
+        assert ("a", 0) in connection.execute("SELECT * FROM inbox").fetchall()

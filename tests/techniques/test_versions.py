@@ -1,80 +1,99 @@
-"""Two versions of a library work on one storage, each in a Python of its own."""
+"""``versions`` lets two versions of a library share one storage, each in a Python of its own."""
 
-from __future__ import annotations
-
-import subprocess
-import sys
-from pathlib import Path
+import os
 
 import pytest
-from fencepost.reproducer.render import alone
 
 from fencepost.errors import ConfigError
-from fencepost.runner import Check, Result, Runner
+from fencepost.runner import Check, Runner, Status
+from fencepost.techniques.random_programs import PROGRAMS
+from tests.techniques.support import assert_passed, run_check, run_reproducer, write_check_file
 
-LIBRARY = """
+OLD_LIBRARY = """
 import sqlite3
-def opened(path):
+
+def connect(path):
     con = sqlite3.connect(path, isolation_level=None)
     con.execute("CREATE TABLE IF NOT EXISTS jobs (id INTEGER PRIMARY KEY, text)")
-    {change}
     return con
+
 def put(con, text):
-    con.execute("INSERT INTO jobs ({columns}) VALUES ({values})", (text,))
+    con.execute("INSERT INTO jobs (text) VALUES (?)", (text,))
+
 def take(con):
-    found = con.execute("SELECT min(id) FROM jobs{where}").fetchone()
+    found = con.execute("SELECT min(id) FROM jobs").fetchone()
     row = con.execute("DELETE FROM jobs WHERE id = ? RETURNING text", found).fetchone()
     return row and row[0]
 """
-ADDS = """
+
+NEW_LIBRARY = """
+import sqlite3
+
+def connect(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS jobs (id INTEGER PRIMARY KEY, text)")
     if "state" not in str(con.execute("SELECT sql FROM sqlite_master").fetchall()):
-        con.execute("ALTER TABLE jobs ADD COLUMN state DEFAULT {default}")
+        con.execute("ALTER TABLE jobs ADD COLUMN state DEFAULT {default_state}")
+    return con
+
+def put(con, text):
+    con.execute("INSERT INTO jobs (text, state) VALUES (?, 'ready')", (text,))
+
+def take(con):
+    found = con.execute("SELECT min(id) FROM jobs WHERE state = {taken_state}").fetchone()
+    row = con.execute("DELETE FROM jobs WHERE id = ? RETURNING text", found).fetchone()
+    return row and row[0]
 """
-OLD = {"change": "", "columns": "text", "values": "?", "where": ""}
-NEW = {"columns": "text, state", "values": "?, 'ready'", "where": " WHERE state = 'ready'"}
-RIGHT, WRONG = ({**NEW, "change": ADDS.format(default=default)} for default in ("'ready'", "NULL"))
-MINE = """
-from own_library import opened, put, take as _take
+
+IMPORTS = "from own_library import connect, put, take as _take\n"
+CHECK_FILE = """
 VERSIONS = ["old", "new"]
-def open(path): return opened(path)
-def add(q, job: str): put(q, job)
-def take(q): return _take(q)
+
+def open(path):
+    return connect(path)
+
+def add(q, job: str):
+    put(q, job)
+
+def take(q):
+    return _take(q)
 """
 
 
-def judged(folder: Path, monkeypatch: pytest.MonkeyPatch, new: dict[str, str]) -> Result:
-    for name, version in (("old", OLD), ("new", new)):
-        (folder / name).mkdir()
-        (folder / name / "own_library.py").write_text(LIBRARY.format(**version))
-    (folder / "mine.py").write_text(MINE)
-    monkeypatch.setenv("PYTHONPATH", str(folder / "new"))  # this one is installed
-    with Runner(folder / "mine.py") as runner:
-        return runner.run(Check("versions", "1", seed=1, effort=0.3))
+def check_versions(directory, *, default_state="'ready'", taken_state="'ready'"):
+    """Check the old library against a new one, which is also the one that is installed."""
+    new_library = NEW_LIBRARY.format(default_state=default_state, taken_state=taken_state)
+    for version, library in (("old", OLD_LIBRARY), ("new", new_library)):
+        (directory / version).mkdir()
+        (directory / version / "own_library.py").write_text(library)
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setenv("PYTHONPATH", str(directory / "new"), prepend=os.pathsep)
+        return run_check(directory, IMPORTS + CHECK_FILE, Check("versions", "1", seed=1, effort=0.3))
 
 
-def test_jobs_that_the_new_version_does_not_see_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = judged(tmp_path, monkeypatch, WRONG)
-    assert result.headline.endswith("# None, must be 'b'")
-    assert len(result.lanes) == 2  # Hypothesis has drawn another put and take, which can only be left out together
-    monkeypatch.delenv("PYTHONPATH")
-    command = [sys.executable, "-c", "\n".join(alone(result.program))]
-    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)  # noqa: S603
-    assert ran.stdout.splitlines()[-1] == "None"
+def test_jobs_of_the_old_version_that_the_new_one_does_not_see_are_found(tmp_path):
+    result = check_versions(tmp_path, default_state="NULL")
+    assert result.message.endswith("# None, must be 'b'")
+    assert len(result.finding.timeline) == 2  # Hypothesis has drawn another put and take, which only go together
+
+    process = run_reproducer(tmp_path, result)
+    assert process.returncode == 0
+    assert process.stdout.splitlines()[-1] == "None"
 
 
-def test_versions_that_understand_each_other_are_right(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = judged(tmp_path, monkeypatch, RIGHT)
-    assert (result.verdict, result.headline) == ("right", "")
-    assert result.did["programs"]
+def test_compatible_versions_pass(tmp_path):
+    result = check_versions(tmp_path)
+    assert_passed(result)
+    assert result.stats[PROGRAMS] > 0
 
 
-def test_a_version_that_is_wrong_alone_is_not_tried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = judged(tmp_path, monkeypatch, RIGHT | {"where": " WHERE state = 'READY'"})
-    assert result.headline.startswith("version 'old' is wrong alone")
-    assert not result.did
+def test_the_pair_is_skipped_if_a_version_fails_alone(tmp_path):
+    result = check_versions(tmp_path, taken_state="'READY'")  # the baseline is now one in which ``take`` finds nothing
+    assert result.status is Status.SKIPPED
+    assert result.message.startswith("version 'old' is wrong alone")
+    assert not result.stats
 
 
-def test_a_folder_that_is_missing_is_told(tmp_path: Path) -> None:
-    (tmp_path / "mine.py").write_text(MINE.replace("from own_library import opened, put, take as _take", ""))
+def test_a_missing_directory_is_reported(tmp_path):
     with pytest.raises(ConfigError, match="VERSIONS: there is no folder old"):
-        Runner(tmp_path / "mine.py")
+        Runner(write_check_file(tmp_path, CHECK_FILE))

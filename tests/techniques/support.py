@@ -1,0 +1,81 @@
+"""Runs checks on check files that are given as text, and runs the reproducers that they print."""
+
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from fencepost.reproducer.standalone import standalone
+from fencepost.runner import Check, Result, Runner, Status
+
+ROOT = Path(__file__).parents[2]
+PROGRAM_TIMEOUT_S = 60  # a reproducer that hangs must fail its test
+
+
+def write_check_file(directory: Path, source: str, name: str = "target.py") -> Path:
+    """Write the source to a file in the directory, and return its path."""
+    check_file = directory / name
+    check_file.write_text(source)
+    return check_file
+
+
+def run_check(directory: Path, source: str, check: Check) -> Result:
+    """Run one check on a check file with this source."""
+    with Runner(write_check_file(directory, source)) as runner:
+        return runner.run(check)
+
+
+def run_technique(check_file: Path, technique: str) -> Iterator[Result]:
+    """Run the checks of a technique in their usual order, for as long as results are asked for."""
+    with Runner(check_file) as runner:
+        for check in runner.checks:
+            if check.technique == technique:
+                yield runner.run(check)
+
+
+def first_result(check_file: Path, technique: str) -> Result:
+    """Run only the first check of a technique."""
+    return next(run_technique(check_file, technique))
+
+
+def first_failure(check_file: Path, technique: str) -> Result:
+    """Run the checks of a technique until one fails, which must happen."""
+    for result in run_technique(check_file, technique):
+        if result.status is Status.FAILED:
+            return result
+    raise AssertionError(f"{technique} finds nothing")
+
+
+def assert_passed(result: Result) -> None:
+    """Require that a check has run to its end, without a finding and without a gap."""
+    if result.status is not Status.PASSED:
+        raise AssertionError("\n".join([f"{result.status.name}: {result.message}", *result.reproducer]))
+
+
+def assert_technique_passes(check_file: Path, technique: str) -> None:
+    """Require that a technique has checks for the file, and that all of them pass."""
+    results = list(run_technique(check_file, technique))
+    if not results:
+        raise AssertionError(f"{technique} has no checks")
+    for result in results:
+        assert_passed(result)
+
+
+def run_program(directory: Path, lines: Sequence[str]) -> subprocess.CompletedProcess[str]:
+    """Run these lines in a new Python."""
+    command = [sys.executable, "-c", "\n".join(lines)]
+    return subprocess.run(  # noqa: S603 - a reproducer for a check file of these tests
+        command, cwd=directory, capture_output=True, text=True, timeout=PROGRAM_TIMEOUT_S, check=False
+    )
+
+
+def run_reproducer(directory: Path, result: Result) -> subprocess.CompletedProcess[str]:
+    """Run the reproducer of a result in the form that needs no Fencepost."""
+    return run_program(directory, standalone(result.reproducer))
+
+
+def replace_once(source: str, old: str, new: str) -> str:
+    """Plant a bug in the source of a shipped file. Fail if that file has changed so that the bug does not fit."""
+    if source.count(old) != 1:
+        raise AssertionError(f"{old!r} occurs {source.count(old)} times")
+    return source.replace(old, new)
