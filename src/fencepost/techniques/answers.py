@@ -31,7 +31,7 @@ class Answers(Technique):
     profile = Profile(injects_faults=False)
 
     def parts(self, target: Target) -> Sequence[str]:
-        return ["all"] if target.is_inferred else []  # otherwise the model says it better
+        return ["all"] if target.is_inferred else []  # a written model already states the results
 
     def run(self, context: CheckContext) -> None:
         answers = distinct_answers(context.exploration)

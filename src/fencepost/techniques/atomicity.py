@@ -16,10 +16,12 @@ from fencepost.timeline import Fault, FaultEvent
 
 FIRST_OPEN = "open"
 """The part in which the storage has never been opened, so that the fault can hit the creation of its files."""
-CONTINUE_PROBABILITY = 0.5  # one more call shows that nothing stays locked, but it could also repair the damage
+CONTINUE_PROBABILITY = 0.5
+"""How often one more call follows the fault. That shows that nothing stays locked, but could also hide the damage."""
 
 
 def parts_with_first_open(target: Target) -> list[str]:
+    """Return the usual parts of a technique, and ``FIRST_OPEN``."""
     return [*operation_parts(target), FIRST_OPEN]
 
 
@@ -32,6 +34,7 @@ def scenarios_with_first_open(context: CheckContext, limit: int) -> Iterable[Sce
 
 
 def start_trial(context: CheckContext, scenario: Scenario) -> Trial:
+    """Start a trial of the scenario. In the part ``FIRST_OPEN``, its storage does not exist yet."""
     return Trial(context.session, scenario, never_opened=context.part == FIRST_OPEN)
 
 
@@ -47,8 +50,10 @@ def check_failed_call(
     step = FaultEvent(fault, operation) if fault else operation
     if isinstance(operation.result, Raised) and not same_result(operation.result, scenario.result):
         trial.record_indeterminate(step)
-    else:
-        trial.check(step, contended=remark is not None and operation.result is not INDETERMINATE)
+        return
+    # A failing storage may look locked, so a lock error is allowed as if another client had been active.
+    may_be_refused = remark is not None and operation.result is not INDETERMINATE
+    trial.check(step, contended=may_be_refused)
 
 
 class CrashChecker:
@@ -63,13 +68,14 @@ class CrashChecker:
         session = trial.session
         session.storage.wait_until_idle(session.directory)
         is_first_open = self._context.part == FIRST_OPEN
-        continues = self._context.random.random() < CONTINUE_PROBABILITY
-        if not continues:
-            self._check_integrity(trial)
-            if is_first_open:
-                _check_schema(trial)
-        if continues or is_first_open:  # a storage without its tables cannot be observed
+        if self._context.random.random() < CONTINUE_PROBABILITY:
             trial.check_recovery(clients=[0])
+            return
+
+        self._check_integrity(trial)
+        if is_first_open:
+            _check_schema(trial)
+            trial.check_recovery(clients=[0])  # the tables may be missing, and cannot be observed before an ``open``
         else:
             trial.check_final_state()
 

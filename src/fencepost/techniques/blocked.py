@@ -11,7 +11,7 @@ from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial, dry_run
-from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
+from fencepost.failpoints import Failpoint, at_failpoint, on_blocked, on_failpoint
 from fencepost.model.explore import Scenario
 from fencepost.reproducer.faults import ReadLockHeld, WriteLockHeld
 from fencepost.stats import Stat
@@ -21,7 +21,7 @@ from fencepost.techniques.base import ScenarioTechnique
 from fencepost.timeline import Fault, FaultEvent, Remark
 
 MAX_SCENARIOS = 25
-MAX_RETRIES = 50  # if the call keeps retrying, the other connection gives up after so many attempts
+MAX_RETRIES = 50  # a call may retry for ever, so the other connection releases its lock after so many attempts
 
 READ_LOCKS = Stat("calls beside a reader")
 WRITE_LOCKS = Stat("beside a writer")
@@ -47,9 +47,10 @@ class Blocked(ScenarioTechnique):
         session = context.session
         lockable = session.reuse.survey(scenario, partial(_lockable_failpoints, session, scenario))
         write_points = [number for number, is_lockable in enumerate(lockable) if is_lockable]
-        # A further call could hide the damage. Unless the state can be read before that call, it needs its own trial.
+        # The clients that make one more call afterwards. Those calls could hide the damage, so unless the state can be
+        # read before them, another trial goes without.
         recoveries = [(1, 0)] if context.target.direct_state else [(), (1, 0)]
-        for write_from in (None, *write_points):
+        for write_from in (None, *write_points):  # None stands for the read lock
             for clients in recoveries:
                 is_repetition = session.reuse.is_repetition(scenario, write_from, clients, lockable)
                 trial = partial(_call_under_lock, session, scenario, write_from, clients)
@@ -89,12 +90,15 @@ class _OtherConnection(contextlib.ExitStack):
 
     def count_retry(self) -> None:
         self._retries += 1
-        if self._retries % MAX_RETRIES == 0:
+        if self._retries % MAX_RETRIES == 0:  # not only once: the call may have retried before the lock was taken
             self.close()
 
 
 def _call_under_lock(session: Session, scenario: Scenario, write_from: int | None, clients: Sequence[int]) -> bool:
-    """Run one trial: under a write lock from this failpoint on or, with None, under a read lock."""
+    """Run one trial: under a write lock from this failpoint on or, with None, under a read lock.
+
+    Return True, which tells ``HandleReuse`` that the trial has reached its fault.
+    """
     trial = Trial(session, scenario)
     opening_failpoints = session.clients.open_two()
     fault: Fault
@@ -103,6 +107,9 @@ def _call_under_lock(session: Session, scenario: Scenario, write_from: int | Non
         if write_from is None:
             fault = ReadLockHeld()
             stack.enter_context(session.progress.during(Remark("while another connection reads:")))
+            # Without any listener, a cancelled call would stop the tracing of its connection. Then its own
+            # ``PRAGMA busy_timeout`` would take effect, and it would wait for the lock instead of failing.
+            stack.enter_context(on_failpoint(lambda _failpoint: None))
             other.start_reading()
         else:
             fault = WriteLockHeld(statement=opening_failpoints + write_from + 1)
@@ -113,4 +120,4 @@ def _call_under_lock(session: Session, scenario: Scenario, write_from: int | Non
     trial.check(FaultEvent(fault, operation), contended=True)
     trial.check_current_state()
     trial.check_recovery(clients)
-    return True  # the lock is always tried
+    return True

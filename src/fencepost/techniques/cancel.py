@@ -16,10 +16,12 @@ from fencepost.model.base import Ticket
 from fencepost.model.explore import Scenario
 from fencepost.model.queries import allowed_in_any_order
 from fencepost.stats import Stat
+from fencepost.storage.base import ServerStorage
 from fencepost.target.target import Target
 from fencepost.techniques.base import Technique
 from fencepost.techniques.cancellation import CANCELLATIONS, Canceller
 from fencepost.techniques.rivals import FIRST_RIVAL_TICKET
+from fencepost.techniques.tally import tally
 
 MAX_SCENARIOS = 12
 NEVER = 10**6  # no call has this many moments
@@ -54,7 +56,7 @@ class Cancel(Technique):
         with context.session:
             canceller = Canceller(context, is_main_subject=True)
             passed = _cancel_once(context, canceller)
-            if target.storage.kind is not None:
+            if isinstance(target.storage, ServerStorage):
                 _cancel_before_response(context, canceller, passed)
             if target.options.shared:
                 _cancel_after_rival(context, canceller, passed)
@@ -86,7 +88,7 @@ def _count_moments(context: CheckContext, canceller: Canceller, scenario: Scenar
     """Make the call without cancelling it. Whatever it leaves running then is not blamed on a cancellation."""
     moment_count = canceller.cancel(scenario, (NEVER,))
     clients = context.session.clients
-    clients.close()
+    clients.close()  # this collects the leaks
     clients.loops.usual_leaks |= clients.loops.leaks or set()
     return moment_count
 
@@ -94,7 +96,7 @@ def _count_moments(context: CheckContext, canceller: Canceller, scenario: Scenar
 def _cancel_before_response(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
     for case in passed:
         moment_count = canceller.cancel(case.scenario, (case.moment,), delays_response=True)
-        context.stats[BEFORE_THE_RESPONSE] += 1 if moment_count >= case.moment else 0
+        tally(context.stats, BEFORE_THE_RESPONSE, happened=moment_count >= case.moment)
 
 
 def _cancel_after_rival(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
@@ -103,11 +105,11 @@ def _cancel_after_rival(context: CheckContext, canceller: Canceller, passed: Seq
         rival = call if call.ticket is None else call._replace(ticket=Ticket(FIRST_RIVAL_TICKET))
         if allowed_in_any_order(context.target.model, case.scenario.before, [[call], [rival]]):
             moment_count = canceller.cancel(case.scenario, (case.moment,), rivals=[rival])
-            context.stats[WITH_A_RIVAL] += 1 if moment_count >= case.moment else 0
+            tally(context.stats, WITH_A_RIVAL, happened=moment_count >= case.moment)
 
 
 def _cancel_twice(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
     for case in passed:
         for second in range(case.moment + 1, case.moment_count + 1, 2):  # once in each wait of the cleanup
             moment_count = canceller.cancel(case.scenario, (case.moment, second))
-            context.stats[TWICE] += 1 if moment_count >= second else 0
+            tally(context.stats, TWICE, happened=moment_count >= second)

@@ -1,4 +1,7 @@
-"""One trial in which the task of a call is cancelled. ``cancel`` and ``with_cancellation`` choose the moments."""
+"""One trial in which the task of a call is cancelled. ``cancel`` and ``with_cancellation`` choose the moments.
+
+Each wait of a call has two *moments*, counted from 1: an odd one at its start, and an even one at its end.
+"""
 
 import contextlib
 from collections.abc import Callable, Sequence
@@ -17,6 +20,7 @@ from fencepost.program.network import cancelled_unanswered
 from fencepost.program.tasks import cancelled
 from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
 from fencepost.stats import Stat
+from fencepost.techniques.tally import tally
 from fencepost.timeline import Fault, FaultEvent, Leak
 from fencepost.violations import Violation
 
@@ -39,7 +43,10 @@ def retry_with_patience(attempt: Callable[[float], ResultT]) -> ResultT:
 
 
 class Canceller:
-    """Runs the trials. Leaks and swallowed cancellations are looked for only if cancellation ``is_main_subject``."""
+    """Runs trials in which a call is cancelled.
+
+    Leaks and swallowed cancellations are the business of ``cancel`` alone, which passes ``is_main_subject``.
+    """
 
     def __init__(self, context: CheckContext, *, is_main_subject: bool) -> None:
         self._context = context
@@ -54,7 +61,11 @@ class Canceller:
         rivals: Sequence[Call] = (),
         delays_response: bool = False,
     ) -> int:
-        """Cancel the call at these moments, and check what follows. Return how many moments the call has had."""
+        """Cancel the call at these moments, and check what follows. Return how many moments the call has had.
+
+        A second task makes the ``rivals`` on the same handle, just before the cancellation. With ``delays_response``,
+        the server has done its work by then, but its response has not arrived.
+        """
         fault: Fault
         if delays_response:
             plan = TaskPlan(tool=cancelled_unanswered, moments=moments, rivals=rivals)
@@ -68,7 +79,7 @@ class Canceller:
         session = self._session
         trial = Trial(session, scenario)
         session.clients.open_two()
-        session.clients.loops.leaks = set() if self._is_main_subject else None
+        session.clients.loops.leaks = set() if self._is_main_subject else None  # None: do not look for any
         outcome = session.tasks.run(scenario.call, replace(plan, patience_s=patience_s), fault)
 
         if outcome.moment_count >= plan.moments[-1]:
@@ -76,7 +87,7 @@ class Canceller:
             if isinstance(operation.result, Raised):  # the cancellation may have caused the error
                 operation = replace(operation, result=INDETERMINATE)
             was_swallowed = self._is_main_subject and operation.result is not INDETERMINATE
-            self._context.stats[SWALLOWED] += 1 if was_swallowed else 0
+            tally(self._context.stats, SWALLOWED, happened=was_swallowed)
             trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
             trial.check_recovery(clients=[1, 0])
         _check_for_leaks(trial)

@@ -4,43 +4,33 @@ They pause briefly at random failpoints, and now and then one is killed there. T
 linearizable. Each round is checked at once, so a long history is no harder to check than a short one.
 """
 
-import asyncio
 import contextlib
 import math
-import signal
-import time
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import partial
-from multiprocessing.connection import Connection
 
-from fencepost.engine.calling import Tickets
 from fencepost.engine.context import CheckContext
 from fencepost.engine.fork import Fork
-from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
-from fencepost.failpoints import Failpoint, at_failpoint
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
-from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.history import Operation
 from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, ScenarioTechnique
+from fencepost.techniques.crowd_process import LOCK_TIMEOUT_MS, CloseHandle, MakeCall, serve
 from fencepost.techniques.crowd_rounds import RoundDrawer
-from fencepost.techniques.forked_calls import receive_result, send_result
+from fencepost.techniques.forked_calls import receive_result
 from fencepost.timeline import CancelledCall
-from fencepost.violations import Violation
 
 PARTS = ("1", "2", "3", "4")  # they differ only in their random choices
 HISTORIES = 12
 MAX_ROUNDS = 12
 PROCESSES = 3
 PAUSE_FAILPOINTS = 10  # a process pauses at one of its first failpoints; if it has fewer, it does not pause
-PAUSE_S = 0.001
 KILL_PROBABILITY = 0.1
 CANCEL_PROBABILITY = 0.5
 GAP_BETWEEN_ROUNDS_S = 0.002  # on the clock of the target; a call starts slightly after its round does
-LOCK_TIMEOUT_MS = 50  # the holder of a lock is running, so waiting is useful here
 MAX_POSSIBLE_STATES = 24  # with more, hardly any result is wrong, so the history ends
 
 CALLS = Stat("calls at the same time")
@@ -68,27 +58,6 @@ class Crowd(ScenarioTechnique):
             processes.run_history(rounds=math.ceil(MAX_ROUNDS * min(1, context.effort)))
 
 
-@dataclass(frozen=True, kw_only=True)
-class MakeCall:
-    """Tells a process to make a call."""
-
-    call: Call
-    tickets: Tickets
-    time: float
-    """The time on the target's clock when the round started. It runs during the round."""
-    started_ns: int
-    """The real time when the round started."""
-    storage_lag_s: float
-    failpoint: int
-    """Where the process pauses, or is killed."""
-    is_killed: bool
-
-
-@dataclass(frozen=True)
-class CloseHandle:
-    """Tells a process that the history is over. It answers with the same message."""
-
-
 class _Processes:
     """The processes of a crowd. They are started on demand, and replaced when they have been killed."""
 
@@ -108,11 +77,12 @@ class _Processes:
         trial = Trial(session, never_opened=never_opened)
         session.storage.set_lock_timeout(session.directory, LOCK_TIMEOUT_MS)
         drawer = RoundDrawer(self._context, PROCESSES)
-        while rounds and 0 < len(trial.states) <= MAX_POSSIBLE_STATES:
+        rounds_left = rounds
+        while rounds_left and trial.states and len(trial.states) <= MAX_POSSIBLE_STATES:
             calls = drawer.draw_round(trial.states)
             if not calls:
                 break
-            rounds -= 1
+            rounds_left -= 1
             if calls[0].function == WAIT:
                 trial.call_and_check(calls[0])
             else:
@@ -123,13 +93,14 @@ class _Processes:
         if never_opened:
             session.clients.open()  # every process may have been killed, or locked out, before it created the storage
         trial.check_final_state()
-        if rounds and not trial.states:  # the model cannot tell what is right, so the remaining rounds start afresh
-            self.run_history(rounds)
+        if rounds_left and not trial.states:  # the model cannot tell what is right, so the other rounds start afresh
+            self.run_history(rounds_left)
 
     def _close_handles(self) -> None:
-        may_remember = self._cancelled is not None or not self._context.target.traits.has_stateless_handles
-        if may_remember:  # the next history must not depend on this one
+        """End a history. Processes that may remember something are killed, so that the next one is independent."""
+        if self._cancelled is not None or not self._context.target.traits.has_stateless_handles:
             self.close()
+            return
         with self._session.activity.running("close(q)"):
             for fork in self._forks:
                 fork.pipe.send(CloseHandle())
@@ -138,27 +109,28 @@ class _Processes:
     def _run_round(self, calls: Sequence[Call]) -> list[Operation]:
         session = self._session
         while len(self._forks) < PROCESSES:
-            self._forks.append(session.fork(partial(_serve, session)))
+            self._forks.append(session.fork(partial(serve, session)))
         calls = [self._maybe_cancelled(call) for call in calls]
         forks = self._forks[: len(calls)]
         started_ns = session.clock.real_ns()
         now = session.clock.now()
 
         # The supervisor watches the round as a whole, since it cannot tell the processes apart.
-        with session.activity.running(" or ".join(dict.fromkeys(map(str, calls)))):
+        distinct_calls = dict.fromkeys(str(call) for call in calls)
+        with session.activity.running(" or ".join(distinct_calls)):
             with session.storage.barrier(session.directory, len(calls)):
                 for fork, call in zip(forks, calls, strict=True):
                     fork.pipe.send(self._order(call, now, started_ns))
             results = [receive_result(session, fork) for fork in forks]
-        for fork in forks:
-            if fork.has_exited:
-                fork.kill()  # wait until its locks are released
-                self._forks.remove(fork)
+        killed = [fork for fork in forks if fork.has_exited]
+        for fork in killed:
+            fork.kill()  # wait until its locks are released
+            self._forks.remove(fork)
         session.clock.advance((session.clock.real_ns() - started_ns) / 1e9 + GAP_BETWEEN_ROUNDS_S)
         session.storage.wait_until_idle(session.directory)
 
         self._context.stats[CALLS] += len(calls)
-        self._context.stats[KILLS] += PROCESSES - len(self._forks)
+        self._context.stats[KILLS] += len(killed)
         if len(calls) > 1:
             self._context.coverage.disturbed.update(call.function for call in calls)
         return [Operation(call, results[client], client) for client, call in enumerate(calls)]
@@ -180,42 +152,3 @@ class _Processes:
             failpoint=random.randrange(PAUSE_FAILPOINTS),
             is_killed=random.random() < KILL_PROBABILITY and self._cancelled is None,
         )
-
-
-def _serve(session: Session, pipe: Connection) -> None:
-    """In a process of the crowd: carry out orders until it is killed."""
-    session.activity.detach()
-    with session.target.instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=session.target.depends_on_time):
-        while True:
-            order: MakeCall | CloseHandle = pipe.recv()
-            if isinstance(order, CloseHandle):
-                session.clients.close()
-                pipe.send(order)
-                continue
-            result = _make_call(session, order)
-            if not send_result(session, pipe, result):
-                return
-            if result is INDETERMINATE:  # keep the event loop running, for the cleanup of the cancelled task
-                session.clients.loops.resolve(asyncio.to_thread(pipe.poll, None))
-
-
-def _make_call(session: Session, order: MakeCall) -> object:
-    session.progress.tickets = order.tickets
-    session.clock.storage_lag_s = order.storage_lag_s
-    session.clock.move_to(order.time)
-    session.clock.run_since(order.started_ns)
-
-    call = order.call
-    if isinstance(call, CancelledCall):  # the cancellation is meant for the call, not for ``open``
-        try:
-            session.clients.open()
-        except Violation:  # another process holds a lock
-            call = call.plain
-
-    def pause_or_die(_failpoint: Failpoint) -> None:
-        if order.is_killed:
-            signal.raise_signal(signal.SIGKILL)
-        time.sleep(PAUSE_S)
-
-    with at_failpoint(order.failpoint, pause_or_die):
-        return session.invoker.call(call).result

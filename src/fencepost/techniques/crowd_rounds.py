@@ -25,7 +25,7 @@ class RoundDrawer:
         """Return calls that are allowed in any order, in each of these states. A wait has a round to itself."""
         same_operation = self._random.random() < SAME_OPERATION_PROBABILITY
         calls: list[Call] = []
-        states_after = states
+        states_after = states  # if the calls so far are made one after another
         for _ in range(MAX_DRAWS):
             preferred = calls[-1].function if calls and same_operation else None
             call = self._draw_call(states_after, preferred)
@@ -45,6 +45,7 @@ class RoundDrawer:
 
     def _draw_call(self, states: Collection[Any], preferred_operation: str | None) -> Call | None:
         """Return a call that is allowed in each of these states, or None if none is found."""
+        # Sorted, because the order of a set can differ between runs with the same seed.
         allowed, *allowed_elsewhere = (allowed_calls(self._model, state) for state in sorted(states, key=repr))
         if not allowed:
             return None

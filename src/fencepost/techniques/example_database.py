@@ -10,7 +10,7 @@ from fencepost.guard.rules import guard
 
 
 def example_database(location: str, target_name: str) -> ExampleDatabase | None:
-    """The database in this directory, or on the Redis server with this URL; None if no location is given."""
+    """Return the database in this directory, or on the Redis server with this URL. None if no location is given."""
     if not location:
         return None
     if "://" not in location:

@@ -68,14 +68,17 @@ class Forks(Technique):
 
 def _take_turns_with_forks(context: CheckContext, scenario: Scenario) -> None:
     session = context.session
-    _fork_releases_handle(session, scenario, session.clients.close)
-    _fork_releases_handle(session, scenario, session.clients.handles.abandon)
-    _fork_makes_call(session, scenario, killed_at=None)
-    _fork_makes_call(session, scenario, killed_at=context.random.randrange(KILL_FAILPOINTS))
-    context.count_fault(scenario.call, FORKS, 4)
+    releases = [session.clients.close, session.clients.handles.abandon]
+    for release in releases:
+        _fork_releases_handle(session, scenario, release)
+    kill_points = [None, context.random.randrange(KILL_FAILPOINTS)]
+    for killed_at in kill_points:
+        _fork_makes_call(session, scenario, killed_at)
+    context.count_fault(scenario.call, FORKS, len(releases) + len(kill_points))
 
 
 def _fork_releases_handle(session: Session, scenario: Scenario, release: Callable[[], None]) -> None:
+    """Run one trial in which a fork gives up the handle, and its parent then makes the call."""
     trial = Trial(session, scenario)
     session.clients.open()
     trial.steps.append(FaultEvent(CalledInFork(), Operation(Call("close"), None)))
@@ -92,6 +95,7 @@ def _fork_releases_handle(session: Session, scenario: Scenario, release: Callabl
 
 
 def _fork_makes_call(session: Session, scenario: Scenario, killed_at: int | None) -> None:
+    """Run one trial in which a fork makes the call, and is killed at this failpoint unless that is None."""
     trial = Trial(session, scenario)
     session.clients.open()
 
@@ -144,8 +148,9 @@ class _Race:
         if self._fork is None:  # the call has missed the moment
             return
 
+        timeout_s = BLOCKED_AFTER_S if moment is None else 0  # at a moment, ``_fork_and_wait`` has waited already
         with self._fork:
-            result = self._rival_result(self._fork, timeout_s=BLOCKED_AFTER_S if moment is None else 0)
+            result = self._rival_result(self._fork, timeout_s)
         fault = RacingWithFork() if moment is None else ForkedDuringCall(moment.at)
         event = FaultEvent(fault, self._operation, (Operation(self._rival, result),))
         if result in (INDETERMINATE, LOCKED):
@@ -162,7 +167,7 @@ class _Race:
         self._fork.pipe.poll(BLOCKED_AFTER_S)
 
     def _make_rival_call(self, pipe: Connection) -> None:
-        """In the fork. A lock error is fine while the parent is in its call, so the parent may ask for a retry."""
+        """In the fork: make the call. After a lock error, which the parent's call may cause, wait for a retry."""
         while True:
             result = self._trial.call(self._rival).result
             if not send_result(self._session, pipe, result) or result != LOCKED:
@@ -175,6 +180,6 @@ class _Race:
             return INDETERMINATE
         result = receive_result(self._session, fork)
         if result == LOCKED:
-            fork.pipe.send(None)
+            fork.pipe.send(None)  # ask for a retry, now that no lock is held
             result = receive_result(self._session, fork)
         return result

@@ -35,9 +35,12 @@ ROUNDS = 16  # each round draws new rivals for every scenario
 TASK_ROUND_INTERVAL = 4  # rivals in tasks are slow, so only every fourth round has them
 ROUNDS_ON_NEW_HANDLES = 2  # one with a pausing rival and one without; later rounds may reuse handles
 RIVAL_FAILPOINTS = 8  # a rival pauses at one of its first failpoints; if it has fewer, it runs to its end
-MAX_WAITS = 99  # of one coroutine, which may be polling
+MAX_WAITS = 99  # a coroutine that waits more often than this is polling
 
 RIVAL_CALLS = Stat("calls within another")
+
+_Race = Callable[[Session, Scenario, int, int | None, Sequence[Call]], Sequence[Operation]]
+"""``_race_on_two_handles`` or ``_race_in_two_tasks``."""
 
 
 class Interleave(ScenarioTechnique):
@@ -93,6 +96,7 @@ class _Search:
     def __init__(self, context: CheckContext) -> None:
         self._context = context
         self._session = context.session
+        self._round_number = 0
         self._subjects: list[_Subject] = []
         # By the outcome of a scenario: the points at which every rival was locked out, which need no second try.
         self._locked_failpoints: defaultdict[Hashable, set[int]] = defaultdict(set)
@@ -100,79 +104,85 @@ class _Search:
 
     def run(self) -> None:
         for round_number in range(ROUNDS):
+            self._round_number = round_number
             self._context.coverage.stage = f"round {round_number + 1} of {ROUNDS}"
-            subjects = self._survey() if round_number == 0 else iter(self._subjects)
+            subjects = self._survey() if round_number == 0 else self._subjects
             for subject in subjects:
-                self._race_handles(subject, round_number)
+                self._race_handles(subject)
             if round_number % TASK_ROUND_INTERVAL == 0:
-                self._race_all_tasks(round_number)
+                self._race_all_tasks()
 
     def _survey(self) -> Iterator[_Subject]:
         """Yield the subjects as they are found, so that the first one is raced before the others are set up."""
         for scenario in self._context.scenarios(MAX_SCENARIOS):
             groups = self._session.reuse.survey(scenario, partial(_failpoint_groups, self._session, scenario))
-            self._subjects.append(_Subject(scenario, groups))
-            yield self._subjects[-1]
+            subject = _Subject(scenario, groups)
+            self._subjects.append(subject)
+            yield subject
 
-    def _race_handles(self, subject: _Subject, round_number: int) -> None:
+    def _race_handles(self, subject: _Subject) -> None:
+        """Run new rivals on a second handle, at one failpoint of each group."""
         context = self._context
         rivals = draw_rivals(context.random, context.target.model, subject.scenario)
         # Rounds come in pairs, which pause the call at the same failpoints. In the second, the rival pauses too.
-        pair_number, is_second = divmod(round_number, 2)
+        pair_number, is_second = divmod(self._round_number, 2)
         rival_pause = context.random.randrange(RIVAL_FAILPOINTS) if is_second else None
         numbers = {group[pair_number % len(group)] for group in subject.groups}
         locked = self._locked_failpoints[subject.scenario.outcome]
         for number in sorted(numbers - locked):
-            race = partial(_race_on_two_handles, self._session, subject.scenario, number)
-            if not self._try(subject, number, race, rival_pause, rivals, round_number, locked):
+            operations = self._run_race(_race_on_two_handles, subject, number, rivals, rival_pause)
+            if not operations:
                 break
+            if _are_locked_out(operations):
+                locked.add(number)
 
-    def _race_all_tasks(self, round_number: int) -> None:
+    def _race_all_tasks(self) -> None:
         target = self._context.target
         for subject in self._subjects:
             if target.options.shared and target.is_coroutine(subject.scenario.call.function):
-                self._race_tasks(subject, round_number)
+                self._race_tasks(subject)
         if self._session.clients.loops.in_use:
             self._session.clients.close()  # once tasks have shared a connection, its statements are not traced
 
-    def _race_tasks(self, subject: _Subject, round_number: int) -> None:
+    def _race_tasks(self, subject: _Subject) -> None:
+        """Run new rivals in a second task, after each wait of the call."""
         rivals = draw_rivals(self._context.random, self._context.target.model, subject.scenario)
         locked = self._locked_waits[subject.scenario.outcome]
         for number in sorted(set(range(subject.waits)) - locked):
-            race = partial(_race_in_two_tasks, self._session, subject.scenario, number)
-            if not self._try(subject, number, race, None, rivals, round_number, locked):
+            operations = self._run_race(_race_in_two_tasks, subject, number, rivals)
+            if not operations:
                 if number > 0:  # at 0, the reason may be that these rivals are no coroutines
                     subject.waits = number
                 break
+            if _are_locked_out(operations):
+                locked.add(number)
 
-    def _try(
-        self,
-        subject: _Subject,
-        number: int,
-        race: Callable[[int | None, Sequence[Call]], Sequence[Operation]],
-        rival_pause: int | None,
-        rivals: Sequence[Call],
-        round_number: int,
-        locked: set[int],
-    ) -> bool:
-        """Run a race at the point with this number. Return False if no rival got its turn."""
+    def _run_race(
+        self, race: _Race, subject: _Subject, number: int, rivals: Sequence[Call], rival_pause: int | None = None
+    ) -> Sequence[Operation]:
+        """Run and count a race at the point with this number. Return the rivals that have had their turn."""
         self._context.coverage.position = f"at place {number + 1} of {subject.failpoint_count} of a call"
+        may_reuse = self._round_number >= ROUNDS_ON_NEW_HANDLES
 
-        def trial(pause: int | None, calls: Sequence[Call]) -> Sequence[Operation]:
-            may_reuse = round_number >= ROUNDS_ON_NEW_HANDLES
-            return self._session.reuse.run(partial(race, pause, calls), may_reuse=may_reuse)
+        def run_trial(pause: int | None, calls: Sequence[Call]) -> Sequence[Operation]:
+            trial = partial(race, self._session, subject.scenario, number, pause, calls)
+            return self._session.reuse.run(trial, may_reuse=may_reuse)
 
-        operations = run_and_shrink(trial, rival_pause, rivals)
-        if not operations:
-            return False
-        if all(operation.result == LOCKED for operation in operations):
-            locked.add(number)
-        self._context.count_fault(subject.scenario.call, RIVAL_CALLS, len(operations))
-        return True
+        operations = run_and_shrink(run_trial, rival_pause, rivals)
+        if operations:
+            self._context.count_fault(subject.scenario.call, RIVAL_CALLS, len(operations))
+        return operations
+
+
+def _are_locked_out(operations: Sequence[Operation]) -> bool:
+    return all(operation.result == LOCKED for operation in operations)
 
 
 def _failpoint_groups(session: Session, scenario: Scenario) -> list[list[int]]:
-    """Group the failpoints of a call. A group ends with the first failpoint after which another client could tell."""
+    """Group the failpoints of a call so that no row is read or written between those of one group.
+
+    Only if the rows are the whole state does that make them equivalent. Otherwise, each failpoint is a group.
+    """
     groups: list[list[int]] = []
     group: list[int] = []
     for number, failpoint in enumerate(failpoints_of(session, scenario)):
@@ -203,7 +213,8 @@ def _race_on_two_handles(
     def make_rival_calls() -> None:
         for rival in filter(trial.can_call, rivals):
             with contextlib.ExitStack() as stack:
-                if rival_pause is not None and not rival_operations:
+                is_first = not rival_operations
+                if is_first and rival_pause is not None:
                     stack.enter_context(at_failpoint(rival_pause, lambda _: second_client.pause()))
                 rival_operations.append(session.invoker.call_in_this_thread(rival, SECOND_CLIENT))
             if rival_operations[-1].result == LOCKED:
@@ -225,7 +236,8 @@ def _race_on_two_handles(
     statement = opening_failpoints + number + 1
     fault: Fault = Interleaved(statement)
     if second_client.has_paused:
-        fault = BothPaused(statement, None if rival_pause is None else opening_failpoints + rival_pause + 1)
+        rival_statement = None if rival_pause is None else opening_failpoints + rival_pause + 1
+        fault = BothPaused(statement, rival_statement)
     trial.check(FaultEvent(fault, operation, tuple(rival_operations)))
     trial.check_final_state()
     return rival_operations

@@ -39,6 +39,7 @@ class Interrupt(Technique):
     def run(self, context: CheckContext) -> None:
         if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # the runner's setting, which the target has left alone
             signal.signal(signal.SIGINT, signal.default_int_handler)
+        # The signals to send, each with the locations at which it has been sent.
         tried_locations: dict[signal.Signals, set[CodeLocation]] = {signal.SIGINT: set()}
         if callable(signal.getsignal(signal.SIGTERM)):
             tried_locations[signal.SIGTERM] = set()
@@ -56,7 +57,8 @@ def _interrupt_at_each_moment(
 ) -> None:
     session = context.session
     moments = session.reuse.survey(scenario, partial(moments_of, session, scenario))
-    # A further call could hide the damage. Unless the state can be read before that call, it needs its own trial.
+    # The clients that make one more call afterwards. Those calls could hide the damage, so unless the state can be
+    # read before them, another trial goes without.
     recoveries = [(1, 0)] if context.target.direct_state else [(1, 0), ()]
     for moment in _choose_moments(moments, tried_locations):
         for clients in recoveries:
@@ -70,7 +72,7 @@ def _choose_moments(moments: Sequence[Moment], tried_locations: set[CodeLocation
     """Return each answer of the storage, and the first moment at each new location. Those locations count as tried."""
     answers = [moment for moment in moments if moment.location is None]
     first_by_location = {}
-    for moment in reversed(moments):  # late locations come first: after a write, there is more to break
+    for moment in reversed(moments):  # an earlier moment replaces a later one
         if moment.location is not None and moment.location not in tried_locations:
             first_by_location[moment.location] = moment
     tried_locations.update(first_by_location)

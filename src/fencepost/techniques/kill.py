@@ -30,6 +30,7 @@ from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.atomicity import CrashChecker, parts_with_first_open, scenarios_with_first_open, start_trial
 from fencepost.techniques.base import Profile, ScenarioTechnique
+from fencepost.techniques.tally import tally
 from fencepost.timeline import CancelledCall, FaultEvent
 
 MAX_SCENARIOS = 8
@@ -84,7 +85,7 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
         checker.check(trial)
 
         context.count_fault(scenario.call, KILLS, during_call=pause.is_open and failpoint is not None)
-        context.stats[KILLS_AT_HOOKS] += 1 if is_hook else 0
+        tally(context.stats, KILLS_AT_HOOKS, happened=is_hook)
         if failpoint is None:
             return
         passed.append(failpoint)
@@ -94,14 +95,14 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
     """Make the call in a new process, and kill that at a failpoint or, if there are fewer, after the call."""
 
     def make_call(pipe: Connection) -> None:
-        def pause(failpoint: Failpoint | None) -> NoReturn:
+        def wait_for_kill(failpoint: Failpoint | None) -> NoReturn:
             pipe.send(Pause(failpoint, is_open=trial.session.clients.any_open))
             while True:  # a signal that has a handler ends ``pause()``
                 signal.pause()
 
-        with at_failpoint(failpoint_number, pause):
+        with at_failpoint(failpoint_number, wait_for_kill):
             trial.call(call)
-        pause(None)
+        wait_for_kill(None)
 
     with trial.session.fork(make_call) as fork:
         pause: Pause | None = fork.receive()
@@ -125,7 +126,7 @@ def _record_kill(
     operation = Operation(scenario.call, INDETERMINATE)
     if failpoint is None:
         trial.check(FaultEvent(Killed(statement=None), operation))
-        if not isinstance(scenario.call, CancelledCall):  # that returns without having done its work
+        if not isinstance(scenario.call, CancelledCall):  # a cancelled call may end without having done its work
             _require_effect(trial, scenario)
     elif failpoint.text in hooks:
         trial.remark(f"its process is killed at {failpoint.text}:")
@@ -135,11 +136,12 @@ def _record_kill(
         else:
             trial.states = {scenario.before}
     else:
-        statements = [earlier for earlier in passed if earlier.text not in hooks]  # a reproducer has no hooks
+        statements = [earlier for earlier in passed if earlier.text not in hooks]  # a reproducer counts no hooks
         trial.check(FaultEvent(Killed(statement=len(statements) + 1), operation))
 
 
 def _require_effect(trial: Trial, scenario: Scenario) -> None:
+    """Allow only the states in which the call has happened."""
     trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
 
 

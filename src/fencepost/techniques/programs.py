@@ -18,7 +18,9 @@ class Programs(Technique):
     profile = Profile(injects_faults=False, checks_the_model=True, slow_imports=("hypothesis",))
 
     def parts(self, target: Target) -> Sequence[str]:
-        return [] if target.is_inferred else PARTS  # an inferred model would need two more real calls for each call
+        if target.is_inferred:  # its model is its own behavior, which ``repeat_baseline`` compares with itself
+            return []
+        return PARTS
 
     def run(self, context: CheckContext) -> None:
         run_random_programs(context, context.session, context.effort)

@@ -105,7 +105,10 @@ class _ProgramRunner:
         self._quick_operations = [name for name in self._model.operations if name not in slow_operations]
 
     def run(self, drawn: bytes) -> None:
-        is_quick = self._context.target.traits.has_stateless_handles and sum(drawn) % THOROUGH_INTERVAL != 0
+        """Run the program that these bytes stand for. A quick one reuses the handles, and has no slow operations."""
+        # The bytes decide, not a counter: a program from the database must run as it did when it failed.
+        is_thorough = sum(drawn) % THOROUGH_INTERVAL == 0
+        is_quick = self._context.target.traits.has_stateless_handles and not is_thorough
         operations = self._quick_operations if is_quick and self._quick_operations else self._model.operations
         try:
             self._session.reuse.run(partial(self._run_program, operations, NUMBERS.unpack(drawn)), may_reuse=is_quick)
@@ -130,7 +133,7 @@ class _ProgramRunner:
                 context.stats[CALLS] += 1
                 trial.call_and_check(call, client)
         trial.check_final_state()
-        return True  # there is no fault that the program could miss
+        return True  # for ``HandleReuse``: there is no fault that the program could miss
 
     def _choose_call(self, trial: Trial, operations: Sequence[str], choice: int) -> Call | None:
         """Return a call of the first of these operations that can be called now."""

@@ -41,7 +41,8 @@ class Replay(Technique):
             for space in context.exploration.spaces:
                 indices = sorted(context.sample(range(number - 1, len(space.states), part_count)))
                 self.replay_states(context, space, indices)
-                context.stats[TOTAL] += space.transitions.total() if number == 1 else 0  # the report adds up all parts
+                # The report adds up all parts, so only the first one counts the total.
+                context.stats[TOTAL] += space.transitions.total() if number == 1 else 0
 
     def replay_states(self, context: CheckContext, space: StateSpace, indices: Sequence[int]) -> None:
         """Make every transition that starts in the states with these indices."""
@@ -51,6 +52,10 @@ class Replay(Technique):
 
 
 def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenario]], *, is_detour: bool) -> None:
+    """Check a new storage, and then make these transitions.
+
+    A *detour* reaches a state by other calls than the shortest ones, which shows effects that the model does not have.
+    """
     session = context.session
     Trial(session).check_final_state()
     for scenarios in map(list, scenarios_by_state):
@@ -73,7 +78,7 @@ def _make_transition(session: Session, scenario: Scenario) -> bool:
     trial = Trial(session, scenario)
     trial.call_and_check(scenario.call)
     trial.check_final_state()
-    return True  # there is no fault that the call could miss
+    return True  # for ``HandleReuse``: there is no fault that the call could miss
 
 
 def repeat_baseline(context: CheckContext) -> None:

@@ -106,6 +106,7 @@ def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, numbe
             if len(requests) == number + 1:
                 inject(during_call=True)
 
+    # The response that matters is the one to the execution of a statement, not to its preparation.
     with on_failpoint(count_request), patched(session.target.instruments, "counts_prepares", value=False):
         operation = trial.call(scenario.call)
     was_reached = number < len(requests)
@@ -126,6 +127,6 @@ def _recover(session: Session) -> None:
     """Drop the broken handle, and wait until the server is ready for a new one."""
     with contextlib.suppress(Exception):  # closing a broken connection may fail
         session.clients.close()
-    session.clients.close()  # the event loops and threads, if that has happened
+    session.clients.close()  # after such a failure, the event loops and threads are still to be closed
     session.storage.wait_until_available()
     session.storage.wait_until_idle(session.directory)

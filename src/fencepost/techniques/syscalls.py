@@ -103,7 +103,7 @@ class _TracedCaller(contextlib.ExitStack):
         self._trace_file = context.scratch / "trace"
         self._fork: Fork | None = None
         self._may_reuse_fork = True
-        # The fork signals the end of its call by send(), which strace leaves alone. The pipe uses write().
+        # The fork cannot report the end of its call through its pipe: strace may make write() fail, but not send().
         receiver, sender = socket.socketpair()
         self._call_ended_receiver = self.enter_context(receiver)
         self._call_ended_sender = self.enter_context(sender)
@@ -115,16 +115,16 @@ class _TracedCaller(contextlib.ExitStack):
 
     def run_trial(self, index: int, injection: Injection | None) -> str:
         """Make and check the call of the scenario with this index, and return its trace."""
-        random_state = self._context.random.getstate()
-        if self._fork is not None:
-            used_fork = self._fork
-            if self._may_reuse_fork:
-                with contextlib.suppress(Violation):  # an earlier trial may be to blame, so only a new fork counts
-                    return self._attempt(index, injection)
-            used_fork.kill()
-            self._fork = None
+        if self._fork is not None and self._may_reuse_fork:
+            random_state = self._context.random.getstate()
+            with contextlib.suppress(Violation):
+                return self._attempt(index, injection)
+            # An earlier trial in that fork may be to blame. So repeat this one, and use only new forks from now on.
             self._may_reuse_fork = False
-        self._context.random.setstate(random_state)
+            self._context.random.setstate(random_state)
+        if self._fork is not None:
+            self._fork.kill()
+            self._fork = None
         return self._attempt(index, injection)
 
     def _attempt(self, index: int, injection: Injection | None) -> str:
@@ -132,14 +132,15 @@ class _TracedCaller(contextlib.ExitStack):
         scenario = self._scenarios[index]
         continues = context.part == FIRST_OPEN or context.random.random() < CONTINUE_PROBABILITY
         remark = injection.description if injection else None
-        trial = start_trial(context, scenario)
+        trial = start_trial(context, scenario)  # needed only if the fork dies; it has a trial of its own
         if self._fork is None:
             self._fork = self.enter_context(context.session.fork(self._serve))
         fork = self._fork
 
         fork.pipe.send(RunTrial(index, remark, clients=(0, 1) if continues else ()))
         with injecting(fork, injection, self._trace_file):
-            if self._call_ended_receiver in wait([self._call_ended_receiver, fork.pipe]):
+            ready = wait([self._call_ended_receiver, fork.pipe])  # the pipe is ready if the fork has died
+            if self._call_ended_receiver in ready:
                 self._call_ended_receiver.recv(1)
         if fork.receive() is None:  # it has died, and cannot check the trial itself
             fork.kill()

@@ -53,7 +53,7 @@ class Threads(Technique):
             scenarios = context.short_scenarios(MAX_SCENARIOS) if at_full_speed else context.scenarios(MAX_SCENARIOS)
             for scenario in scenarios:
                 if context.target.model.between(scenario.before, scenario.call):
-                    continue  # the call commits more than once, so the model could rarely tell; see ``interleave``
+                    continue  # the call commits more than once, so it is not atomic: ``interleave`` checks it
                 moments = [None] * RACES_PER_ROUND if at_full_speed else moments_of(session, scenario)
                 _race_at_each_moment(context, scenario, moments)
 

@@ -35,12 +35,16 @@ from fencepost.target.target import Target
 
 
 class Command(enum.Enum):
+    """What a process can be asked to do besides a call."""
+
     OPEN = enum.auto()
     CLOSE = enum.auto()
 
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
+    """Tells a process what to do, on which storage, and at which time of the target's clock."""
+
     action: Command | Call
     address: str
     time: float
@@ -50,6 +54,8 @@ class Request:
 
 @dataclass(frozen=True)
 class Response:
+    """The result of a call, and the tickets that it has returned, pickled."""
+
     result: object = None
     new_tickets: dict[Ticket, bytes] = field(default_factory=dict)
 
@@ -62,7 +68,8 @@ class VersionHandles:
         self._target = target
         self._directory = directory
         self._open_clients: list[int] = []
-        self._processes = [Fork(partial(_execute, Path(target.module.__file__ or ""), version)) for version in versions]
+        check_file = Path(target.module.__file__ or "")
+        self._processes = [Fork(partial(_start_python, check_file, version)) for version in versions]
         for process in self._processes:
             process.pipe.send(database)  # not on the command line, since the URL may hold a password
 
@@ -109,7 +116,7 @@ class VersionHandles:
         return response
 
 
-def _execute(check_file: Path, version: str, pipe: Connection) -> NoReturn:
+def _start_python(check_file: Path, version: str, pipe: Connection) -> NoReturn:
     """Replace this fork by a new Python, which finds the packages of the version first."""
     os.set_inheritable(pipe.fileno(), True)  # noqa: FBT003 - it takes no keywords
     directory = str(check_file.parent / version) if version else ""

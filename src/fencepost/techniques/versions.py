@@ -30,12 +30,13 @@ class Versions(Technique):
 
     def run(self, context: CheckContext) -> None:
         number = int(context.part)
-        old, new = context.target.options.versions[number - 1 : number + 1]
+        old = context.target.options.versions[number - 1]
+        new = context.target.options.versions[number]
         for version in (old, new):
             try:
                 _run_pair(context, (version, version), context.effort * SOLO_EFFORT)
             except Violation as violation:
-                context.stats.clear()
+                context.stats.clear()  # the pair has not been tried
                 headline = headline_of(violation, context.target)
                 raise Unsupported(f"version {version or 'installed'!r} is wrong alone: {headline}") from None
         _run_pair(context, (old, new), context.effort)

@@ -62,7 +62,7 @@ class _Combination:
         """Return the shortest scenario that writes for each operation that is a coroutine."""
         context = self._context
         shortest = {}
-        for scenario in reversed(context.exploration.short_scenarios):
+        for scenario in reversed(context.exploration.short_scenarios):  # a shorter one replaces a longer one
             if scenario.changes_state:
                 shortest[scenario.call.function] = scenario
         return [
@@ -72,7 +72,10 @@ class _Combination:
         ]
 
     def _try(self, scenario: Scenario, moments: tuple[int, ...]) -> bool:
-        """Apply the technique to the call as it is cancelled at these moments. Return False if it never gets so far."""
+        """Apply the technique to the call as it is cancelled at these moments. Return False if it never gets so far.
+
+        The call is first cancelled without any other fault, which shows how many moments it has by itself.
+        """
         try:
             moment_count = self._canceller.cancel(scenario, moments)
         except Violation:
@@ -85,7 +88,8 @@ class _Combination:
             self._apply_technique(scenario, moments)
         cancellations = tasks.cancellations - cancellations_before
         self._context.count_fault(scenario.call, CANCELLATIONS, cancellations)
-        if len(moments) == 1 and moment_count > moments[0]:
+        waits_in_cleanup = moment_count > moments[0]
+        if len(moments) == 1 and waits_in_cleanup:
             self._with_cleanup.append((scenario, moments[0]))
         return reaches_by_itself or cancellations > 0
 

@@ -1,0 +1,79 @@
+"""What each process of ``crowd`` does, and the messages by which its parent directs it."""
+
+import asyncio
+import signal
+import time
+from dataclasses import dataclass
+from multiprocessing.connection import Connection
+
+from fencepost.engine.calling import Tickets
+from fencepost.engine.session import Session
+from fencepost.failpoints import Failpoint, at_failpoint
+from fencepost.model.base import Call
+from fencepost.model.history import INDETERMINATE
+from fencepost.techniques.forked_calls import send_result
+from fencepost.timeline import CancelledCall
+from fencepost.violations import Violation
+
+PAUSE_S = 0.001  # long enough for another process to get in between
+LOCK_TIMEOUT_MS = 50  # the holder of a lock is running, so waiting is useful here
+
+
+@dataclass(frozen=True, kw_only=True)
+class MakeCall:
+    """Tells a process to make a call."""
+
+    call: Call
+    tickets: Tickets
+    time: float
+    """The time on the target's clock when the round started. It runs during the round."""
+    started_ns: int
+    """The real time when the round started."""
+    storage_lag_s: float
+    failpoint: int
+    """Where the process pauses, or is killed."""
+    is_killed: bool
+
+
+@dataclass(frozen=True)
+class CloseHandle:
+    """Tells a process that the history is over. It answers with the same message."""
+
+
+def serve(session: Session, pipe: Connection) -> None:
+    """Carry out orders until this process is killed, or has a result that it cannot send."""
+    session.activity.detach()
+    with session.target.instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=session.target.depends_on_time):
+        while True:
+            order: MakeCall | CloseHandle = pipe.recv()
+            if isinstance(order, CloseHandle):
+                session.clients.close()
+                pipe.send(order)
+                continue
+            result = _make_call(session, order)
+            if not send_result(session, pipe, result):
+                return
+            if result is INDETERMINATE:  # keep the event loop running, for the cleanup of the cancelled task
+                session.clients.loops.resolve(asyncio.to_thread(pipe.poll, None))
+
+
+def _make_call(session: Session, order: MakeCall) -> object:
+    session.progress.tickets = order.tickets
+    session.clock.storage_lag_s = order.storage_lag_s
+    session.clock.move_to(order.time)
+    session.clock.run_since(order.started_ns)
+
+    call = order.call
+    if isinstance(call, CancelledCall):  # the cancellation is meant for the call, not for ``open``
+        try:
+            session.clients.open()
+        except Violation:  # another process holds a lock
+            call = call.plain
+
+    def pause_or_die(_failpoint: Failpoint) -> None:
+        if order.is_killed:
+            signal.raise_signal(signal.SIGKILL)
+        time.sleep(PAUSE_S)
+
+    with at_failpoint(order.failpoint, pause_or_die):
+        return session.invoker.call(call).result
