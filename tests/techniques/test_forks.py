@@ -4,8 +4,8 @@ import pytest
 
 from fencepost.runner import Check, Status
 from fencepost.techniques.forks import FORKS
-from tests.techniques.support import assert_passed, run_check, run_program
 from tests.techniques.counters import counter
+from tests.techniques.support import assert_passed, run_check, run_program
 
 LIBRARY = """
 import os

@@ -9,7 +9,6 @@ from tests.techniques.support import (
     assert_passed,
     assert_technique_passes,
     first_failure,
-    replace_once,
     run_check,
     run_program,
     write_check_file,

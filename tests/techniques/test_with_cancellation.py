@@ -5,7 +5,7 @@ import pytest
 from fencepost.runner import Check
 from fencepost.techniques.cancellation import CANCELLATIONS
 from tests.techniques.disk.support import needs_strace
-from tests.techniques.support import assert_passed, run_check
+from tests.techniques.support import run_check
 from tests.techniques.transfers import TRANSFER, move
 
 
