@@ -7,22 +7,22 @@ from pathlib import Path
 
 from fencepost.reproducer.standalone import standalone
 from fencepost.runner import Check, Result, Runner, Status
+from tests.check_files import run_check, write_check_file
 
 ROOT = Path(__file__).parents[2]
 PROGRAM_TIMEOUT_S = 60  # a reproducer that hangs must fail its test
 
 
-def write_check_file(directory: Path, source: str, name: str = "target.py") -> Path:
-    """Write the source to a file in the directory, and return its path."""
-    check_file = directory / name
-    check_file.write_text(source)
-    return check_file
+def write_worker_solution(directory: Path, source: str) -> Path:
+    """Write the source to ``worker.py``, whose name makes it a solution of that exercise. Return its path."""
+    solution = directory / "worker.py"
+    solution.write_text(source)
+    return solution
 
 
-def run_check(directory: Path, source: str, check: Check) -> Result:
+def check_source(directory: Path, source: str, check: Check) -> Result:
     """Run one check on a check file with this source."""
-    with Runner(write_check_file(directory, source)) as runner:
-        return runner.run(check)
+    return run_check(write_check_file(directory, source), check)
 
 
 def run_technique(check_file: Path, technique: str) -> Iterator[Result]:

@@ -1,7 +1,8 @@
 """``blocked`` holds a lock on another connection during a call."""
 
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, open_that_executes
-from tests.techniques.support import assert_technique_passes, first_result, write_check_file
+from tests.techniques.support import assert_technique_passes, first_result
 
 IGNORES_A_LOCK_AT_ITS_SECOND_WRITE = """
 import contextlib

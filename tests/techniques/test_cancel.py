@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.runner import Check, Status
 from fencepost.techniques.cancellation import SWALLOWED
-from tests.techniques.support import assert_passed, run_check, run_reproducer
+from tests.techniques.support import assert_passed, check_source, run_reproducer
 from tests.techniques.transfers import ACCOUNTS, READ_THEN_WRITE, ROLLBACK, TRANSFER, move
 
 CANCEL = Check("cancel", "short", seed=1)
@@ -95,7 +95,7 @@ async def rows(pool):
     ],
 )
 def test_what_a_cancelled_task_leaves_behind_is_found(broken_move, symptom, tmp_path):
-    result = run_check(tmp_path, TRANSFER + broken_move, CANCEL)
+    result = check_source(tmp_path, TRANSFER + broken_move, CANCEL)
     assert result.status is Status.FAILED
     assert any(line.strip().startswith("await cancelled(call, ") for line in result.reproducer)
 
@@ -104,47 +104,47 @@ def test_what_a_cancelled_task_leaves_behind_is_found(broken_move, symptom, tmp_
 
 
 def test_a_task_that_ends_by_itself_is_no_leak(tmp_path):
-    assert_passed(run_check(tmp_path, TRANSFER + move(cleanup=f"{ROLLBACK}; {START_BRIEF_TASK}"), CANCEL))
+    assert_passed(check_source(tmp_path, TRANSFER + move(cleanup=f"{ROLLBACK}; {START_BRIEF_TASK}"), CANCEL))
 
 
 def test_a_task_that_every_call_leaves_is_not_blamed_on_the_cancellation(tmp_path):
-    assert_passed(run_check(tmp_path, TRANSFER + move(prologue=START_ENDLESS_TASK), CANCEL))
+    assert_passed(check_source(tmp_path, TRANSFER + move(prologue=START_ENDLESS_TASK), CANCEL))
 
 
 def test_a_task_that_the_garbage_collector_could_take_is_a_leak(tmp_path):
-    result = run_check(tmp_path, TRANSFER + ABANDONS_A_TASK + move(cleanup=f"{ROLLBACK}; abandon_a_task()"), CANCEL)
+    result = check_source(tmp_path, TRANSFER + ABANDONS_A_TASK + move(cleanup=f"{ROLLBACK}; abandon_a_task()"), CANCEL)
     assert result.message == "when all is closed, a task is left"
 
 
 def test_a_session_that_is_left_on_the_server_is_a_leak(tmp_path):
-    result = run_check(tmp_path, CONNECTION_POOL.format(caught="Exception"), CANCEL)
+    result = check_source(tmp_path, CONNECTION_POOL.format(caught="Exception"), CANCEL)
     assert "a session is left on the server" in result.message
 
 
 def test_a_pool_that_closes_the_connection_of_a_cancelled_task_passes(tmp_path):
-    assert_passed(run_check(tmp_path, CONNECTION_POOL.format(caught="BaseException"), CANCEL))
+    assert_passed(check_source(tmp_path, CONNECTION_POOL.format(caught="BaseException"), CANCEL))
 
 
 def test_a_swallowed_cancellation_is_counted(tmp_path):
-    result = run_check(tmp_path, TRANSFER + READ_THEN_WRITE + MOVE_THAT_SWALLOWS_ITS_CANCELLATION, CANCEL)
+    result = check_source(tmp_path, TRANSFER + READ_THEN_WRITE + MOVE_THAT_SWALLOWS_ITS_CANCELLATION, CANCEL)
     assert_passed(result)
     assert result.stats[SWALLOWED] >= 2
 
 
 def test_a_cancellation_that_propagates_is_not_counted_as_swallowed(tmp_path):
-    assert run_check(tmp_path, TRANSFER + move(), CANCEL).stats[SWALLOWED] == 0
+    assert check_source(tmp_path, TRANSFER + move(), CANCEL).stats[SWALLOWED] == 0
 
 
 def test_with_anyio_an_unshielded_cleanup_is_cancelled_too(tmp_path):
-    result = run_check(tmp_path, TRANSFER + ROLLBACK_WITH_ANYIO + move(cleanup="await roll_back(con)"), CANCEL)
+    result = check_source(tmp_path, TRANSFER + ROLLBACK_WITH_ANYIO + move(cleanup="await roll_back(con)"), CANCEL)
     assert "database is locked" in run_reproducer(tmp_path, result).stderr
 
 
 def test_with_anyio_a_shielded_cleanup_passes(tmp_path):
     shielded = move(cleanup="with anyio.CancelScope(shield=True): await roll_back(con)")
-    assert_passed(run_check(tmp_path, TRANSFER + ROLLBACK_WITH_ANYIO + shielded, CANCEL))
+    assert_passed(check_source(tmp_path, TRANSFER + ROLLBACK_WITH_ANYIO + shielded, CANCEL))
 
 
 @pytest.mark.parametrize(("caught", "status"), [("BaseException", Status.PASSED), ("Exception", Status.FAILED)])
 def test_no_model_is_needed(caught, status, tmp_path):
-    assert run_check(tmp_path, ACCOUNTS + BALANCES + move(caught=caught), CANCEL).status is status
+    assert check_source(tmp_path, ACCOUNTS + BALANCES + move(caught=caught), CANCEL).status is status

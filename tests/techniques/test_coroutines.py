@@ -4,8 +4,9 @@ import pytest
 
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Status
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX
-from tests.techniques.support import assert_passed, assert_technique_passes, run_check, write_check_file
+from tests.techniques.support import assert_passed, assert_technique_passes, check_source
 from tests.techniques.transfers import TRANSFER, move
 
 TAKE_IN_ITS_OWN_EVENT_LOOP = """
@@ -49,7 +50,7 @@ async def open(path):
     [("cancel", "short"), ("interleave", "short"), ("blocked", "short"), ("kill", "short"), ("crowd", "1")],
 )
 def test_a_correct_target_passes(technique, part, tmp_path):
-    result = run_check(tmp_path, TRANSFER + move(), Check(technique, part, seed=1))
+    result = check_source(tmp_path, TRANSFER + move(), Check(technique, part, seed=1))
     assert_passed(result)
     assert result.stats.tried_anything
 
@@ -70,13 +71,13 @@ def test_a_plain_function_may_run_an_event_loop_of_its_own(technique, tmp_path):
 )
 def test_a_mistake_in_the_check_file_is_explained(mistake, advice, tmp_path):
     try:
-        message = run_check(tmp_path, TRANSFER + move() + mistake, Check("kill", "short", seed=1)).message
+        message = check_source(tmp_path, TRANSFER + move() + mistake, Check("kill", "short", seed=1)).message
     except ConfigError as error:  # some are noticed before the first check
         message = str(error)
     assert advice in message
 
 
 def test_an_open_that_fails_on_an_existing_storage_is_a_violation(tmp_path):
-    result = run_check(tmp_path, TRANSFER + OPEN_THAT_WORKS_ONLY_ONCE + move(), Check("cancel", "short", seed=1))
+    result = check_source(tmp_path, TRANSFER + OPEN_THAT_WORKS_ONLY_ONCE + move(), Check("cancel", "short", seed=1))
     assert result.status is Status.FAILED
     assert result.message.startswith("open('queue.db') raises OperationalError: table a already exists (")

@@ -4,6 +4,7 @@ import pytest
 
 from fencepost.reproducer.standalone import standalone
 from fencepost.runner import Runner, Status
+from tests.check_files import write_check_file
 from tests.techniques.disk.support import needs_strace
 from tests.techniques.inboxes import (
     INBOX,
@@ -12,7 +13,7 @@ from tests.techniques.inboxes import (
     TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT,
     open_that_executes,
 )
-from tests.techniques.support import run_technique, write_check_file
+from tests.techniques.support import run_technique
 
 ALWAYS_NEW = """
 def take(con, name, quantity):

@@ -5,7 +5,7 @@ import pytest
 from fencepost.runner import Check, Status
 from fencepost.techniques.forks import FORKS
 from tests.techniques.counters import counter
-from tests.techniques.support import assert_passed, run_check, run_program
+from tests.techniques.support import assert_passed, check_source, run_program
 
 LIBRARY = """
 import os
@@ -95,7 +95,7 @@ IN_THE_MIDDLE = Check("forks", "in the middle", seed=1)
 def check_notes(directory, notes_class, part, *, additions="", effort=0.3):
     (directory / "notes.py").write_text(LIBRARY)
     source = CHECK_FILE.format(notes_class=notes_class) + additions
-    return run_check(directory, source, Check("forks", part, seed=1, effort=effort))
+    return check_source(directory, source, Check("forks", part, seed=1, effort=effort))
 
 
 def test_a_fork_that_closes_the_session_of_its_parent_is_found(tmp_path):
@@ -127,12 +127,12 @@ def test_a_fork_calls_forked_before_it_uses_the_handle(forked, status, tmp_path)
 
 
 def test_a_fork_never_gets_a_lock_that_another_thread_was_holding(tmp_path):
-    result = run_check(tmp_path, counter() + "THREADS = True\nFORKS = True\n", IN_THE_MIDDLE)
+    result = check_source(tmp_path, counter() + "THREADS = True\nFORKS = True\n", IN_THE_MIDDLE)
     assert "the copy waits for ever" in result.message
     assert any(line.startswith("copied_within(call, ") for line in result.reproducer)
 
 
 def test_a_target_without_locks_may_fork_in_the_middle_of_a_call(tmp_path):
-    result = run_check(tmp_path, APPENDS_WITHOUT_ANY_LOCK, IN_THE_MIDDLE)
+    result = check_source(tmp_path, APPENDS_WITHOUT_ANY_LOCK, IN_THE_MIDDLE)
     assert_passed(result)
     assert result.stats[FORKS] > 0

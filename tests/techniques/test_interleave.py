@@ -2,8 +2,16 @@
 
 from fencepost.runner import Check, Runner, Status
 from fencepost.stats import SCENARIOS, TOTAL
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, open_that_executes
-from tests.techniques.support import ROOT, assert_passed, first_failure, run_check, run_reproducer, write_check_file
+from tests.techniques.support import (
+    ROOT,
+    assert_passed,
+    check_source,
+    first_failure,
+    run_reproducer,
+    write_worker_solution,
+)
 from tests.techniques.transfers import READ_THEN_WRITE, TRANSFER, move
 
 SHORT = Check("interleave", "short", seed=1)
@@ -61,19 +69,19 @@ def test_a_race_that_needs_both_calls_half_done_is_found(tmp_path):
 
 def test_an_index_that_the_first_call_creates_is_missing_in_each_trial(tmp_path):
     source = (ROOT / "worker.py").read_text() + CLAIM_THAT_CREATES_AN_INDEX
-    with Runner(write_check_file(tmp_path, source, "worker.py")) as runner:
+    with Runner(write_worker_solution(tmp_path, source)) as runner:
         for seed in (1, 2, 3):
             assert runner.run(Check("interleave", "claim", seed)).status is Status.FAILED
 
 
 def test_each_scenario_has_had_a_turn_when_the_time_runs_out(tmp_path):
-    result = run_check(tmp_path, INBOX + TIMES_OUT_AFTER_100_CALLS, Check("interleave", "take"))
+    result = check_source(tmp_path, INBOX + TIMES_OUT_AFTER_100_CALLS, Check("interleave", "take"))
     assert result.status is Status.TIMED_OUT
     assert result.stats[SCENARIOS] == result.stats[TOTAL]
 
 
 def test_the_statements_that_a_coroutine_runs_in_a_thread_are_failpoints(tmp_path):
-    result = run_check(tmp_path, TRANSFER + READ_THEN_WRITE + MOVE_IN_A_THREAD, SHORT)
+    result = check_source(tmp_path, TRANSFER + READ_THEN_WRITE + MOVE_IN_A_THREAD, SHORT)
     assert result.status is Status.FAILED
 
     process = run_reproducer(tmp_path, result)
@@ -82,10 +90,10 @@ def test_the_statements_that_a_coroutine_runs_in_a_thread_are_failpoints(tmp_pat
 
 
 def test_a_handle_that_does_not_keep_its_tasks_apart_is_found(tmp_path):
-    result = run_check(tmp_path, TRANSFER + move(lock="asyncio.Lock()"), SHORT)
+    result = check_source(tmp_path, TRANSFER + move(lock="asyncio.Lock()"), SHORT)
     assert "SHARED = False" in result.message
     assert "cannot start a transaction within a transaction" in run_reproducer(tmp_path, result).stdout
 
 
 def test_a_handle_may_be_declared_to_be_for_one_task(tmp_path):
-    assert_passed(run_check(tmp_path, TRANSFER + move(lock="asyncio.Lock()") + "SHARED = False\n", SHORT))
+    assert_passed(check_source(tmp_path, TRANSFER + move(lock="asyncio.Lock()") + "SHARED = False\n", SHORT))

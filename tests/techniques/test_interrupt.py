@@ -4,16 +4,16 @@ import pytest
 
 from fencepost.reproducer.standalone import standalone
 from fencepost.runner import Check, Status
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, TAKE_IN_TWO_TRANSACTIONS, TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT
 from tests.techniques.support import (
     assert_passed,
     assert_technique_passes,
+    check_source,
     first_failure,
     first_result,
-    run_check,
     run_program,
     run_reproducer,
-    write_check_file,
 )
 
 TAKE = Check("interrupt", "take")
@@ -71,7 +71,7 @@ signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 
 
 def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):
-    result = run_check(tmp_path, INBOX + LOCKS_BEFORE_ITS_TRY, TAKE)
+    result = check_source(tmp_path, INBOX + LOCKS_BEFORE_ITS_TRY, TAKE)
     assert result.status is Status.FAILED
     assert "interrupted(call, 1, 'acquire')" in result.reproducer
     assert "the lock is kept" in run_reproducer(tmp_path, result).stderr
@@ -79,11 +79,11 @@ def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):
 
 def test_the_standard_library_is_not_interrupted(tmp_path):
     """``logging`` acquires its lock before a ``try``, too."""
-    assert_passed(run_check(tmp_path, INBOX + LOGS_EACH_CALL, TAKE))
+    assert_passed(check_source(tmp_path, INBOX + LOGS_EACH_CALL, TAKE))
 
 
 def test_a_handler_may_end_the_program(tmp_path):
-    assert_passed(run_check(tmp_path, INBOX + EXITS_ON_SIGTERM, TAKE))
+    assert_passed(check_source(tmp_path, INBOX + EXITS_ON_SIGTERM, TAKE))
 
 
 def test_a_handler_that_only_notes_the_signal_lets_the_call_finish(tmp_path):

@@ -8,16 +8,17 @@ import pytest
 from fencepost.exercises.worker_model import QUEUE
 from fencepost.reproducer.standalone import standalone
 from fencepost.runner import Check, Runner, Status
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, TAKE_IN_TWO_TRANSACTIONS
 from tests.techniques.support import (
     ROOT,
     assert_passed,
+    check_source,
     first_result,
     replace_once,
-    run_check,
     run_program,
     run_reproducer,
-    write_check_file,
+    write_worker_solution,
 )
 from tests.techniques.transfers import TRANSFER
 
@@ -104,7 +105,7 @@ def worker_that_commits_on_the_wrong_side_of(hook):
 
 @pytest.mark.parametrize(("operation", "hook"), HOOKS)
 def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation, hook, tmp_path):
-    with Runner(write_check_file(tmp_path, worker_that_commits_on_the_wrong_side_of(hook), "worker.py")) as runner:
+    with Runner(write_worker_solution(tmp_path, worker_that_commits_on_the_wrong_side_of(hook))) as runner:
         result = runner.run(Check("kill", operation))
     assert result.status is Status.FAILED
     assert f"# its process is killed at {hook}:" in result.reproducer
@@ -116,7 +117,7 @@ def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation, hook, tmp_path
 )
 def test_what_goes_wrong_only_in_the_new_process_is_reported(statement, status, message, tmp_path):
     source = INBOX + MISBEHAVES_IN_A_NEW_PROCESS.format(statement=statement)
-    result = run_check(tmp_path, source, Check("kill", "take"))
+    result = check_source(tmp_path, source, Check("kill", "take"))
     assert result.status is status
     assert message in result.message
 
@@ -127,7 +128,7 @@ def test_opening_a_file_is_a_failpoint(tmp_path):
 
 
 def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path):
-    result = run_check(tmp_path, TRANSFER + MOVE_IN_TWO_COMMITS, Check("kill", "short", seed=1))
+    result = check_source(tmp_path, TRANSFER + MOVE_IN_TWO_COMMITS, Check("kill", "short", seed=1))
     assert result.status is Status.FAILED
 
     process = run_reproducer(tmp_path, result)
@@ -136,7 +137,7 @@ def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path
 
 
 def test_the_temporary_file_of_a_killed_process_is_gone_in_the_next_trial(tmp_path):
-    assert_passed(run_check(tmp_path, MOVES_FILES_TO_THE_TEMPORARY_DIRECTORY, Check("kill", "take")))
+    assert_passed(check_source(tmp_path, MOVES_FILES_TO_THE_TEMPORARY_DIRECTORY, Check("kill", "take")))
 
 
 @pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])

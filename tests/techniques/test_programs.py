@@ -7,8 +7,9 @@ import hypothesis
 from fencepost.runner import Check, Runner, RunSettings, Status
 from fencepost.target.source import module_at
 from fencepost.techniques.random_programs import PROGRAM_LENGTH
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, INBOX_FILE
-from tests.techniques.support import run_check, write_check_file
+from tests.techniques.support import check_source
 
 ECHO = """
 import os, signal
@@ -59,7 +60,7 @@ def take(con, name, quantity):
 
 
 def test_no_program_is_almost_a_copy_of_another(tmp_path):
-    result = run_check(tmp_path, ECHO + SAY_AND_LOG, Check("programs", "1", seed=1))
+    result = check_source(tmp_path, ECHO + SAY_AND_LOG, Check("programs", "1", seed=1))
     assert result.stats.by_key() == {"programs": 100, "calls": 3000}
 
     digits = (tmp_path / "digits").read_text()
@@ -70,14 +71,14 @@ def test_no_program_is_almost_a_copy_of_another(tmp_path):
 
 
 def test_a_failure_counts_if_no_time_is_left_to_repeat_it(tmp_path):
-    result = run_check(tmp_path, ECHO + SAY_FAILS_AS_THE_TIME_RUNS_OUT, Check("programs", "1", seed=1))
+    result = check_source(tmp_path, ECHO + SAY_FAILS_AS_THE_TIME_RUNS_OUT, Check("programs", "1", seed=1))
     assert result.status is Status.FAILED
     assert result.message == "say(q, 7)  # None, must be 7"
 
 
 def test_a_failure_counts_if_it_happens_only_once(tmp_path):
     source = INBOX + TAKE_THAT_IS_WRONG_IF.format(condition="len(results) == 40")
-    assert run_check(tmp_path, source, Check("programs", "1")).status is Status.FAILED
+    assert check_source(tmp_path, source, Check("programs", "1")).status is Status.FAILED
 
 
 def test_a_program_that_has_failed_is_tried_first_next_time(tmp_path):

@@ -3,15 +3,16 @@
 import pytest
 
 from fencepost.runner import Check
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, TAKE_IN_A_TRANSACTION
 from tests.techniques.support import (
     ROOT,
     assert_passed,
     assert_technique_passes,
+    check_source,
     first_failure,
-    run_check,
     run_program,
-    write_check_file,
+    write_worker_solution,
 )
 
 LOSES_WRITES_AFTER_A_READ = """
@@ -111,7 +112,7 @@ def test_a_hidden_effect_of_a_read_is_found(tmp_path):
 
 @pytest.mark.parametrize("wait", ["", WAIT_THAT_AGES_THE_ROWS], ids=["virtual clock", "own wait"])
 def test_sql_reads_the_same_time_as_python(wait, tmp_path):
-    assert_passed(run_check(tmp_path, QUEUE_ON_THE_CLOCK_OF_SQL + wait, Check("replay", "1-of-1", effort=0.3)))
+    assert_passed(check_source(tmp_path, QUEUE_ON_THE_CLOCK_OF_SQL + wait, Check("replay", "1-of-1", effort=0.3)))
 
 
 def test_the_threads_of_a_call_may_share_its_connection(tmp_path):
@@ -121,7 +122,7 @@ def test_the_threads_of_a_call_may_share_its_connection(tmp_path):
 
 def test_the_reproducer_for_a_solution_of_an_exercise_runs(tmp_path):
     ignores_expiry = (ROOT / "worker.py").read_text().replace("AND :now_ms < lease_until", "")
-    failure = first_failure(write_check_file(tmp_path, ignores_expiry, "worker.py"), "replay")
+    failure = first_failure(write_worker_solution(tmp_path, ignores_expiry), "replay")
     process = run_program(tmp_path, failure.reproducer)
     assert process.stdout
     assert not process.stderr

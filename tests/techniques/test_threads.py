@@ -5,8 +5,9 @@ import pytest
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner, Status
 from fencepost.techniques.threads import RIVAL_CALLS
+from tests.check_files import write_check_file
 from tests.techniques.counters import counter
-from tests.techniques.support import assert_passed, run_check, run_reproducer, write_check_file
+from tests.techniques.support import assert_passed, check_source, run_reproducer
 
 NO_LOCK = "contextlib.nullcontext()"
 THREADS = "THREADS = True\n"
@@ -18,7 +19,7 @@ async def open(path):
 
 
 def check_threads(directory, source, part):
-    return run_check(directory, source + THREADS, Check("threads", part, seed=1))
+    return check_source(directory, source + THREADS, Check("threads", part, seed=1))
 
 
 @pytest.mark.parametrize("part", ["short", "add"])

@@ -7,7 +7,8 @@ import pytest
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner, Status
 from fencepost.techniques.random_programs import PROGRAMS
-from tests.techniques.support import assert_passed, run_check, run_reproducer, write_check_file
+from tests.check_files import write_check_file
+from tests.techniques.support import assert_passed, check_source, run_reproducer
 
 OLD_LIBRARY = """
 import sqlite3
@@ -68,7 +69,7 @@ def check_versions(directory, *, default_state="'ready'", taken_state="'ready'")
         (directory / version / "own_library.py").write_text(library)
     with pytest.MonkeyPatch.context() as monkeypatch:
         monkeypatch.setenv("PYTHONPATH", str(directory / "new"), prepend=os.pathsep)
-        return run_check(directory, IMPORTS + CHECK_FILE, Check("versions", "1", seed=1, effort=0.3))
+        return check_source(directory, IMPORTS + CHECK_FILE, Check("versions", "1", seed=1, effort=0.3))
 
 
 def test_jobs_of_the_old_version_that_the_new_one_does_not_see_are_found(tmp_path):

@@ -3,8 +3,9 @@
 import pytest
 
 from fencepost.runner import Check
+from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, TAKE_IN_A_TRANSACTION
-from tests.techniques.support import assert_passed, assert_technique_passes, run_check, write_check_file
+from tests.techniques.support import assert_passed, assert_technique_passes, check_source
 from tests.techniques.transfers import TRANSFER
 
 TAKE_UNDER_A_FILE_LOCK = """
@@ -73,4 +74,4 @@ def test_a_call_may_wait_for_a_lock(technique, take, tmp_path):
 
 @pytest.mark.parametrize("technique", ["interleave", "blocked"])
 def test_a_coroutine_may_retry_until_it_has_the_lock(technique, tmp_path):
-    assert_passed(run_check(tmp_path, TRANSFER + MOVE_WITH_RETRIES, Check(technique, "short", seed=1)))
+    assert_passed(check_source(tmp_path, TRANSFER + MOVE_WITH_RETRIES, Check(technique, "short", seed=1)))

@@ -5,7 +5,7 @@ import pytest
 from fencepost.runner import Check
 from fencepost.techniques.cancellation import CANCELLATIONS
 from tests.techniques.disk.support import needs_strace
-from tests.techniques.support import run_check
+from tests.techniques.support import check_source
 from tests.techniques.transfers import TRANSFER, move
 
 
@@ -21,6 +21,6 @@ from tests.techniques.transfers import TRANSFER, move
     ],
 )
 def test_a_correct_target_survives_a_fault_and_a_cancellation_together(technique, tmp_path):
-    result = run_check(tmp_path, TRANSFER + move(), Check(technique, "tasks cancelled", seed=1))
+    result = check_source(tmp_path, TRANSFER + move(), Check(technique, "tasks cancelled", seed=1))
     assert result.status.found_nothing, result
     assert result.stats[CANCELLATIONS] >= 4
