@@ -1,8 +1,10 @@
 """``blocked`` holds a lock on another connection during a call."""
 
+from fencepost.runner import Check, Status
 from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, open_that_executes
-from tests.techniques.support import assert_technique_passes, first_result
+from tests.techniques.support import assert_technique_passes, check_source, first_result
+from tests.techniques.transfers import TRANSFER
 
 IGNORES_A_LOCK_AT_ITS_SECOND_WRITE = """
 import contextlib
@@ -16,6 +18,23 @@ def take(con, name, quantity):
     return row is not None
 """
 
+SETS_A_LOCK_TIMEOUT_AND_IGNORES_A_FAILED_COMMIT = """
+import contextlib
+
+async def move(con):
+    await con.do("PRAGMA busy_timeout = 60000")
+    try:
+        await con.do("BEGIN IMMEDIATE")
+        (left,), = await con.do(DEBIT)
+        await con.do(CREDIT)
+        with contextlib.suppress(sqlite3.OperationalError):
+            await con.do("COMMIT")
+    except BaseException:
+        await asyncio.shield(con.do("ROLLBACK"))
+        raise
+    return left
+"""
+
 
 def test_a_write_lock_is_taken_in_the_middle_of_a_call(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + IGNORES_A_LOCK_AT_ITS_SECOND_WRITE), "blocked")
@@ -26,3 +45,10 @@ def test_a_write_lock_is_taken_in_the_middle_of_a_call(tmp_path):
 def test_a_target_that_sets_a_long_lock_timeout_does_not_hang(tmp_path):
     check_file = write_check_file(tmp_path, INBOX + open_that_executes("PRAGMA busy_timeout = 60000"))
     assert_technique_passes(check_file, "blocked")
+
+
+def test_the_lock_timeout_of_a_cancelled_call_does_not_outlast_the_reader(tmp_path):
+    source = TRANSFER + SETS_A_LOCK_TIMEOUT_AND_IGNORES_A_FAILED_COMMIT
+    result = check_source(tmp_path, source, Check("blocked", "tasks cancelled", seed=1))
+    assert result.status is Status.FAILED
+    assert any("while_read(" in line for line in result.reproducer)
