@@ -6,7 +6,9 @@ import inspect
 import os
 import pkgutil
 import sys
+import time
 from collections.abc import Iterator
+from pathlib import Path
 
 PATCHED_MODULES = (
     "asyncio",
@@ -86,8 +88,26 @@ def use_instruments() -> None:
         print("Instruments leaves pytest in sys.modules")
 
 
+def load_target(path: Path) -> None:
+    """Load a check file under the guard, and leave both contexts again."""
+    guard = importlib.import_module("fencepost.guard")
+    loading = importlib.import_module("fencepost.runner.loading")
+    import_path = list(sys.path)
+    environment = dict(os.environ)
+    real_sleep = time.sleep
+    with reporting_changes("loaded_target"), guard.installed(guard.Policy.of()), loading.loaded_target(path):
+        if time.sleep is real_sleep:
+            print("loaded_target patches nothing")
+    if sys.path != import_path:
+        print("loaded_target changes sys.path")
+    if os.environ != environment:
+        print("loaded_target changes os.environ")
+
+
 if __name__ == "__main__":
     if sys.argv[1] == "imports":
         import_every_module()
+    elif sys.argv[1] == "target":
+        load_target(Path(sys.argv[2]))
     else:
         use_instruments()

@@ -19,7 +19,7 @@ ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the en
 
 def run(options: ExploreOptions) -> int:
     with guarded(options.policy):
-        with loaded_target(options.file) as target:
+        with loaded_target(options.file, undo_patches=False) as target:
             try:
                 print(*explore.model_lines(Exploration(target)), sep="\n")
             except Endless as error:

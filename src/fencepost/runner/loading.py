@@ -52,10 +52,13 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
 
 
 @contextlib.contextmanager
-def loaded_target(path: Path) -> Iterator[Target]:
-    """Load a file into this process, for a command that calls its functions itself. The guard must be installed."""
+def loaded_target(path: Path, *, undo_patches: bool = True) -> Iterator[Target]:
+    """Load a file into this process, for a command that calls its functions itself. The guard must be installed.
+
+    A process that loads only one file should pass ``undo_patches=False``: ``prepared_environment`` says why.
+    """
     source = read_source(path)
-    with prepared_environment(source, database_from_environment()) as environment:
+    with prepared_environment(source, database_from_environment(), undo_patches=undo_patches) as environment:
         target = load(source, environment)
         if isinstance(target, WorkerTarget):
             raise ConfigError(f"{path} starts a worker: only `fencepost gate` and `fencepost chaos` are for these")

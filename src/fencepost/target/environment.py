@@ -20,6 +20,9 @@ from fencepost.target.source import Source
 STORAGE_DIRECTORY = "storage"
 """The name of the directory, within a scratch directory, that belongs to the code under test."""
 
+_permanent_patches: list[contextlib.ExitStack] = []
+"""Never read. Without a reference, the garbage collector would finalize their generators, and so undo them."""
+
 
 @dataclass(frozen=True)
 class Environment:
@@ -39,27 +42,39 @@ class Environment:
 
 
 @contextlib.contextmanager
-def prepared_environment(source: Source, database: str) -> Iterator[Environment]:
-    """Start the storage that a check file needs, and install all interceptors, within the context.
+def prepared_environment(source: Source, database: str, *, undo_patches: bool = False) -> Iterator[Environment]:
+    """Install all interceptors, and run the storage that a check file needs within the context.
 
     ``database`` is the URL given by ``--database``, or empty. The guard must be installed already.
-    """
-    instruments = Instruments()
-    with contextlib.ExitStack() as stack:
-        stack.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))
-        stack.enter_context(instruments.installed())
-        resources = stack.enter_context(Resources())
-        variables.add_secrets()
-        storage = source.storage.create(instruments, resources, database)
-        for interceptor in storage.interceptors():
-            stack.enter_context(interceptor.installed())
 
-        # Applications often read their settings, and even connect, while they are imported.
-        directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
-        directory.mkdir()
-        if storage.kind:
-            storage.restore(directory, None)
-            guard.import_storage = guard.storage
-        environment = Environment(instruments, resources, storage, directory)
-        environment.hide_other_servers()
-        yield environment
+    The interceptors stay until the process exits, unless ``undo_patches`` is set. The threads and ``atexit`` handlers
+    of the code under test outlive the context. They may still import modules, or use a database that was borrowed.
+    """
+    patches = contextlib.ExitStack()
+    if not undo_patches:
+        _permanent_patches.append(patches)
+    instruments = Instruments()
+    try:
+        patches.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))
+        patches.enter_context(instruments.installed())
+        with Resources() as resources:
+            variables.add_secrets()
+            storage = source.storage.create(instruments, resources, database)
+            for interceptor in storage.interceptors():
+                patches.enter_context(interceptor.installed())
+            environment = Environment(instruments, resources, storage, _create_import_storage(storage, resources))
+            environment.hide_other_servers()
+            yield environment
+    finally:
+        if undo_patches:
+            patches.close()
+
+
+def _create_import_storage(storage: Storage[Any], resources: Resources) -> Path:
+    """Create an empty storage and return its directory. Applications often connect while they are imported."""
+    directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
+    directory.mkdir()
+    if storage.kind:
+        storage.restore(directory, None)
+        guard.import_storage = guard.storage
+    return directory

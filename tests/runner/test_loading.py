@@ -1,0 +1,49 @@
+"""The patches of a loaded file end with its context, except in a process that must stay guarded until it exits."""
+
+import sys
+
+import pytest
+
+from fencepost.storage.redis.own_server import OwnRedisServer
+from fencepost.storage.resources import Resources
+from tests.check_files import RACY, REDIS_LIST, write_check_file
+from tests.cli.helpers import COMMAND, ROOT, run
+
+POSTGRES_TABLE = """
+import psycopg
+
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute("CREATE TABLE IF NOT EXISTS t ()")
+    return con
+
+def add(con):
+    con.execute("INSERT INTO t DEFAULT VALUES")
+"""
+FAILS_AND_FLUSHES_AT_EXIT = """
+import atexit, pathlib
+
+_client = redis.Redis.from_url(os.environ["REDIS_URL"])
+_client.ping()
+atexit.register(pathlib.Path("handler has run").resolve().touch)
+atexit.register(_client.flushall)
+raise RuntimeError("the import fails")
+"""
+
+
+@pytest.mark.parametrize("text", [RACY, REDIS_LIST, POSTGRES_TABLE], ids=["files", "redis", "postgres"])
+def test_leaving_a_loaded_target_restores_all_that_was_patched(text, tmp_path):
+    path = write_check_file(tmp_path, text)
+    process = run(tmp_path, sys.executable, "-P", ROOT / "tests" / "no_side_effects.py", "target", path)
+    assert process.returncode == 0, process.stderr
+    assert process.stdout.splitlines() == []
+
+
+@pytest.mark.parametrize("command", ["gate", "explore"])
+def test_an_atexit_handler_of_a_failed_import_cannot_flush_the_server_of_the_user(command, tmp_path):
+    write_check_file(tmp_path, REDIS_LIST + FAILS_AND_FLUSHES_AT_EXIT)
+    with Resources() as resources:
+        server = OwnRedisServer(tmp_path / "server", resources)
+        process = run(tmp_path, *COMMAND, command, "mine.py", FENCEPOST_DATABASE=server.url.text)
+        assert (tmp_path / "handler has run").exists(), process.stdout
+        assert b"cmdstat_flushall" not in server.admin.execute("INFO", "commandstats")
