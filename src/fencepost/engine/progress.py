@@ -16,6 +16,8 @@ class Progress:
     """The steps that lead from a new storage to the present."""
     pending: list[Step] = field(default_factory=list)
     """The calls that have not returned yet, and remarks on them. They end the reproducer of a hang."""
+    is_complete: bool = True
+    """False if the state has been written directly, so that the steps do not lead to it."""
 
     def has_tickets_for(self, call: Call) -> bool:
         """Return whether earlier calls have returned all the objects that this call needs."""

@@ -98,6 +98,7 @@ class Snapshots:
                 os.unlink(path)
         self._progress.tickets = dict(snapshot.tickets)
         self._progress.completed = list(snapshot.operations)
+        self._progress.is_complete = True
 
     def go_to(self, scenario: Scenario | None) -> Snapshot:
         """Restore the snapshot in which a scenario starts, or the initial one, and return it."""
@@ -114,11 +115,11 @@ class Snapshots:
         """Return the snapshot after a prefix. Only the calls beyond the longest cached part of it are made."""
         if prefix in self._by_prefix:
             return self._by_prefix[prefix]
-        cached_length = len(prefix) - 1
-        while prefix[:cached_length] not in self._by_prefix:
-            cached_length -= 1
-        self.restore(self._by_prefix[prefix[:cached_length]])
-        for call in prefix[cached_length:]:
+        cached = prefix[:-1]
+        while cached and cached not in self._by_prefix:
+            cached = cached[:-1]
+        self.restore(self._by_prefix[cached])
+        for call in prefix[len(cached) :]:
             if self._progress.has_tickets_for(call):  # if not, an earlier call has failed, which ``replay`` reports
                 self._progress.completed.append(self._invoker.call(call))
         self._by_prefix[prefix] = self.take()
@@ -143,6 +144,6 @@ class Snapshots:
     def _temporary_files(self) -> set[str]:
         try:
             names = os.listdir(self._temporary_directory)
-        except OSError:  # only a check has this directory
+        except OSError:  # it exists only in a process that has called ``confine_to``
             return set()
         return {f"{self._temporary_directory}/{name}" for name in names}

@@ -50,7 +50,9 @@ class _Step:
     @property
     def expected_hooks(self) -> list[str]:
         hooks = list(self.hooks)
-        return hooks if self.failing_hook is None else hooks[: hooks.index(self.failing_hook) + 1]
+        if self.failing_hook is None:
+            return hooks
+        return hooks[: hooks.index(self.failing_hook) + 1]
 
     @property
     def expected_state(self) -> object:
@@ -63,10 +65,12 @@ class TableReplay(Replay):
         self._table_state = table_state
 
     def replay_states(self, context: CheckContext, space: StateSpace, indices: Sequence[int]) -> None:
-        steps = _steps_from(context, space, indices)  # all at once: between system calls, the CPU's caches are cold
+        # Computing all steps in one go is faster than computing each between the system calls of the others.
+        steps = _steps_from(context, space, indices)
         session = context.session
         lock_in_memory()
         session.snapshots.restore(session.snapshots.initial)
+        session.progress.is_complete = False
         handle = session.clients.open()
         disable_durability(handle)
         with contextlib.closing(self._table_state.open_reader(session.address())) as tables:
@@ -97,7 +101,7 @@ class _Stepper:
         self._context = context
         self._invoker = context.session.invoker
         self._model = context.target.model
-        self._sqlite = handle if isinstance(handle, sqlite3.Connection) else None
+        self._handle = handle  # an SQLite connection, a wrapper around one, or a connection to a server
         self._tables = tables
         self._state: object = self._model.empty  # what the tables hold
         # About the current step:
@@ -130,10 +134,10 @@ class _Stepper:
         self._known_hooks = self._model.hooks.get(scenario.call.function, {})
         self._called_hooks = []
         self._visible_states = []
-        if self._sqlite is not None:
-            self._changes_before = self._sqlite.total_changes
+        self._changes_before = self._total_changes()
+        if isinstance(self._handle, sqlite3.Connection):
             # This replaces the interceptor's callback, which is slower. A call that changes nothing needs none.
-            self._sqlite.set_trace_callback(None if scenario.after is scenario.before else self._note_visible_state)
+            self._handle.set_trace_callback(None if scenario.after is scenario.before else self._note_visible_state)
 
     def at_failpoint(self, failpoint: Failpoint) -> None:
         self._note_visible_state()
@@ -144,13 +148,15 @@ class _Stepper:
 
     def _note_visible_state(self, _statement: str = "") -> None:
         """Record the state if the call has committed something: a crash at this point would leave it."""
-        connection = self._sqlite
-        if (
-            connection is not None
-            and not connection.in_transaction
-            and connection.total_changes != self._changes_before
-        ):
+        if not self._is_in_transaction() and self._total_changes() != self._changes_before:
             self._visible_states.append(self._tables.read())
+
+    def _is_in_transaction(self) -> bool:
+        return getattr(self._handle, "in_transaction", False)
+
+    def _total_changes(self) -> int:
+        """Return how many rows the handle has changed. It is always 0 on a server."""
+        return getattr(self._handle, "total_changes", 0)
 
     def _find_problem(self, step: _Step, operation: Operation) -> Problem | None:
         scenario = step.scenario
@@ -160,7 +166,7 @@ class _Stepper:
             return WrongHooks(self._called_hooks, step.expected_hooks)
         if self._state != step.expected_state:
             return WrongState.between(self._state, step.expected_state)
-        if self._sqlite is not None and self._sqlite.in_transaction:
+        if self._is_in_transaction():
             return TransactionLeftOpen()
         for state in self._visible_states:
             if state not in (scenario.after, scenario.before, *self._model.between(scenario.before, scenario.call)):
@@ -168,12 +174,17 @@ class _Stepper:
         return None
 
     def _violation(self, step: _Step, problem: Problem, operation: Operation | None) -> Violation:
-        """Return a violation with real calls that lead to the state, shrunk if the problem shows that way too."""
+        """Return a violation with real calls that lead to the state, shrunk if the problem shows that way too.
+
+        ``operation`` is None if the step has failed before its call. The reproducer then only opens a handle.
+        """
         session = self._context.session
         deadline = self._context.deadline
-        with on_failpoint(None):  # these calls are no steps
-            if step.failing_hook is None and (shrunk := shrink_scenario(session, deadline, step.scenario)):
-                return shrunk
+        with on_failpoint(None):  # ``at_failpoint`` must not take these calls for a part of the step
+            if step.failing_hook is None:
+                shrunk = shrink_scenario(session, deadline, step.scenario)
+                if shrunk is not None:
+                    return shrunk
             trial = Trial(session, step.scenario if operation else None)
         if operation:
             if step.failing_hook is not None:

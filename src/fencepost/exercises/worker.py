@@ -5,10 +5,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from fencepost.exercises.model.worker import Audit, Job, Lease, State
+from fencepost.exercises.model.worker import Audit, Job, State
 from fencepost.exercises.tables import Tables
 from fencepost.exercises.worker_model import QUEUE
 from fencepost.failpoints import reach
+from fencepost.model.worker import Lease  # reproducers print this import, so it must be the stable path
 
 MODEL = QUEUE
 MODEL_ON_A_SERVER = replace(QUEUE, skips=True)  # there, a claim may skip rows that are locked

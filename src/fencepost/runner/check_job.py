@@ -31,6 +31,7 @@ class CheckJob:
     settings: RunSettings
     may_reuse_handles: bool
     _context: CheckContext | None = field(default=None, init=False)  # the one whose calls are running
+    _stats: Stats = field(default_factory=Stats, init=False)  # those of the technique, without any simplification
 
     def run(self, workspace: Workspace) -> Result:
         check = self.check
@@ -46,6 +47,7 @@ class CheckJob:
             may_reuse_handles=self.may_reuse_handles,
         )
         self._context = context
+        self._stats = context.stats
         error: BaseException | None = None
         try:
             with workspace.deadline.enforced():
@@ -62,10 +64,12 @@ class CheckJob:
     def describe_hang(self, activity: Activity) -> Hang:
         context = self._context
         if context is None or context.current_session is None:
-            return Hang(activity)
+            return Hang(activity, stats=self._stats)
         session = context.current_session
+        if not session.progress.is_complete:
+            return Hang(activity, stats=self._stats)
         steps = [*session.progress.completed, *session.progress.pending]
-        return Hang(activity, reproducer_so_far(steps, session.layout, context.target), Stats(context.stats))
+        return Hang(activity, reproducer_so_far(steps, session.layout, context.target), self._stats)
 
     def _result_of_error(self, context: CheckContext, error: BaseException) -> Result:
         check = self.check
@@ -73,7 +77,7 @@ class CheckJob:
             return Result(Status.SKIPPED, str(error))
         if isinstance(error, ConfigError):
             return Result.from_config_error(error)
-        if not isinstance(error, Exception | DeadlineExceeded):
+        if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
             return endings.fatal_call(endings.exit_message(error), context.target, check)
 
         # The deadline can interrupt any line, so whatever fails after it may be its fault.
