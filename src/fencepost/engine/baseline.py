@@ -30,7 +30,7 @@ from fencepost.target.target import Target
 SECONDS_PER_DAY = 86_400
 CLOCK_OFFSETS_S = (0, 40 * SECONDS_PER_DAY + 1234.5)
 """One process for each. Month, day, weekday, minute, second and fraction all differ between the two clocks."""
-TIMEOUT_SLACK_S = 1  # the process starts its timer a little after we start ours
+TIMEOUT_SLACK_S = 1  # a process that exits this close to its timeout is taken to have been killed by its alarm
 
 
 @dataclass(frozen=True)
@@ -108,7 +108,7 @@ class Baseline:
             self._start()
         request = Request(os.getpid(), query)
         with _check_signals_blocked():
-            if self._target.storage.kind is None:
+            if self._target.storage.kind is None:  # files: the two can work in parallel
                 for process in self._processes:
                     _send(process, request)
                 return [_receive(process, request) for process in self._processes]

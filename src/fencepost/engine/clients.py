@@ -39,9 +39,12 @@ class Clients:
         return bool(self.handles.open_clients)
 
     def open(self, client: int = 0) -> object:
-        """Return the handle of a client, opening it if necessary. No other client may be active: it must succeed."""
+        """Return the handle of a client, opening it if necessary.
+
+        No error is excused here, so no other client may be in the middle of a call.
+        """
         try:
-            if client in self.handles.open_clients:
+            if client in self.handles.open_clients:  # then there is no need to switch to its thread
                 return self.handles.get(client)
             return self.threads.run(client, partial(self.handles.get, client))
         except ConfigError:

@@ -41,6 +41,12 @@ class Exploration:
                 first_by_outcome.setdefault(scenario.outcome, scenario)
         return list(first_by_outcome.values())
 
+    def explore_for(self, part: str) -> Sequence[Scenario]:
+        """Explore as much as this part of a technique needs, and return the scenarios that it chooses from."""
+        if part == SHORT:
+            return self.short_scenarios
+        return self.scenarios
+
     def scenarios_of(self, operation: str) -> list[Scenario]:
         """Return the first scenario of each kind that calls this operation."""
         return [scenario for scenario in self.scenarios if scenario.call.function == operation]

@@ -64,10 +64,14 @@ class LocalHandles:
             client = 0
         if client not in self._handles:
             self._open(client)
-        elif self._target.options.forks and self._owner_pid != os.getpid() and self._target.defines("forked"):
+        elif self._must_announce_fork():
             self._owner_pid = os.getpid()
             self._target.module.forked(self._handles[client])
         return self._handles[client]
+
+    def _must_announce_fork(self) -> bool:
+        """Return whether this process has inherited the handles, and has yet to call the check file's ``forked``."""
+        return self._target.options.forks and self._owner_pid != os.getpid() and self._target.defines("forked")
 
     def _open(self, client: int) -> None:
         opener = self._target.function("open")
@@ -78,22 +82,22 @@ class LocalHandles:
         self._handles[client] = handle
         self._owner_pid = os.getpid()
 
-        is_first = not self._has_opened
-        self._has_opened = True
-        if is_first and opener.is_coroutine and not opener.may_await and _must_be_awaited(handle):
-            raise operation_error(opener, "returns something that must be awaited there")
+        if not self._has_opened:  # a mistake in the check file shows the first time
+            self._has_opened = True
+            if opener.is_coroutine and not opener.may_await and _must_be_awaited(handle):
+                raise operation_error(opener, "returns something that must be awaited there")
 
     def call(self, call: Call, client: int, tickets: Tickets) -> object:
         target = self._target
-        unrelated = sys.exception()
+        unrelated = sys.exception()  # shrinking makes its calls while a violation is being handled
         try:
             handle = self.get(client)
             if target.traits.has_plain_calls:
                 with self._running(_cached_text(call)):
                     return getattr(target.module, call.function)(handle, *call.arguments)
             clock = target.instruments.clock
-            # A sleep is usually a wait for a lock. Only a client in another process can release it meanwhile, and only
-            # then is there a lock timeout.
+            # A sleep is usually a wait for a lock, so it really takes as long as a driver would wait for one. That is
+            # no time at all, unless the other clients are processes that keep running.
             longest_sleep_s = (target.instruments.lock_timeout_ms or 0) / 1000
             with self._running(str(call)), clock.skipping_sleeps(longest_sleep_s):
                 returned = self._loops.resolve(start_call(target, call, handle, tickets))

@@ -89,7 +89,8 @@ class Observer:
         if self._reuse.is_active and target.direct_state:
             return self._clients.reader(target.direct_state).read()
         if target.observer:
-            running = self._activity.running("observe('queue.db')", on_reused_handle=self._clients.handles.are_reused)
+            are_reused = self._clients.handles.are_reused
+            running = self._activity.running("observe('queue.db')", on_reused_handle=are_reused)
             with running, guard.setup():
                 observation = self._clients.loops.resolve(target.observer(self._address()))
                 return normalize(observation) if target.is_inferred else observation

@@ -42,7 +42,7 @@ class HandleReuse:
             else:
                 if result:
                     return result
-        with closing(self._clients):
+        with closing(self._clients):  # the trial starts by restoring a snapshot, which closes any used handles
             return trial()
 
     def is_repetition(self, scenario: Scenario, *fault: Hashable) -> bool:

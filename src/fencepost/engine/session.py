@@ -61,8 +61,10 @@ class Session:
         self.progress = Progress()
 
         loops = EventLoops(self.clock, activity, has_sessions=lambda: self.storage.has_sessions(self.directory))
-        needs_threads = not (handles or target.options.alone or target.traits.has_stateless_handles)
-        handles = handles or LocalHandles(target, self.address, loops, activity)
+        needs_threads = False
+        if handles is None:
+            handles = LocalHandles(target, self.address, loops, activity)
+            needs_threads = not (target.options.alone or target.traits.has_stateless_handles)
         self.clients = Clients(target, self.address, handles, ClientThreads(enabled=needs_threads), loops)
         self.tasks = TaskRunner(target, self.clients, self.progress, activity)
         self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.progress)

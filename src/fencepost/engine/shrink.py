@@ -30,7 +30,8 @@ def shrink_calls(session: Session, deadline: Deadline, operations: Sequence[Oper
             has_shrunk = False
             for removed in _removal_candidates(operations):
                 remaining = _without(operations, removed)
-                if len(remaining) > len(operations) - len(removed):  # an earlier removal has taken one of them
+                removed_count = len(operations) - len(remaining)
+                if removed_count < len(removed):  # the candidate is stale: an earlier removal has taken a part of it
                     continue
                 if smaller := _replay(session, deadline, remaining):
                     operations = remaining
@@ -84,7 +85,7 @@ def _replay(session: Session, deadline: Deadline, operations: Sequence[Operation
 
 
 def _is_allowed(trial: Trial, call: Call) -> bool:
-    """Return whether a world of the model allows the call now, under any ticket. The model is undefined elsewhere."""
+    """Return whether a world of the model offers the call now, under any ticket. Other calls are undefined."""
     for world in (*trial.model.worlds, trial.model.large):
         for state in trial.states:
             if any(allowed._replace(ticket=call.ticket) == call for allowed in world.actions(state)):

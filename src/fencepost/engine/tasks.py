@@ -101,7 +101,8 @@ class TaskRunner:
                 if self._progress.has_tickets_for(rival):
                     outcome.rivals.append(await self._operation(rival, handle))
 
-        if not is_listening():  # tasks may use the connection from several threads, and nobody needs its failpoints
+        # Tasks may use one SQLite connection from several threads, and tracing its statements could then deadlock.
+        if not is_listening():  # otherwise a technique needs them as failpoints
             self._target.instruments.untrace_shared_connections()
         coroutine = plan.tool(
             make_call,

@@ -36,7 +36,10 @@ class Trial:
         self.steps: list[Step] = session.progress.completed
         """The timeline. It is shared with the session, so that a hang can be reported with it."""
         self.states = start.states
-        """The states that the model may be in. Empty once the model cannot tell, after which nothing is checked."""
+        """The states that the model may be in. Empty once the model cannot tell.
+
+        The state is not checked from then on, and the caller must not check any further result.
+        """
         self._history = list(start.history)
 
     # Recording
@@ -98,16 +101,16 @@ class Trial:
 
     def check_recovery(self, clients: Iterable[int]) -> None:
         """Let each of these clients make one more call, which must succeed, and then check the final state."""
-        if not self.states:
-            return
         for client in clients:
+            if not self.states:
+                return
             if call := self.choose_next_call():
                 self.call_and_check(call, client)
         self.check_final_state()
 
     def choose_next_call(self) -> Call | None:
         """Return a call that is allowed in all possible states, preferably one that writes."""
-        state, *other_states = sorted(self.states, key=repr)
+        state, *other_states = sorted(self.states, key=repr)  # sorted, so that a seed repeats the choice
         candidates = [call for call in self.model.actions(state) if self.can_call(call)]
         allowed_elsewhere = [set(self.model.actions(other)) for other in other_states]
         common = [call for call in candidates if all(call in allowed for allowed in allowed_elsewhere)]

@@ -39,7 +39,8 @@ class Clauses(Technique):
         name = context.target.name
         solution = getattr(context.target.module, name)
         try:
-            with context.activity.running("this program"), contextlib.chdir(TEMPORARY_DIRECTORY):  # it is empty
+            # A program creates its files in the working directory, and expects that to be empty.
+            with context.activity.running("this program"), contextlib.chdir(TEMPORARY_DIRECTORY):
                 ContractProgram(program, self._contract, {name: solution}).run()
         except Violation as violation:
             violation.clauses = [clause]

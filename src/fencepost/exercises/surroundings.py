@@ -25,7 +25,7 @@ from fencepost.target.environment import STORAGE_DIRECTORY
 
 SETTLE_S = 1.0  # a thread or a process that has been told to end may take this long
 SETTLE_POLL_S = 0.01
-OUTPUT_BYTES = 100  # so much of what was printed is shown
+OUTPUT_BYTES = 100  # how much of any output the headline shows
 
 
 def _standard_adapters() -> dict[type, object]:
@@ -75,7 +75,7 @@ class Surroundings:
         for descriptor in (STDOUT, STDERR):
             os.dup2(os.open(scratch / f"output {descriptor}", os.O_RDWR | os.O_CREAT), descriptor)
         gc.freeze()  # this makes the collections in ``find_change`` fast
-        gc.disable()  # a call of ``gc.enable()`` would not show otherwise
+        gc.disable()  # it is on by default, so a call of ``gc.enable()`` would go unnoticed
 
         self._hooks = _interpreter_hooks()
         self._functions = {name: _public_callables(name) for name in _loaded_standard_modules()}

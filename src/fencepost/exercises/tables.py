@@ -78,9 +78,8 @@ class TableState:
             return StateConnection(self._tables, SqliteRows(address, self._tables.columns))
         from fencepost.exercises.postgres_rows import PostgresRows  # noqa: PLC0415 - psycopg is optional
 
-        return StateConnection(
-            self._tables, PostgresRows(cast("Postgres", self._storage), address, self._tables.columns)
-        )
+        storage = cast("Postgres", self._storage)
+        return StateConnection(self._tables, PostgresRows(storage, address, self._tables.columns))
 
     def read(self, address: str) -> object:
         with contextlib.closing(self.open_reader(address)) as connection:

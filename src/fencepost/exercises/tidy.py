@@ -19,7 +19,7 @@ from fencepost.violations import Listing, Violation
 
 IMPORT = "import"
 """The part for the import and the first ``open``."""
-CALLS_PER_OUTCOME = 12
+CALLS_PER_OUTCOME = 12  # a side effect rarely depends on the state, and looking for one is slow
 
 CALLS = Stat("calls")
 
@@ -38,15 +38,16 @@ class Tidy(Technique):
             context.import_code()
             _check_import(context, surroundings)
         else:
-            context.import_code()
+            context.import_code()  # first, so that its side effects are not reported for each operation again
             surroundings = Surroundings(context.scratch)
 
         with context.session as session:
             _check_trial(context, Trial(session), surroundings)
             tried: Counter[Hashable] = Counter()
             for scenario in context.exploration.scenarios_of(context.part):
-                tried[scenario.outcome, scenario.changes_state] += 1
-                if tried[scenario.outcome, scenario.changes_state] > CALLS_PER_OUTCOME:
+                outcome = (scenario.outcome, scenario.changes_state)
+                tried[outcome] += 1
+                if tried[outcome] > CALLS_PER_OUTCOME:
                     continue
                 trial = Trial(session, scenario)
                 trial.steps.append(trial.call(scenario.call))  # ``replay`` checks the result

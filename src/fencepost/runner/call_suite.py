@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.engine.context import CheckContext
-from fencepost.engine.exploration import SHORT, Exploration
+from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import Exercise
@@ -29,8 +29,8 @@ from fencepost.techniques.base import Profile
 from fencepost.techniques.replay import Replay, repeat_baseline
 
 SOFT_LIMIT_SHARE = 0.55  # the rest of the time is needed to tell a slow call from one that hangs
-STATES_PER_VARIANT = 100  # a replay of so many states is enough to tell the variants of a model apart ...
-MIN_VARIANT_EFFORT = 0.25  # ... but it covers at least this share of them
+STATES_PER_VARIANT = 100  # a replay of so many states is enough to tell the variants of a model apart
+MIN_VARIANT_EFFORT = 0.25  # in a larger model, it covers at least this share of the states
 MAX_HINTS = 5  # each one takes a replay
 
 CheckFunction = Callable[[CheckContext], None]
@@ -65,11 +65,7 @@ class CallSuite:
             if followed:  # ``replay`` reports the difference; this check should look for other bugs
                 check = replace(check, variants=followed)
                 result = self._run(technique.run, technique.profile, check)
-        if result.finding and check.part != WHOLE_REPLAY:
-            candidates = result.finding.variants[:MAX_HINTS]
-            hints = [name for name in candidates if not self._replay((*check.variants, name)).failed]
-            result = replace(result, finding=replace(result.finding, hints=hints))
-        return result
+        return self._with_hints(result, check)
 
     # Before the first check
 
@@ -101,6 +97,14 @@ class CallSuite:
         if result.finding:
             return bool(result.finding.variants) or result.finding.without_fault
         return result.status is Status.ERROR
+
+    def _with_hints(self, result: Result, check: Check) -> Result:
+        """Add the variants that allow a finding, and with which the target also passes a replay."""
+        if result.finding is None or check.part == WHOLE_REPLAY:  # ``best_variant`` tries the variants itself
+            return result
+        candidates = result.finding.variants[:MAX_HINTS]
+        hints = [name for name in candidates if not self._replay((*check.variants, name)).failed]
+        return replace(result, finding=replace(result.finding, hints=hints))
 
     def _replay(self, variants: Variants) -> Result:
         """Return the result of a replay against a variant of the model."""
@@ -189,7 +193,7 @@ def _prepare_for_fork(exploration: Exploration, profile: Profile, check: Check) 
     """Do the slow preparations in this process, so that every child inherits them."""
     if not profile.needs_exploration:
         return
-    _ = exploration.short_scenarios if check.part == SHORT else exploration.scenarios  # both are cached
+    exploration.explore_for(check.part)
     for module in profile.slow_imports:
         importlib.import_module(module)
     gc.freeze()  # a collection in the child would touch, and so copy, every page of states

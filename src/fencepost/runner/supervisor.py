@@ -71,36 +71,38 @@ class Supervisor:
 
     def kill_orphans(self) -> None:
         """Kill every process that a job or an import has started. As orphans, they have become our children."""
-        services = self._environment.resources.services
-        with contextlib.suppress(ChildProcessError):  # there are no children, so psutil need not look for them
-            os.waitpid(-1, os.WNOHANG)
-            while orphans := [child for child in psutil.Process().children() if child.pid not in services]:
+        with contextlib.suppress(ChildProcessError):
+            os.waitpid(-1, os.WNOHANG)  # raises if there is no child at all, which saves the slow search of psutil
+            while orphans := self._orphans():  # one may fork while the others are killed
                 signal_process_tree(signal.SIGKILL, orphans[0], orphans)
                 os.waitpid(orphans[0].pid, 0)
+
+    def _orphans(self) -> list[psutil.Process]:
+        services = self._environment.resources.services
+        return [child for child in psutil.Process().children() if child.pid not in services]
 
 
 def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> Any:
     """Wait for the child's message, and signal the child when a limit is reached."""
     stopwatch = Stopwatch(child.pid)
-    now = 0.0
-    deadline = limits.hard_s
+    elapsed_s = 0.0
+    kill_at_s = limits.hard_s
     activity = Activity()
-    activity_since = 0.0
+    activity_since_s = 0.0
     hang: Hang | None = None
-    while now < deadline:
+    while elapsed_s < kill_at_s:
         if child.pipe.poll(POLL_S):
             message = child.receive()
             return Exit() if message is None else message
-        now = stopwatch.elapsed()
+        elapsed_s = stopwatch.elapsed()
         if monitor.current() != activity:
             activity = monitor.current()
-            activity_since = now
-        if hang is None and activity.call and now - activity_since > limits.call_s:
+            activity_since_s = elapsed_s
+        if hang is None and activity.call and elapsed_s - activity_since_s > limits.call_s:
             hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
-            deadline = now + HANG_REPORT_S
+            kill_at_s = elapsed_s + HANG_REPORT_S
             os.kill(child.pid, HANG_SIGNAL)
-        elif now > limits.soft_s:
-            os.kill(
-                child.pid, DEADLINE_SIGNAL
-            )  # again and again, because the code under test may swallow the exception
-    return hang or Killed(deadline)
+        elif elapsed_s > limits.soft_s:
+            # This repeats at every poll, because the code under test may swallow the exception.
+            os.kill(child.pid, DEADLINE_SIGNAL)
+    return hang or Killed(kill_at_s)

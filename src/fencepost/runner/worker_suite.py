@@ -27,7 +27,7 @@ from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_togeth
 
 OutcomeT = TypeVar("OutcomeT")
 
-MIN_EFFORT = 2  # for the time limit: real workers take seconds to start
+MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real workers take seconds to start
 
 WORKERS_DISTURBED = Stat("workers disturbed")
 CONCURRENT_JOBS_DONE = Stat("jobs done by several workers")
@@ -103,8 +103,8 @@ class WorkerSuite:
         return Result(Status.PASSED, stats=Stats({CONCURRENT_JOBS_DONE: len(CONCURRENT_JOBS)}))
 
     def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
-        # A part of a worker's run shows nothing, so there is no soft limit.
-        limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_EFFORT, check.effort), call_s=math.inf)
+        # There is no soft limit, because a run that is stopped early proves nothing.
+        limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
         except Exception as error:  # noqa: BLE001 - it must not end the runner, nor count as a pass
