@@ -66,6 +66,14 @@ Layout = OpenOnly | AcrossVersions | FirstOpens | Listing
 """How to write a reproducer that is more, or less, than the steps in one process."""
 
 
+@dataclass(frozen=True)
+class RecordedResult:
+    """An object that a call has returned, and its ``repr`` at the time of the violation."""
+
+    result: object
+    text: str
+
+
 @dataclass(eq=False)
 class Violation(Exception):
     """The target has violated a guarantee. It can be pickled, so a fork can raise it in its parent."""
@@ -74,6 +82,8 @@ class Violation(Exception):
     _: KW_ONLY
     steps: Sequence[Step] = ()
     """What happened, from a new storage on."""
+    recorded_results: Sequence[RecordedResult] = ()
+    """The results in ``steps``, which may have changed by the time that they are reported."""
     layout: Layout | None = None
     history: Sequence[Operation] | None = None
     """The operations with their times, to try variants of the model on. None if no model could explain the problem."""

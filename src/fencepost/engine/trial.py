@@ -18,7 +18,7 @@ from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongR
 from fencepost.results import StateRow
 from fencepost.storage.base import is_busy_message
 from fencepost.timeline import FaultEvent, ProbesBegin, Remark, Step, operations_in
-from fencepost.violations import Violation
+from fencepost.violations import RecordedResult, Violation
 
 
 class Trial:
@@ -176,9 +176,11 @@ class Trial:
     def violation(self, problem: Problem) -> Violation:
         """Return a violation with the steps so far, for the caller to raise."""
         calls = [step.call for step in self.steps if isinstance(step, Operation)]
+        results = [operation.result for operation in operations_in(self.steps)]
         return Violation(
             problem,
             steps=tuple(self.steps),
+            recorded_results=[RecordedResult(result, repr(result)) for result in results],
             layout=self.session.layout,
             history=tuple(self._history),
             topic=calls[-1].function if calls else "open",

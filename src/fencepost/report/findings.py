@@ -3,7 +3,9 @@
 import inspect
 from collections.abc import Sequence
 
+from fencepost.model.history import Operation
 from fencepost.model.linearizability import final_states
+from fencepost.report.changed_results import ChangedResults
 from fencepost.report.headlines import as_title, headline
 from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult, TaskOvertaken
 from fencepost.reproducer.writer import NO_CLIENT, ReproducerWriter
@@ -22,7 +24,13 @@ def writer_for(target: Target) -> ReproducerWriter:
 
 def headline_of(violation: Violation, target: Target) -> str:
     """Return the one line that says what is wrong."""
-    line = headline(violation.problem, writer_for(target).describe, target.storage.dialect().address)
+    writer = writer_for(target)
+    changed_results = ChangedResults(violation.recorded_results)
+
+    def describe(operation: Operation) -> str:
+        return writer.describe(changed_results.restore(operation))
+
+    line = headline(violation.problem, describe, target.storage.dialect().address)
     if any(map(_shares_handle_between_tasks, violation.steps)):
         return line + SHARED_HINT
     return line
@@ -42,7 +50,9 @@ def result_of_violation(violation: Violation, target: Target, check: Check, *, w
     is_only_advice = bool(clauses) and all(clause.force is Force.ADVICE for clause in clauses)
     status = Status.WARNING if is_only_advice and not violation.is_mandatory else Status.FAILED
     message = headline_of(violation, target)
-    lanes = writer_for(target).lanes(violation.steps)
+    changed_results = ChangedResults(violation.recorded_results)
+    steps = [changed_results.restore_step(step) for step in violation.steps]
+    lanes = writer_for(target).lanes(steps)
     finding = Finding(
         title=as_title(message),
         clauses=citations(clauses),
@@ -53,7 +63,7 @@ def result_of_violation(violation: Violation, target: Target, check: Check, *, w
         variants=_variants_that_allow(violation, target),
         followed_variant=check.variants[-1] if check.variants else "",
     )
-    return Result(status, message, _reproducer(violation, target), finding)
+    return Result(status, message, _reproducer(violation, steps, target), finding)
 
 
 def citations(clauses: Sequence[Clause]) -> list[Citation]:
@@ -66,14 +76,14 @@ def _variants_that_allow(violation: Violation, target: Target) -> list[str]:
     return [repr(variant) for variant in target.model.variants if final_states(variant, violation.history)]
 
 
-def _reproducer(violation: Violation, target: Target) -> list[str]:
+def _reproducer(violation: Violation, steps: Sequence[Step], target: Target) -> list[str]:
     writer = writer_for(target)
     epilogue = _observation_lines(violation, target)
     match violation.layout:
         case None:
-            return writer.program(violation.steps, epilogue=epilogue, prints=True)
+            return writer.program(steps, epilogue=epilogue, prints=True)
         case AcrossVersions(versions):
-            return writer.program_for_versions(versions, violation.steps, epilogue=epilogue, prints=True)
+            return writer.program_for_versions(versions, steps, epilogue=epilogue, prints=True)
         case OpenOnly(clients):
             return writer.program([], clients=clients)
         case FirstOpens(first, second):
