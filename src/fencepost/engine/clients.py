@@ -73,7 +73,9 @@ class Clients:
             self._reader.close()
             self._reader = None
         for client in reversed(self.handles.open_clients):
-            self.threads.run(client, partial(self.handles.close, client))
+            # The first handle stays referenced while the loops look for leaks, as it does in a reproducer. Otherwise
+            # the garbage collector would close the connections that ``close`` has missed, and hide that bug.
+            _first_handle = self.threads.run(client, partial(self.handles.close, client))
         if self.loops.in_use:
             for client in (0, *self.threads.clients):
                 self.threads.run(client, self.loops.close_for_this_thread)

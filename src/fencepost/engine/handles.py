@@ -33,8 +33,8 @@ class Handles(Protocol):
     def call(self, call: Call, client: int, tickets: Tickets) -> object:
         """Make a call and return its result as the model sees it. An error, also one from ``open``, is a result."""
 
-    def close(self, client: int) -> None:
-        """Close the handle of a client. It counts as closed even if this raises."""
+    def close(self, client: int) -> object:
+        """Close the handle of a client, and return it if it is in this process. It is gone even if this raises."""
 
     def abandon(self) -> None:
         """Drop all references to the handles without closing them, as a process does when it exits."""
@@ -108,7 +108,7 @@ class LocalHandles:
             return error_result(target, error, unrelated)
         return model_result(target, call, returned, tickets)
 
-    def close(self, client: int) -> None:
+    def close(self, client: int) -> object:
         handle = self._handles.pop(client)
         try:
             with self._running("close(q)"):
@@ -116,6 +116,7 @@ class LocalHandles:
         except Exception:
             if not self.are_reused:  # otherwise, restoring the storage under the handle may have broken it
                 raise
+        return handle
 
     def abandon(self) -> None:
         self._handles.clear()
