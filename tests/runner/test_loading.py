@@ -20,14 +20,13 @@ def open(url):
 def add(con):
     con.execute("INSERT INTO t DEFAULT VALUES")
 """
-FAILS_AND_FLUSHES_AT_EXIT = """
+FLUSHES_AT_EXIT = """
 import atexit, pathlib
 
 _client = redis.Redis.from_url(os.environ["REDIS_URL"])
 _client.ping()
 atexit.register(pathlib.Path("handler has run").resolve().touch)
 atexit.register(_client.flushall)
-raise RuntimeError("the import fails")
 """
 
 
@@ -39,11 +38,12 @@ def test_leaving_a_loaded_target_restores_all_that_was_patched(text, tmp_path):
     assert process.stdout.splitlines() == []
 
 
-@pytest.mark.parametrize("command", ["gate", "explore"])
-def test_an_atexit_handler_of_a_failed_import_cannot_flush_the_server_of_the_user(command, tmp_path):
-    write_check_file(tmp_path, REDIS_LIST + FAILS_AND_FLUSHES_AT_EXIT)
+@pytest.mark.parametrize("command", [["gate", "-k", "answers"], ["explore"]], ids=["gate", "explore"])
+@pytest.mark.parametrize("last_line", ["raise RuntimeError", "pass"], ids=["import fails", "import succeeds"])
+def test_an_atexit_handler_cannot_flush_the_server_of_the_user(command, last_line, tmp_path):
+    write_check_file(tmp_path, REDIS_LIST + FLUSHES_AT_EXIT + last_line)
     with Resources() as resources:
         server = OwnRedisServer(tmp_path / "server", resources)
-        process = run(tmp_path, *COMMAND, command, "mine.py", FENCEPOST_DATABASE=server.url.text)
+        process = run(tmp_path, *COMMAND, *command, "mine.py", FENCEPOST_DATABASE=server.url.text)
         assert (tmp_path / "handler has run").exists(), process.stdout
         assert b"cmdstat_flushall" not in server.admin.execute("INFO", "commandstats")

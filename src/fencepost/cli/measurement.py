@@ -75,7 +75,7 @@ def _load(file: Path) -> Target:
     """Load the file once, for all turns of this process."""
     stack = contextlib.ExitStack()
     atexit.register(stack.close)
-    return stack.enter_context(loaded_target(file))
+    return stack.enter_context(loaded_target(file, undo_patches=False))
 
 
 def _time_sequence(target: Target, path: str, rng: random.Random, measurement: Measurement) -> None:

@@ -27,7 +27,7 @@ class WatchedServer:
     endpoint: Endpoint
     confine: Callable[[socket.socket, bytes], bytes]
     """Gets each packet first. Returns what may be sent instead, or raises ``ConfigError``."""
-    sync_clock: Callable[[], None]
+    sync_clock: Callable[[], None] = lambda: None
     """Runs after each failpoint, just before the commands are sent."""
 
 

@@ -58,7 +58,8 @@ def loaded_target(path: Path, *, undo_patches: bool = True) -> Iterator[Target]:
     A process that loads only one file should pass ``undo_patches=False``: ``prepared_environment`` says why.
     """
     source = read_source(path)
-    with prepared_environment(source, database_from_environment(), undo_patches=undo_patches) as environment:
+    database = "" if undo_patches else database_from_environment()  # only the patches protect the user's server
+    with prepared_environment(source, database, undo_patches=undo_patches) as environment:
         target = load(source, environment)
         if isinstance(target, WorkerTarget):
             raise ConfigError(f"{path} starts a worker: only `fencepost gate` and `fencepost chaos` are for these")

@@ -175,6 +175,12 @@ class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
     def connection_faults(self) -> Sequence[ConnectionFault]:
         """The faults that a connection can suffer, in the order in which they are tried."""
 
+    def share(self, address: str) -> None:
+        """Let the code under test use the storage at an address that another process of this run manages.
+
+        It must be kept away from the rest of the user's server just as in that process.
+        """
+
     def crash(self) -> None:
         """Kill the server, and let it recover from its log. Every acknowledged write must survive."""
 

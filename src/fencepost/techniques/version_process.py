@@ -22,9 +22,7 @@ from fencepost.engine.handles import LocalHandles
 from fencepost.engine.loops import EventLoops
 from fencepost.errors import ConfigError
 from fencepost.guard import install_permanently
-from fencepost.guard.addresses import ServerURL
 from fencepost.guard.policy import Policy
-from fencepost.guard.rules import guard
 from fencepost.model.base import Call, Ticket
 from fencepost.program.versions import package_environment
 from fencepost.storage.base import ServerStorage
@@ -74,11 +72,22 @@ class VersionHandles:
             process.pipe.send(database)  # not on the command line, since the URL may hold a password
 
     def __enter__(self) -> Self:
+        """Wait until each process has imported the check file, or has failed to.
+
+        For its import, a process may borrow a database on the user's server, which a kill would leave behind.
+        """
+        try:
+            for process in self._processes:
+                process.pipe.poll(timeout=None)
+            for client in range(len(self._processes)):
+                self._receive(client)
+        except BaseException:
+            self._kill_processes()
+            raise
         return self
 
     def __exit__(self, *_: object) -> None:
-        for process in self._processes:
-            process.kill()
+        self._kill_processes()
 
     @property
     def open_clients(self) -> Sequence[int]:
@@ -110,10 +119,17 @@ class VersionHandles:
         now = self._target.instruments.clock.now()
         with contextlib.suppress(ConnectionError):  # it has exited, and ``receive`` finds out why
             process.pipe.send(Request(action=action, address=address, time=now, tickets=tickets))
-        response: Response | None = process.receive()
+        return self._receive(client)
+
+    def _receive(self, client: int) -> Response:
+        response: Response | None = self._processes[client].receive()
         if response is None:
             raise ConfigError(f"the process with version {client + 1} has ended")
         return response
+
+    def _kill_processes(self) -> None:
+        for process in self._processes:
+            process.kill()
 
 
 def _start_python(check_file: Path, version: str, pipe: Connection) -> NoReturn:
@@ -144,6 +160,7 @@ def _serve(check_file: Path, pipe: Connection) -> None:
         environment.resources.close()  # the storage of the import; once killed, this process could not clean up
         with target.instruments.watching(0, sql_follows_clock=True), target.instruments.clock.frozen():
             server = _Server(target)
+            pipe.send(Response())  # ready
             while True:
                 pipe.send(server.respond(pipe.recv()))
 
@@ -163,7 +180,7 @@ class _Server:
         storage = self._target.storage
         self._address = request.address
         if isinstance(storage, ServerStorage):
-            guard.use(ServerURL.parse(request.address), owns_server=storage.is_ours)
+            storage.share(request.address)
         self._target.instruments.clock.move_to(request.time)
 
         if request.action is Command.OPEN:

@@ -16,17 +16,12 @@ from fencepost.errors import ConfigError
 from fencepost.storage.redis import external_server, own_server
 from fencepost.storage.redis.external_server import LOANS_KEY, ExternalRedisServer
 from fencepost.storage.redis.own_server import OwnRedisServer
+from tests.check_files import REDIS_LIST
 from tests.cli.helpers import COMMAND, INBOX, environment, gate, written
 from tests.guard.support import check
 
 EMPTY_KEYSPACE = b"# Keyspace\r\n"
-LIST = """
-import os, redis
-def open(url): return redis.Redis.from_url(url)
-def put(q, text: str): q.rpush("jobs", text)
-def left(q): return q.llen("jobs")
-"""
-TWO_COMMANDS = LIST + """def put(q, text: str): q.rpush("jobs", text), q.rpush("jobs", text)\n"""
+TWO_COMMANDS = REDIS_LIST + """def put(q, text: str): q.rpush("jobs", text), q.rpush("jobs", text)\n"""
 FROM_THE_IMPORT = """
 URL = os.environ["REDIS_URL"]
 redis.Redis.from_url(URL).set("limit", 5)
@@ -69,7 +64,7 @@ def test_a_missing_password_is_reported(server):
 
 def kill_a_run(server, directory):
     """Start a run, and kill all of its processes at once when it has borrowed two databases, as a container ends."""
-    (directory / "mine.py").write_text(LIST)
+    (directory / "mine.py").write_text(REDIS_LIST)
     command = [*COMMAND, "gate", "mine.py", "--database", server.url.text]
     with psutil.Popen(command, cwd=directory, env=environment(), stdout=subprocess.DEVNULL) as run:
         while server.admin.execute("HLEN", LOANS_KEY) < 2:
@@ -99,13 +94,13 @@ def test_a_database_that_a_killed_run_has_left_is_flushed_only_by_the_user(serve
     database, *_ = server.admin.execute("HKEYS", LOANS_KEY)
     server.admin.pipeline(["SELECT", database], ["SET", "customer:1", "Ann"])
 
-    assert check(tmp_path, LIST, "-k", "answers", "--database", server.url.text).returncode == 2
+    assert check(tmp_path, REDIS_LIST, "-k", "answers", "--database", server.url.text).returncode == 2
     assert server.admin.execute("GET", "customer:1") == b"Ann"
 
     _, _, advice = written(tmp_path)["failures"][0]["headline"].partition("free it with: ")
     for command_line in advice.split(" && "):
         run_redis_cli(server, command_line)
-    assert check(tmp_path, LIST, "-k", "answers", "--database", server.url.text).returncode == 0
+    assert check(tmp_path, REDIS_LIST, "-k", "answers", "--database", server.url.text).returncode == 0
 
 
 @pytest.mark.parametrize("url", ["valkey://:s3cret@127.0.0.1:{}/0", "redis://default:s3cret@[::1]:{}"])
@@ -122,7 +117,7 @@ def test_a_password_is_used_and_never_shown(url, server, tmp_path):
 
 @pytest.mark.parametrize("elsewhere", ["redis://127.0.0.2:{}/1", "redis://127.0.0.1:{}/0", "redis://127.0.0.1:{}/15"])
 def test_another_host_or_database_is_refused(elsewhere, server, tmp_path):
-    source = LIST.replace("from_url(url", f"from_url({elsewhere.format(server.url.port)!r}")
+    source = REDIS_LIST.replace("from_url(url", f"from_url({elsewhere.format(server.url.port)!r}")
     run = check(tmp_path, source, "-k", "answers", "--database", server.url.text)
     assert run.returncode == 2
     assert "refused a connection to" in run.stdout
@@ -130,7 +125,7 @@ def test_another_host_or_database_is_refused(elsewhere, server, tmp_path):
 
 
 @pytest.mark.parametrize("is_external", [False, True], ids=["own", "external"])
-@pytest.mark.parametrize(("source", "exit_status"), [(LIST, 0), (TWO_COMMANDS, 1)], ids=["correct", "faulty"])
+@pytest.mark.parametrize(("source", "exit_status"), [(REDIS_LIST, 0), (TWO_COMMANDS, 1)], ids=["correct", "faulty"])
 def test_the_url_from_the_import_leads_to_the_storage(source, exit_status, is_external, server, tmp_path, monkeypatch):
     monkeypatch.setenv("REDIS_URL", server.url.text)
     options = ["--database", server.url.text] if is_external else []
@@ -173,7 +168,7 @@ def test_the_server_closes_a_connection_even_behind_a_forwarded_port(server, tmp
 
     def faults_and_commands(port):
         server.admin.execute("CONFIG", "RESETSTAT")
-        check(tmp_path, LIST, "-k", "server and put", "--database", f"redis://127.0.0.1:{port}")
+        check(tmp_path, REDIS_LIST, "-k", "server and put", "--database", f"redis://127.0.0.1:{port}")
         return written(tmp_path)["techniques"][0]["did"]["broken calls"], times_executed(server, "rpush")
 
     with forwarded_port(server.url.port) as port:
@@ -186,7 +181,37 @@ def test_hypothesis_may_use_a_server_that_the_check_file_may_not(server, tmp_pat
     assert times_executed(server, "smembers") > 0
 
 
+def test_the_processes_of_versions_cannot_flush_the_server(server, tmp_path):
+    flushes_in_another_version = """
+import sys
+VERSIONS = ["", ""]
+def put(q, text: str):
+    if sys.argv[0] == "-c":
+        q.flushall()
+    q.rpush("jobs", text)
+"""
+    run = check(tmp_path, REDIS_LIST + flushes_in_another_version, "-k", "versions", "--database", server.url.text)
+    assert times_executed(server, "flushall") == 0
+    assert "refused FLUSHALL" in run.stdout
+
+
+def test_a_version_that_is_slow_to_import_leaves_no_database_behind(server, tmp_path):
+    """The first random program calls only the first version, so it can end before the second has started."""
+    second_version_is_slow = """
+import psutil, sys, time
+VERSIONS = ["", ""]
+def _is_second_version():
+    siblings = [process.pid for process in psutil.Process().parent().children()]
+    return sys.argv[0] == "-c" and os.getpid() == max(siblings)
+if _is_second_version():
+    time.sleep(2)
+"""
+    run = check(tmp_path, REDIS_LIST + second_version_is_slow, "-k", "versions", "--database", server.url.text)
+    assert run.returncode == 0, run.stdout
+    assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE
+
+
 def test_the_processes_of_versions_work_in_the_borrowed_database(server, tmp_path):
-    run = check(tmp_path, LIST + "VERSIONS = ['', '']\n", "-k", "versions", "--database", server.url.text)
+    run = check(tmp_path, REDIS_LIST + "VERSIONS = ['', '']\n", "-k", "versions", "--database", server.url.text)
     assert run.returncode == 0, run.stdout
     assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE

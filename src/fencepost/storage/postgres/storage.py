@@ -255,6 +255,10 @@ class Postgres:
         self._clock.shift(seconds)
         return True
 
+    def share(self, address: str) -> None:
+        """Tell the guard about the database."""
+        guard.use(ServerURL.parse(address), owns_server=self.is_ours)
+
     def crash(self) -> None:
         """Crash Fencepost's own server. It recovers by itself."""
         if self._own_server is None:

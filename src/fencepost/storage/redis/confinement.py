@@ -73,6 +73,11 @@ class Confinement:
         )
 
 
+def reject_all(_connection: socket.socket, _packet: bytes) -> NoReturn:
+    """Confine a process that has no database. To the client, it looks as if the server had gone."""
+    raise ConnectionResetError("Fencepost has given back the database that it had borrowed")
+
+
 def _destination_databases(command: RedisCommand) -> list[bytes]:
     """Return the databases that a MOVE or a COPY names."""
     match command[0].upper(), command[1:]:

@@ -18,6 +18,7 @@ from fencepost.program import network as reproducer_tools
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.redis.clock import ClockSync
+from fencepost.storage.redis.confinement import Confinement, reject_all
 from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, read_snapshot, restore_commands
@@ -57,6 +58,7 @@ class Redis:
         self._traffic = TrafficMeter(self._interceptor, is_own_server=self.is_ours)
         self._acquired: OwnRedisServer | BorrowedDatabase | None = None
         self._clock_sync: ClockSync  # set together with `_acquired`
+        self._shared_url: ServerURL | None = None
         self._initial_state: RedisSnapshot = {}
         # Whether `restore` also empties the script cache, as a restart would. A worker is never randomized, and starts
         # with an empty cache so that it sends the same commands in each run.
@@ -134,10 +136,12 @@ class Redis:
         """
         self._initial_state = self.snapshot(directory)
         self._forgets_scripts = False
+        self._interceptor.server = None
         if isinstance(self._server, BorrowedDatabase):
+            # Threads and exit handlers of the code under test may still have a connection to the user's server.
+            self._interceptor.server = WatchedServer(self._server.url.endpoint, reject_all)
             self._server.give_back()
         self._acquired = None
-        self._interceptor.server = None
 
     def randomize(self, random: Random) -> None:
         """Choose whether Fencepost's own server forgets its scripts before each trial."""
@@ -210,6 +214,16 @@ class Redis:
             return False
         self._server.clock.shift(seconds)
         return True
+
+    def share(self, address: str) -> None:
+        """Tell the guard about the database. If it is a borrowed one, confine all commands to it."""
+        url = ServerURL.parse(address)
+        if url == self._shared_url:
+            return  # the confinement remembers which connections have selected the database
+        self._shared_url = url
+        guard.use(url, owns_server=self.is_ours)
+        if not self.is_ours:
+            self._interceptor.server = WatchedServer(url.endpoint, Confinement(url).confine)
 
     def crash(self) -> None:
         """Kill Fencepost's own server, and restart it."""
