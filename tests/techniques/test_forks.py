@@ -65,6 +65,12 @@ def add(notes, text: str):
     notes.add(text)
 """
 
+FORKED_DETACHES_THE_SESSION = """
+def forked(notes):
+    notes.session = notes.session.with_suffix(".fork")
+    notes.session.touch()
+"""
+
 FORKED_TAKES_OWNERSHIP = """
 def forked(notes):
     notes.owner = os.getpid()
@@ -124,6 +130,10 @@ def test_a_handle_that_knows_its_process_passes(part, tmp_path):
 def test_a_fork_calls_forked_before_it_uses_the_handle(forked, status, tmp_path):
     additions = ADD_ONLY_FOR_THE_OWNER + forked
     assert check_notes(tmp_path, "ForkSafeNotes", "at the same time", additions=additions, effort=1).status is status
+
+
+def test_a_fork_calls_forked_before_it_closes_the_handle(tmp_path):
+    assert_passed(check_notes(tmp_path, "Notes", "add", additions=FORKED_DETACHES_THE_SESSION))
 
 
 def test_a_fork_never_gets_a_lock_that_another_thread_was_holding(tmp_path):

@@ -39,7 +39,7 @@ class ActivityMonitor:
         return Activity(started, call.decode(errors="replace"), on_reused_handle)
 
     def clear(self) -> None:
-        """Forget the current activity, because its process has been killed."""
+        """Forget the current activity, because its process was killed."""
         self._memory[:] = _EMPTY_RECORD
 
     def detach(self) -> None:

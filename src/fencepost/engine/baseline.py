@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, Effect, Query, Reply, Request, serve
+from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, PrefixOutcome, Query, Reply, Request, serve
 from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
 from fencepost.engine.fork import Fork
 from fencepost.engine.normalization import generalize
@@ -29,7 +29,7 @@ from fencepost.target.target import Target
 
 SECONDS_PER_DAY = 86_400
 CLOCK_OFFSETS_S = (0, 40 * SECONDS_PER_DAY + 1234.5)
-"""One process for each. Month, day, weekday, minute, second and fraction all differ between the two clocks."""
+"""How far the clock of each process is ahead. Month, day, weekday, minute, second and fraction all differ."""
 TIMEOUT_SLACK_S = 1  # a process that exits this close to its timeout is taken to have been killed by its alarm
 
 
@@ -54,8 +54,8 @@ class Baseline:
 
     def step(self, prefix: Prefix) -> BaselineStep:
         """Return what the last call of a prefix does."""
-        effects: list[Effect] = self._ask(Query(prefix))
-        first, second = effects
+        outcomes: list[PrefixOutcome] = self._ask(Query(prefix))
+        first, second = outcomes
         return BaselineStep(
             result=generalize(first.result, second.result),
             tickets=first.tickets,
@@ -74,7 +74,7 @@ class Baseline:
         sweep()
 
     def restart_if_dead(self) -> None:
-        """Replace the processes if one has died. Otherwise the next check would blame its first call."""
+        """Replace the processes if one has died. Otherwise the next check would report its first call as fatal."""
         dead = [process for process in self._processes if not process.is_running()]
         for process in dead:
             try:
@@ -108,7 +108,7 @@ class Baseline:
             self._start()
         request = Request(os.getpid(), query)
         with _check_signals_blocked():
-            if self._target.storage.kind is None:  # files: the two can work in parallel
+            if self._target.storage.kind is None:  # without a server, the two processes can work in parallel
                 for process in self._processes:
                     _send(process, request)
                 return [_receive(process, request) for process in self._processes]

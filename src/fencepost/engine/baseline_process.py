@@ -8,6 +8,7 @@ from multiprocessing.connection import Connection
 
 from fencepost.drivers.clock import START
 from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.clients import OpenErrors
 from fencepost.engine.fork import confine_to
 from fencepost.engine.normalization import normalize
 from fencepost.engine.session import Session
@@ -25,7 +26,7 @@ WARM_UP_OPENS = 2  # some libraries write their settings differently when they f
 
 @dataclass(frozen=True)
 class Query:
-    """Asks for the ``Effect`` of a prefix or, with ``probes``, for the observation after it."""
+    """Asks for the ``PrefixOutcome`` of a prefix or, with ``probes``, for the observation after it."""
 
     prefix: Prefix
     probes: tuple[Call, ...] | None = None
@@ -33,6 +34,8 @@ class Query:
 
 @dataclass(frozen=True)
 class Request:
+    """A query, and the check that sends it."""
+
     sender_pid: int
     query: Query
 
@@ -40,12 +43,12 @@ class Request:
 @dataclass(frozen=True)
 class Reply:
     sender_pid: int
-    """That of the request."""
+    """The ``sender_pid`` of the request that this answers."""
     answer: object
 
 
 @dataclass(frozen=True)
-class Effect:
+class PrefixOutcome:
     """What a prefix does in one process."""
 
     result: object
@@ -66,7 +69,7 @@ def serve(target: Target, clock_offset_s: float, pipe: Connection) -> None:
         confine_to(scratch)
         signal.alarm(FIRST_OPEN_TIMEOUT_S)
         with Session(target, scratch, ActivityMonitor()) as session:
-            session.clients.blames_check_file = True  # there are no faults here that could be to blame
+            session.clients.report_open_errors_as(OpenErrors.CONFIG_ERRORS)  # no faults are injected here
             _prepare_initial_snapshot(session, clock_offset_s)
             responder = _Responder(session, pipe)
             with contextlib.suppress(EOFError):
@@ -89,7 +92,7 @@ def _prepare_initial_snapshot(session: Session, clock_offset_s: float) -> None:
 
 
 class _Responder:
-    """Answers each query once, and from a cache after that: every check asks many of the same ones."""
+    """Answers each query once, and from a cache after that: the checks ask many of the same queries."""
 
     def __init__(self, session: Session, pipe: Connection) -> None:
         self._session = session
@@ -111,7 +114,7 @@ class _Responder:
             with on_blocked(give_up_eventually):
                 try:
                     self._answers[query] = self._answer(query)
-                except Exception:  # noqa: BLE001 - a check may have crashed the server that we share with it
+                except Exception:  # noqa: BLE001 - a check may have crashed the shared server, so retry once
                     self._session.storage.wait_until_available()
                     self._answers[query] = self._answer(query)
         self._pipe.send(Reply(request.sender_pid, self._answers[query]))
@@ -121,21 +124,21 @@ class _Responder:
         was_cached = session.snapshots.is_cached(query.prefix)
         snapshot = session.snapshots.after(query.prefix)
         if query.probes is None:
-            return self._effect(snapshot)
-        if was_cached:  # otherwise the calls have just been made
+            return self._outcome(snapshot)
+        if was_cached:  # otherwise the calls were just made, and the storage is in that state already
             session.snapshots.restore(snapshot)
         if session.target.observer:
             return normalize(session.observer.observe_final())
         return tuple(session.invoker.call(probe).result for probe in query.probes)
 
-    def _effect(self, snapshot: Snapshot) -> Effect:
+    def _outcome(self, snapshot: Snapshot) -> PrefixOutcome:
         session = self._session
         elapsed_s = 0
         if session.target.options.wait_s is not None:  # only then does the time belong to the state
             elapsed_s = round(snapshot.time - session.snapshots.initial.time)
         objects = {ticket: normalize(value) for ticket, value in snapshot.tickets.items()}
         state = (session.storage.logical_content(snapshot.content), elapsed_s, objects)
-        return Effect(
+        return PrefixOutcome(
             result=snapshot.operations[-1].result if snapshot.operations else None,
             tickets=frozenset(snapshot.tickets),
             state_hash=hash(repr(state)),

@@ -25,7 +25,7 @@ WRONG_EVENT_LOOP = re.compile(
 )
 
 Tickets = dict[Ticket, object]
-"""The objects that calls have returned, by the tickets that stand for them in the model."""
+"""The objects that calls returned, by the tickets that stand for them in the model."""
 
 
 def real_arguments(call: Call, tickets: Tickets) -> list[object]:
@@ -47,7 +47,7 @@ def start_call(target: Target, call: Call, handle: object, tickets: Tickets) -> 
 
 
 def model_result(target: Target, call: Call, returned: object, tickets: Tickets) -> object:
-    """Return what a function has returned as the model sees it, and store the object for the call's ticket."""
+    """Return what a function returned as the model sees it, and store the object for the call's ticket."""
     parts = returned if isinstance(returned, tuple) else (returned,)
     if any(map(inspect.isawaitable, parts)):
         reason = "returns something that must be awaited: write await before it"
@@ -67,12 +67,18 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
     return result
 
 
-def error_result(target: Target, error: BaseException, unrelated: BaseException | None = None) -> Raised:
-    """Return the result of a call that has raised this error.
+def error_result(
+    target: Target, error: BaseException, *, unrelated: BaseException | None, uses_event_loop: bool
+) -> Raised:
+    """Return the result of a call that raised this error, or raise ``ConfigError`` if the check file is at fault.
 
     ``unrelated`` is the exception that Fencepost itself was handling during the call. Python chains it to the error,
     although it is not a cause.
     """
+    if isinstance(error, ConfigError):
+        raise error
+    raise_if_mistake(target, error, uses_event_loop=uses_event_loop)
+
     # The lock error may be hidden behind another one, as when the rollback after it fails.
     looks_at_causes = target.traits.may_wrap_lock_errors or isinstance(error, sqlite3.Error)
     for cause in exception_chain(error):

@@ -1,5 +1,7 @@
 """Opens and closes the clients of a session, each in its own thread and with its own event loop."""
 
+import contextlib
+import enum
 from collections.abc import Callable
 from functools import partial
 
@@ -19,6 +21,15 @@ from fencepost.violations import OpenOnly, Violation
 OPEN_ERROR_WIDTH = 300  # the errors of drivers are long, and their end often says what to do
 
 
+class OpenErrors(enum.Enum):
+    """How an exception from the check file's ``open`` is reported."""
+
+    CONFIG_ERRORS = enum.auto()
+    """As a mistake in the check file: no fault was injected that could explain it."""
+    VIOLATIONS = enum.auto()
+    """As a bug in the code under test."""
+
+
 class Clients:
     """The numbered users of one storage. Each stands for a process, and opens its handle when it first needs it."""
 
@@ -28,8 +39,7 @@ class Clients:
         self.handles = handles
         self.threads = threads
         self.loops = loops
-        self.blames_check_file = target.traits.may_have_mistakes
-        """Whether an error in ``open`` is a ``ConfigError``. Once ``open`` is known to work, it is a ``Violation``."""
+        self._open_errors = OpenErrors.CONFIG_ERRORS if target.traits.may_have_mistakes else OpenErrors.VIOLATIONS
         self._target = target
         self._address = address
         self._reader: StateReader | None = None
@@ -38,10 +48,13 @@ class Clients:
     def any_open(self) -> bool:
         return bool(self.handles.open_clients)
 
+    def report_open_errors_as(self, open_errors: OpenErrors) -> None:
+        self._open_errors = open_errors
+
     def open(self, client: int = 0) -> object:
         """Return the handle of a client, opening it if necessary.
 
-        No error is excused here, so no other client may be in the middle of a call.
+        Even a lock error is reported, so call this only while no other client is in the middle of a call.
         """
         try:
             if client in self.handles.open_clients:  # then there is no need to switch to its thread
@@ -53,16 +66,20 @@ class Clients:
             raise_if_mistake(self._target, error, uses_event_loop=self.loops.in_use)
             raise self._open_failure(client, error) from None
 
-    def open_two(self) -> int:
-        """Open clients 0 and 1. Return how many failpoints the first one has passed, which a reproducer must count."""
+    def open_two(self) -> None:
+        """Open clients 0 and 1."""
+        self.open(0)
+        self.open(1)
+
+    def open_and_count_failpoints(self) -> int:
+        """Open client 0, and return how many failpoints its ``open`` passed. A reproducer's numbering includes them."""
         failpoints: list[Failpoint] = []
         with on_failpoint(failpoints.append):
             self.open(0)
-        self.open(1)
         return len(failpoints)
 
     def reader(self, direct_state: DirectState) -> StateReader:
-        """Return a reader of the state that stays open as long as the handles do."""
+        """Return the reader of the state. It is opened on first use, and closed together with the handles."""
         if self._reader is None:
             self._reader = direct_state.open_reader(self._address())
         return self._reader
@@ -70,20 +87,28 @@ class Clients:
     def close(self) -> None:
         """Close all handles, last opened first, and then their event loops and threads."""
         if self._reader is not None:
-            self._reader.close()
+            reader = self._reader
             self._reader = None
+            reader.close()
         for client in reversed(self.handles.open_clients):
-            # The first handle stays referenced while the loops look for leaks, as it does in a reproducer. Otherwise
-            # the garbage collector would close the connections that ``close`` has missed, and hide that bug.
-            _first_handle = self.threads.run(client, partial(self.handles.close, client))
+            # The variable keeps the last handle alive while the loops look for leaks, as in a reproducer. Otherwise
+            # the garbage collector would close any connection that ``close`` left open, and hide that bug.
+            _keep_alive = self.threads.run(client, partial(self.handles.close, client))
         if self.loops.in_use:
             for client in (0, *self.threads.clients):
                 self.threads.run(client, self.loops.close_for_this_thread)
         self.threads.shut_down()
 
+    def close_broken(self) -> None:
+        """Close all handles after their connections were broken, which may make ``close`` raise."""
+        while self.any_open:
+            with contextlib.suppress(Exception):
+                self.close()
+        self.close()  # an exception above skips the event loops and threads
+
     def _open_failure(self, client: int, error: Exception) -> Exception:
         description = f"{type(error).__name__}: {shorten(str(error), OPEN_ERROR_WIDTH)} ({raising_line(error)})"
-        if not self.blames_check_file:
+        if self._open_errors is OpenErrors.VIOLATIONS:
             return Violation(OpenFailed(description), layout=OpenOnly(clients=client + 1), topic="open")
         kind = self._target.storage.kind
         given = f"the URL of a {kind} server" if kind else "the path of a file"

@@ -27,15 +27,15 @@ class Coverage:
 
     stats: Stats = field(default_factory=Stats)
     disturbed: set[str] = field(default_factory=set)
-    """The operations that have met a fault or a rival during a call."""
+    """The operations that had a fault injected, or a rival call made, in the middle of a call."""
     stage: str = ""
-    """With ``position``, how far the check has come, for the report of a timeout: "round 1 of 16"."""
+    """With ``position``, how far the check got, for the report of a timeout: "round 1 of 16"."""
     position: str = ""
     """Where the check is within its stage: "situation 2 of 6"."""
     stopped_early: bool = False
-    """Whether the technique has noticed the deadline and returned by itself."""
+    """Whether the technique noticed the deadline and returned by itself."""
     gap: str = ""
-    """What the technique could not try, although it has tried something."""
+    """What the technique could not try, if it tried something else."""
 
 
 @dataclass(kw_only=True)
@@ -84,7 +84,7 @@ class CheckContext:
             self.target.import_code()
 
     def count_fault(self, call: Call, stat: Stat, count: int = 1, *, during_call: bool = True) -> None:
-        """Count faults or rivals that a call has met. Only those ``during_call`` make its operation disturbed."""
+        """Count the faults or rivals of a call. Its operation counts as disturbed only if they came ``during_call``."""
         self.stats[stat] += count
         if count and during_call:
             self.coverage.disturbed.add(call.function)

@@ -15,7 +15,7 @@ DEADLINE_SIGNAL = signal.SIGALRM
 HANG_SIGNAL = signal.SIGUSR1
 """The supervisor sends this when a call hangs: the check then reports the call and exits."""
 GRACE_SIGNALS = 6  # three seconds in which a technique may notice ``has_expired``, and return by itself
-SUSPECT_CALL_S = 1.0  # a call that has run for so long may be hanging
+SUSPECT_CALL_S = 1.0  # a call that has run for this long may be hanging
 
 
 class Deadline:

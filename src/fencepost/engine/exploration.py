@@ -1,4 +1,8 @@
-"""The state spaces of a target's model, and the scenarios that are chosen from them."""
+"""The state spaces of a target's model, and the scenarios that are chosen from them.
+
+A model has one or more *worlds*: versions of itself that are small enough to visit all of their states. Scenarios of
+the same *kind* (see ``Scenario.kind``) are so alike that only the first is tried.
+"""
 
 from collections.abc import Hashable, Sequence
 from functools import cached_property

@@ -9,19 +9,24 @@ from functools import cache
 from typing import Protocol
 
 from fencepost.engine.activity import ActivityMonitor
-from fencepost.engine.calling import Tickets, error_result, model_result, raise_if_mistake, start_call
+from fencepost.engine.calling import Tickets, error_result, model_result, start_call
 from fencepost.engine.loops import EventLoops
-from fencepost.errors import ConfigError, DeadlineExceeded
+from fencepost.errors import DeadlineExceeded
 from fencepost.model.base import Call
+from fencepost.program.data_files import DATABASE_NAME
 from fencepost.target.operations import operation_error
 from fencepost.target.target import Target
 
+# How a report names these calls if they hang. They match the source of a reproducer.
+OPEN_LABEL = f"open({DATABASE_NAME!r})"
+CLOSE_LABEL = "close(q)"
+
 
 class Handles(Protocol):
-    """One handle for each client, opened on demand. Each method is called in the thread of its client."""
+    """One handle for each client, opened on demand. A handle is opened, used and closed in the thread of its client."""
 
     are_reused: bool
-    """Whether the open handles have served an earlier trial."""
+    """Whether the open handles were used in an earlier trial."""
 
     @property
     def open_clients(self) -> Sequence[int]:
@@ -34,7 +39,10 @@ class Handles(Protocol):
         """Make a call and return its result as the model sees it. An error, also one from ``open``, is a result."""
 
     def close(self, client: int) -> object:
-        """Close the handle of a client, and return it if it is in this process. It is gone even if this raises."""
+        """Close the handle of a client, and forget it even if closing raises.
+
+        Return the handle, so that the caller can keep it alive while it looks for leaks. None if it is elsewhere.
+        """
 
     def abandon(self) -> None:
         """Drop all references to the handles without closing them, as a process does when it exits."""
@@ -52,7 +60,7 @@ class LocalHandles:
         self._loops = loops
         self._activity = activity
         self._handles: dict[int, object] = {}
-        self._owner_pid = os.getpid()  # the process that has used the handles last
+        self._owner_pid = os.getpid()  # differs from the current pid in a fork that has not used them yet
         self._has_opened = False
 
     @property
@@ -60,27 +68,29 @@ class LocalHandles:
         return list(self._handles)
 
     def get(self, client: int) -> object:
-        if self._target.options.alone:
+        if self._target.options.alone:  # all clients share one handle
             client = 0
+        self._notify_of_fork()
         if client not in self._handles:
             self._open(client)
-        elif self._must_announce_fork():
-            self._owner_pid = os.getpid()
-            self._target.module.forked(self._handles[client])
         return self._handles[client]
 
-    def _must_announce_fork(self) -> bool:
-        """Return whether this process has inherited the handles, and has yet to call the check file's ``forked``."""
-        return self._target.options.forks and self._owner_pid != os.getpid() and self._target.defines("forked")
+    def _notify_of_fork(self) -> None:
+        """Pass inherited handles to the check file's ``forked``, before a fork does anything else with them."""
+        if not self._target.options.forks or self._owner_pid == os.getpid():
+            return
+        self._owner_pid = os.getpid()
+        if self._target.defines("forked"):
+            for handle in self._handles.values():
+                self._target.module.forked(handle)
 
     def _open(self, client: int) -> None:
         opener = self._target.function("open")
-        with self._running("open('queue.db')"):
+        with self._running(OPEN_LABEL):
             handle = opener(self._address())
             if opener.is_coroutine:
                 handle = self._loops.resolve(handle)
         self._handles[client] = handle
-        self._owner_pid = os.getpid()
 
         if not self._has_opened:  # a mistake in the check file shows the first time
             self._has_opened = True
@@ -92,26 +102,25 @@ class LocalHandles:
         unrelated = sys.exception()  # shrinking makes its calls while a violation is being handled
         try:
             handle = self.get(client)
-            if target.traits.has_plain_calls:
+            if target.traits.has_plain_calls:  # a fast path: there are no tickets, coroutines or sleeps to handle
                 with self._running(_cached_text(call)):
                     return getattr(target.module, call.function)(handle, *call.arguments)
-            clock = target.instruments.clock
-            # A sleep is usually a wait for a lock, so it really takes as long as a driver would wait for one. That is
-            # no time at all, unless the other clients are processes that keep running.
+            # A sleep is usually a wait for a lock. So sleeps are skipped, except for up to the lock timeout, which is 0
+            # unless the other clients are processes that keep running.
             longest_sleep_s = (target.instruments.lock_timeout_ms or 0) / 1000
-            with self._running(str(call)), clock.skipping_sleeps(longest_sleep_s):
+            with self._running(str(call)), target.instruments.clock.skipping_sleeps(longest_sleep_s):
                 returned = self._loops.resolve(start_call(target, call, handle, tickets))
-        except (KeyboardInterrupt, SystemExit, DeadlineExceeded, ConfigError):
-            raise  # Fencepost has caused it, or it ends the process
+        except (KeyboardInterrupt, SystemExit, DeadlineExceeded):
+            raise  # these are no results of the call: they are injected by Fencepost, or they end the process
         except BaseException as error:  # noqa: BLE001 - this includes CancelledError and the like
-            raise_if_mistake(target, error, uses_event_loop=self._loops.in_use)
-            return error_result(target, error, unrelated)
+            return error_result(target, error, unrelated=unrelated, uses_event_loop=self._loops.in_use)
         return model_result(target, call, returned, tickets)
 
     def close(self, client: int) -> object:
+        self._notify_of_fork()
         handle = self._handles.pop(client)
         try:
-            with self._running("close(q)"):
+            with self._running(CLOSE_LABEL):
                 self._loops.resolve(self._target.close(handle))
         except Exception:
             if not self.are_reused:  # otherwise, restoring the storage under the handle may have broken it
@@ -119,6 +128,7 @@ class LocalHandles:
         return handle
 
     def abandon(self) -> None:
+        self._notify_of_fork()
         self._handles.clear()
 
     def _running(self, call: str) -> AbstractContextManager[None]:
@@ -126,7 +136,7 @@ class LocalHandles:
 
 
 def _must_be_awaited(handle: object) -> bool:
-    """Return whether ``open`` has forgotten an ``await``. The clients of redis-py are awaitable, but need none."""
+    """Return whether ``open`` lacks an ``await``. The clients of redis-py are awaitable, but need none."""
     return inspect.isawaitable(handle) and not type(handle).__module__.startswith("redis.")
 
 

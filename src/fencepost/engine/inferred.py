@@ -29,7 +29,7 @@ def with_inferred_model(target: Target, resources: Resources) -> Target:
 
 
 class InferredModel(Model):
-    """Each public function of the check file is an operation. What it does is asked of the baseline on demand.
+    """Each public function of the check file is an operation. Its results come from the baseline, on demand.
 
     A state is the first sequence of calls that was found to lead to it.
     """
@@ -49,7 +49,7 @@ class InferredModel(Model):
         self._known_steps: dict[tuple[Prefix, Call], Step] = {}
         self._states_by_key: dict[Hashable, Prefix] = {}
         self._views: dict[Prefix, object] = {}
-        # For each state, the tickets that exist, and the operation that has returned each.
+        # For each state, the tickets that exist, and the operation that returned each.
         self._tickets: dict[Prefix, Mapping[Ticket, str]] = {(): {}}
 
     @property
@@ -115,7 +115,7 @@ class InferredModel(Model):
         return tuple(probes)
 
     def excused(self, call: Call, reply: object) -> bool:
-        """Also excuse a writer that finds nothing to do while another client is active. A reader has no such excuse."""
+        """Under contention, also accept "nothing to do" from a writer, as from a queue that skips locked rows."""
         if super().excused(call, reply):
             return True
         return any(same_result(reply, result) for result in self._idle_results.get(call.function, ()))
@@ -136,7 +136,7 @@ class InferredModel(Model):
         return idle
 
     def require_useful_calls(self) -> None:
-        """Raise ``ConfigError`` if the exploration has shown that checks would pass without trying anything."""
+        """Raise ``ConfigError`` if the exploration shows that checks would pass without trying anything."""
         results: defaultdict[str, list[object]] = defaultdict(list)
         for (_, call), (_, result) in self._known_steps.items():
             results[call.function].append(result)

@@ -11,10 +11,10 @@ from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
 from fencepost.engine.activity import ActivityMonitor
 from fencepost.timeline import Leak
 
-LEAK_POLLS = 50  # half a second in all, for a library to finish what it has started in ``close``
+LEAK_POLLS = 50  # half a second in all, for a library to finish what its ``close`` started
 LEAK_POLL_S = 0.01
 EXPECTED_THREADS = (ENGINE_THREAD_PREFIX, "MainThread", "asyncio_", "AnyIO")
-"""How the names of threads begin that are no leak. The last two are pools that belong to the event loop."""
+"""The name prefixes of threads that are not leaks. The last two are the thread pools of the event loop."""
 
 
 class EventLoops:
@@ -26,7 +26,7 @@ class EventLoops:
         self._has_sessions = has_sessions
         self._runners: dict[int, asyncio.Runner] = {}
         self.leaks: set[Leak] | None = None
-        """What was still running when loops were closed. Looking takes time, so it is done only if this is a set."""
+        """What was still running when the loops were closed. None turns off the search, which takes time."""
         self.usual_leaks: set[Leak] = set()
         """What the target leaves running even without a fault. It is not added to ``leaks``."""
 

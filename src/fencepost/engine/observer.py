@@ -11,11 +11,14 @@ from fencepost.engine.normalization import normalize
 from fencepost.engine.reuse import HandleReuse
 from fencepost.guard.rules import guard
 from fencepost.model.queries import steps
+from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage.sqlite_files import fingerprint
 from fencepost.target.target import Target
 
 PROBING_CLIENT = -1
-"""Makes the probes while handles are reused. It has had no part in any trial, and needs no thread of its own."""
+"""The client that makes the probes while handles are reused. No trial uses it, and it needs no thread of its own."""
+OBSERVE_LABEL = f"observe({DATABASE_NAME!r})"
+"""How a report names a call of ``observe`` that hangs."""
 
 
 class Observer:
@@ -39,7 +42,7 @@ class Observer:
         self._cache: dict[Hashable, object] = {}
 
     def observe_final(self) -> Any:
-        """Observe through a handle that has had no part in the trial. Probes may write, so this ends the trial."""
+        """Observe through a handle that the trial did not use. Probes may write, so this ends the trial."""
         if self._reuse.is_active:
             return self.observe_now()
         self._clients.close()
@@ -73,10 +76,10 @@ class Observer:
         return [results for _, results in branches]
 
     def _cache_key(self) -> Hashable | None:
-        """Return what determines the observation, if that is known: many trials end with the same bytes in SQLite."""
+        """Return a key under which the observation can be cached, or None. Many trials end with the same bytes."""
         has_direct_state = self._target.direct_state is not None
         if not (has_direct_state or self._reuse.is_active):
-            return None  # on new handles, the code under test gets every chance to misbehave
+            return None  # a trial on new handles is the thorough one, so it really runs the code under test
         content = fingerprint(self._address())
         if content is None:
             return None
@@ -90,7 +93,7 @@ class Observer:
             return self._clients.reader(target.direct_state).read()
         if target.observer:
             are_reused = self._clients.handles.are_reused
-            running = self._activity.running("observe('queue.db')", on_reused_handle=are_reused)
+            running = self._activity.running(OBSERVE_LABEL, on_reused_handle=are_reused)
             with running, guard.setup():
                 observation = self._clients.loops.resolve(target.observer(self._address()))
                 return normalize(observation) if target.is_inferred else observation

@@ -9,7 +9,7 @@ from fencepost.timeline import Step
 
 @dataclass
 class Progress:
-    """The steps so far, and the objects that their calls have returned."""
+    """The steps so far, and the objects that their calls returned."""
 
     tickets: Tickets = field(default_factory=dict)
     completed: list[Step] = field(default_factory=list)
@@ -17,10 +17,10 @@ class Progress:
     pending: list[Step] = field(default_factory=list)
     """The calls that have not returned yet, and remarks on them. They end the reproducer of a hang."""
     is_complete: bool = True
-    """False if the state has been written directly, so that the steps do not lead to it."""
+    """Whether repeating the steps reproduces the state. It does not if the state was written directly."""
 
     def has_tickets_for(self, call: Call) -> bool:
-        """Return whether earlier calls have returned all the objects that this call needs."""
+        """Return whether earlier calls returned all the objects that this call needs."""
         return all(argument in self.tickets for argument in call.arguments if isinstance(argument, Ticket))
 
     def during(self, step: Step) -> "_Pending":

@@ -1,10 +1,9 @@
-"""Decides when handles may stay open from one trial to the next, which is often most of the time of a trial.
+"""Decides when handles may stay open from one trial to the next. Opening them often takes most of a trial.
 
 Reuse is only an optimization, and must never cause a finding: a handle may remember something, or notice that its
 storage was replaced. So a trial that fails on reused handles is repeated on new ones, and that run counts.
 """
 
-from collections import Counter
 from collections.abc import Callable, Hashable
 from contextlib import closing
 from typing import TypeVar
@@ -25,13 +24,13 @@ class HandleReuse:
         """Whether the current trial keeps its handles open when the storage is restored or read."""
         self._clients = clients
         self._is_allowed = is_allowed  # until a trial behaves differently on reused handles
-        self._tried: Counter[Hashable] = Counter()
+        self._tried: set[Hashable] = set()
 
     def run(self, trial: Callable[[], ResultT], *, may_reuse: bool) -> ResultT:
         """Run a trial, on the open handles if ``may_reuse``. Pass that only if a similar trial has passed on new ones.
 
-        A false result means that the trial did not reach its fault. Then it is repeated on new handles, too, since
-        these may pass more failpoints.
+        A trial returns a false value if its call did not reach the fault. Such a trial is repeated on new handles, too,
+        because a first call on a handle may pass more failpoints.
         """
         if may_reuse and self._is_allowed:
             try:
@@ -45,14 +44,15 @@ class HandleReuse:
         with closing(self._clients):  # the trial starts by restoring a snapshot, which closes any used handles
             return trial()
 
-    def is_repetition(self, scenario: Scenario, *fault: Hashable) -> bool:
-        """Record that this fault is about to be tried, and return whether it was tried in a similar scenario before."""
-        key = (scenario.outcome, scenario.changes_state, *fault)
-        self._tried[key] += 1
-        return self._tried[key] > 1
+    def run_fault(self, trial: Callable[[], ResultT], scenario: Scenario, fault: Hashable) -> ResultT:
+        """Run a trial. The first with this fault in a scenario of this sort gets new handles; later ones may reuse."""
+        key = (scenario.outcome, scenario.changes_state, fault)
+        is_repetition = key in self._tried
+        self._tried.add(key)
+        return self.run(trial, may_reuse=is_repetition)
 
     def survey(self, scenario: Scenario, dry_run: Callable[[], ResultT]) -> ResultT:
-        """Return what a dry run finds on new handles. Stop reusing handles if it finds something else on used ones."""
+        """Return the result of a dry run on new handles. Stop reusing handles if its result on used ones differs."""
         found = dry_run()
         if isinstance(scenario.call, CancelledCall):  # a cancelled task may leave anything behind in its handle
             self._is_allowed = False

@@ -1,4 +1,4 @@
-"""A session: one target at work on one storage, under a frozen clock."""
+"""A session holds what the trials of one check share: the storage, its snapshots, the clients and a frozen clock."""
 
 import contextlib
 from collections.abc import Callable, Hashable
@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from fencepost.engine.activity import ActivityMonitor
-from fencepost.engine.clients import Clients
+from fencepost.engine.clients import Clients, OpenErrors
 from fencepost.engine.fork import Fork
 from fencepost.engine.handles import Handles, LocalHandles
 from fencepost.engine.invoker import Invoker
@@ -16,7 +16,7 @@ from fencepost.engine.loops import EventLoops
 from fencepost.engine.observer import Observer
 from fencepost.engine.progress import Progress
 from fencepost.engine.reuse import HandleReuse
-from fencepost.engine.snapshots import Prefix, Snapshot, Snapshots
+from fencepost.engine.snapshots import NEVER_OPENED, Prefix, Snapshots
 from fencepost.engine.tasks import TaskRunner
 from fencepost.engine.threads import ClientThreads
 from fencepost.model.explore import Scenario
@@ -39,7 +39,8 @@ class StartingPoint:
 class Session:
     """Wires up the parts of the engine for one storage. Use it as a context manager; it can be entered again.
 
-    ``handles`` replaces the handles in this process, and ``layout`` then says how to reproduce their calls.
+    By default, the code under test is opened in this process. Pass ``handles`` to open it elsewhere, and ``layout`` to
+    describe that to the reproducer.
     """
 
     def __init__(
@@ -64,6 +65,8 @@ class Session:
         needs_threads = False
         if handles is None:
             handles = LocalHandles(target, self.address, loops, activity)
+            # A thread keeps the clients apart if a library has per-thread state. One shared handle, or handles without
+            # any state, need none.
             needs_threads = not (target.options.alone or target.traits.has_stateless_handles)
         self.clients = Clients(target, self.address, handles, ClientThreads(enabled=needs_threads), loops)
         self.tasks = TaskRunner(target, self.clients, self.progress, activity)
@@ -78,19 +81,24 @@ class Session:
 
     def __enter__(self) -> Self:
         with contextlib.ExitStack() as stack:
-            # No lock timeout: one process plays all clients, so the holder of a lock is paused while another one waits.
-            stack.enter_context(self.target.instruments.watching(0, sql_follows_clock=self.target.depends_on_time))
+            # Fail at once on a lock. One process plays all clients, so the holder is paused and cannot release it.
+            instruments = self.target.instruments
+            stack.enter_context(instruments.watching(lock_timeout_ms=0, sql_follows_clock=self.target.depends_on_time))
             stack.enter_context(self.clock.frozen())
-            self.snapshots.restore(Snapshot())
-            self.clients.open()
-            self.snapshots.initial = self.snapshots.take()
-            self.clients.blames_check_file = False
+            self._create_storage()
             stack.callback(self.clients.close)
             self._exit_stack = stack.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._exit_stack.close()
+
+    def _create_storage(self) -> None:
+        """Let ``open`` create its files or tables, and take the snapshot that all scenarios start from."""
+        self.snapshots.restore(NEVER_OPENED)
+        self.clients.open()
+        self.snapshots.initial = self.snapshots.take()
+        self.clients.report_open_errors_as(OpenErrors.VIOLATIONS)  # ``open`` works, so from now on a fault is the cause
 
     def address(self) -> str:
         """Return the path or URL that the target opens."""
@@ -110,11 +118,12 @@ class Session:
         return self._starting_points[prefix]
 
     def can_reach(self, scenario: Scenario) -> bool:
-        """Return whether the prefix of a scenario really leads the target to the state in which the scenario starts.
+        """Make the calls of a scenario's prefix, and return whether they lead to the state in which it starts.
 
-        It may not because of a bug, which ``replay`` reports, or because the model allows several outcomes.
+        They can miss that state because of a bug, which ``replay`` reports, or because the model allows several
+        outcomes. The answer is cached, and the storage is left in an unspecified state.
         """
-        if self.target.direct_state:
+        if self.target.direct_state:  # then the state is written to the storage, whatever the calls would do
             return True
         key = (scenario.prefix, scenario.before)
         if key not in self._is_reachable:

@@ -31,7 +31,7 @@ def shrink_calls(session: Session, deadline: Deadline, operations: Sequence[Oper
             for removed in _removal_candidates(operations):
                 remaining = _without(operations, removed)
                 removed_count = len(operations) - len(remaining)
-                if removed_count < len(removed):  # the candidate is stale: an earlier removal has taken a part of it
+                if removed_count < len(removed):  # the candidate is stale: a part of it was removed already
                     continue
                 if smaller := _replay(session, deadline, remaining):
                     operations = remaining
@@ -78,7 +78,7 @@ def _replay(session: Session, deadline: Deadline, operations: Sequence[Operation
             trial.call_and_check(operation.call, operation.client)
         trial.check_final_state()
     except Violation as violation:
-        if deadline.may_have_caused(violation):  # the code under test has swallowed the exception
+        if deadline.may_have_caused(violation):  # the code under test swallowed ``DeadlineExceeded``
             raise DeadlineExceeded from None
         return violation
     return None

@@ -1,4 +1,4 @@
-"""Brings the storage into the state in which a scenario starts, and caches the way there."""
+"""Brings the storage into the state in which a scenario starts, and caches a snapshot of that state."""
 
 import os
 from collections.abc import Mapping
@@ -25,18 +25,22 @@ Prefix = tuple[Call, ...]
 
 @dataclass(frozen=True)
 class Snapshot:
-    """Everything that a later call can depend on. The default is a storage that has never been opened."""
+    """Everything that a later call can depend on."""
 
     content: Any = None
-    """What ``Storage.snapshot`` has returned."""
+    """The result of ``Storage.snapshot``; None for an empty storage."""
     time: float = START
     tickets: Mapping[Ticket, object] = field(default_factory=dict)
     operations: tuple[Operation, ...] = ()
-    """The operations that have led here."""
+    """The operations that led to this state."""
+
+
+NEVER_OPENED = Snapshot()
+"""A storage without any files or tables."""
 
 
 class Snapshots:
-    """Takes and restores the snapshots of one session. Those after a prefix are cached."""
+    """Takes and restores the snapshots of one session. The snapshot after each prefix is cached."""
 
     def __init__(
         self,
@@ -88,13 +92,13 @@ class Snapshots:
         in_use = self._clients.any_open
         self._clients.handles.are_reused = in_use
 
-        self._clock.move_to(snapshot.time)  # first, or a server would expire the restored keys by the later time
+        self._clock.move_to(snapshot.time)  # before restoring, or a server would expire the restored keys at once
         self._clock.storage_lag_s = self._storage_lag_s(snapshot)
         self._target.storage.restore(self._directory, snapshot.content, in_use=in_use)
-        self._clock.move_to(snapshot.time)  # again: a server whose clock was running has advanced ours
+        self._clock.move_to(snapshot.time)  # again, because restoring syncs our clock with that of a server
 
         for path in self._temporary_files() - self._kept_temporary_files:
-            if os.path.isfile(path):  # an earlier trial has left it, and it may be a lock file
+            if os.path.isfile(path):  # left by an earlier trial; a lock file would block this one
                 os.unlink(path)
         self._progress.tickets = dict(snapshot.tickets)
         self._progress.completed = list(snapshot.operations)
@@ -112,7 +116,7 @@ class Snapshots:
         return snapshot
 
     def after(self, prefix: Prefix) -> Snapshot:
-        """Return the snapshot after a prefix. Only the calls beyond the longest cached part of it are made."""
+        """Return the snapshot after a prefix. Start from the longest part of it that is cached."""
         if prefix in self._by_prefix:
             return self._by_prefix[prefix]
         cached = prefix[:-1]
@@ -120,7 +124,7 @@ class Snapshots:
             cached = cached[:-1]
         self.restore(self._by_prefix[cached])
         for call in prefix[len(cached) :]:
-            if self._progress.has_tickets_for(call):  # if not, an earlier call has failed, which ``replay`` reports
+            if self._progress.has_tickets_for(call):  # if not, an earlier call failed, which ``replay`` reports
                 self._progress.completed.append(self._invoker.call(call))
         self._by_prefix[prefix] = self.take()
         return self._by_prefix[prefix]
@@ -134,7 +138,7 @@ class Snapshots:
             self._by_prefix[scenario.prefix] = replace(self.take(), operations=tuple(operations))
 
     def _storage_lag_s(self, snapshot: Snapshot) -> float:
-        """Return how much time the ``wait`` function of the check file has simulated on the way to a snapshot."""
+        """Return how much time the ``wait`` function of the check file simulated before a snapshot was taken."""
         if not self._target.defines(WAIT):
             return 0
         calls = [operation.call for operation in snapshot.operations]

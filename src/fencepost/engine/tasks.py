@@ -1,17 +1,21 @@
-"""Makes a call in an asyncio task that is cancelled, or overtaken by another task, at chosen moments."""
+"""Makes a call in an asyncio task. At chosen moments, the task is cancelled, or a second task uses the same handle.
+
+The *moments* of a coroutine are the start and the end of each of its waits, numbered from 1.
+"""
 
 import mmap
 import sys
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Any
 
 from fencepost.drivers.polling import await_polling
 from fencepost.engine.activity import ActivityMonitor
-from fencepost.engine.calling import error_result, model_result, raise_if_mistake, start_call
+from fencepost.engine.calling import error_result, model_result, start_call
 from fencepost.engine.clients import Clients
 from fencepost.engine.progress import Progress
-from fencepost.failpoints import is_listening, report_blocked
+from fencepost.failpoints import is_listening, on_failpoint, report_blocked
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.tasks import cancelled
@@ -24,9 +28,10 @@ TaskTool = Callable[..., Coroutine[Any, Any, int]]
 
 @dataclass(frozen=True, kw_only=True)
 class TaskPlan:
-    """What is to happen to the task of a call."""
+    """When to cancel a call, or to run a second task."""
 
     tool: TaskTool
+    """The function that runs the task, and decides what happens at the moments."""
     moments: Sequence[int]
     rivals: Sequence[Call] = ()
     """The calls that a second task makes on the same handle, at the first of the moments."""
@@ -37,17 +42,22 @@ class TaskPlan:
 
 @dataclass
 class TaskOutcome:
-    """What became of a ``TaskPlan``. The result of a call that was cancelled is ``INDETERMINATE``."""
+    """The results of a ``TaskPlan``. The result of a call that was cancelled is ``INDETERMINATE``."""
 
     operation: Operation
     rivals: list[Operation] = field(default_factory=list)
     moment_count: int = 0
-    """How many moments the call has had."""
+    """How many moments the call reached."""
 
 
 def uses_anyio() -> bool:
-    """Return whether tasks must be cancelled through an AnyIO scope: its users shield cleanup only from those."""
+    """Return whether tasks must be cancelled through an AnyIO scope. AnyIO's shields do not stop ``Task.cancel``."""
     return "anyio" in sys.modules
+
+
+def statements_stay_traced() -> AbstractContextManager[None]:
+    """Return a context in which a ``TaskRunner`` keeps tracing SQLite statements, even without any listener."""
+    return on_failpoint(lambda _failpoint: None)
 
 
 class TaskRunner:
@@ -69,7 +79,7 @@ class TaskRunner:
         return self._cancellations[0]
 
     def run_cancelled(self, call: CancelledCall, client: int) -> object:
-        """Make a call that carries its own cancellation. Return ``INDETERMINATE`` unless it returns before that."""
+        """Make a call that is to be cancelled. Return its result if it finishes first, or else ``INDETERMINATE``."""
         moments = call.cancellation.moments
         plan = TaskPlan(
             tool=cancelled, moments=moments, patience_s=call.cancellation.patience_s, cancels_by_anyio=uses_anyio()
@@ -81,7 +91,10 @@ class TaskRunner:
         return INDETERMINATE
 
     def run(self, call: Call, plan: TaskPlan, fault: Fault) -> TaskOutcome:
-        """Make the call on the first handle according to the plan. ``fault`` reproduces that plan, in case it hangs."""
+        """Make the call on the handle of client 0, according to the plan.
+
+        ``fault`` describes the same plan for a reproducer. It is recorded first, so that a hang can be reported.
+        """
         rivals = tuple(Operation(rival, INDETERMINATE) for rival in plan.rivals)
         return self._run(call, plan, FaultEvent(fault, Operation(call, INDETERMINATE), rivals), client=0)
 
@@ -98,11 +111,12 @@ class TaskRunner:
         async def make_rival_calls() -> None:
             outcome.rivals = []
             for rival in plan.rivals:
-                if self._progress.has_tickets_for(rival):
+                if self._progress.has_tickets_for(rival):  # skip a call whose argument no earlier call returned
                     outcome.rivals.append(await self._operation(rival, handle))
 
-        # Tasks may use one SQLite connection from several threads, and tracing its statements could then deadlock.
-        if not is_listening():  # otherwise a technique needs them as failpoints
+        # Tasks may use one SQLite connection from several threads, and tracing its statements could then deadlock. So
+        # stop tracing, unless a technique is listening for those statements as failpoints.
+        if not is_listening():
             self._target.instruments.untrace_shared_connections()
         coroutine = plan.tool(
             make_call,
@@ -120,10 +134,10 @@ class TaskRunner:
 
     async def _operation(self, call: Call, handle: object) -> Operation:
         tickets = self._progress.tickets
+        unrelated = sys.exception()
         try:
             coroutine: Any = start_call(self._target, call, handle, tickets)
             returned = await coroutine
         except Exception as error:  # noqa: BLE001 - any error is a result; a cancellation is not an ``Exception``
-            raise_if_mistake(self._target, error, uses_event_loop=True)
-            return Operation(call, error_result(self._target, error))
+            return Operation(call, error_result(self._target, error, unrelated=unrelated, uses_event_loop=True))
         return Operation(call, model_result(self._target, call, returned, tickets))

@@ -6,7 +6,7 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.engine.session import Session
-from fencepost.engine.snapshots import Snapshot
+from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, on_failpoint
 from fencepost.model.base import Call
@@ -17,8 +17,13 @@ from fencepost.model.queries import first_by_repr, steps
 from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
 from fencepost.results import StateRow
 from fencepost.storage.base import is_busy_message
+from fencepost.target.target import Target
 from fencepost.timeline import FaultEvent, ProbesBegin, Remark, Step, operations_in
 from fencepost.violations import RecordedResult, Violation
+
+BOTH_CLIENTS = (1, 0)
+"""For ``Trial.check_recovery``: first the client that had no fault, then the one that had."""
+NO_CLIENTS = ()
 
 
 class Trial:
@@ -30,7 +35,7 @@ class Trial:
     def __init__(self, session: Session, scenario: Scenario | None = None, *, never_opened: bool = False) -> None:
         start = session.go_to(scenario)
         if never_opened:
-            session.snapshots.restore(Snapshot())
+            session.snapshots.restore(NEVER_OPENED)
         self.session = session
         self.model = session.target.model
         self.steps: list[Step] = session.progress.completed
@@ -49,7 +54,7 @@ class Trial:
         return self.session.invoker.call(call, client)
 
     def can_call(self, call: Call) -> bool:
-        """Return whether earlier calls have returned all the objects that this call needs."""
+        """Return whether earlier calls returned all the objects that this call needs."""
         return self.session.progress.has_tickets_for(call)
 
     def remark(self, text: str) -> None:
@@ -129,7 +134,7 @@ class Trial:
     def check_current_state(self) -> None:
         """Check what the storage holds while the handles stay open, if it can be read directly.
 
-        The next write could hide a fault.
+        Call this right after a fault, because the next write could repair the damage.
         """
         if self.session.target.direct_state:
             self._check_observation(self.session.observer.observe_now, may_be_locked=True)
@@ -185,6 +190,16 @@ class Trial:
             history=tuple(self._history),
             topic=calls[-1].function if calls else "open",
         )
+
+
+def recovery_variants(target: Target) -> list[Sequence[int]]:
+    """Return the arguments for ``Trial.check_recovery`` that a fault should be tried with, one trial for each.
+
+    A later call can repair the damage. So unless the state can be read before it, one trial makes no later calls.
+    """
+    if target.direct_state:
+        return [BOTH_CLIENTS]
+    return [BOTH_CLIENTS, NO_CLIENTS]
 
 
 def failpoints_of(session: Session, scenario: Scenario) -> list[Failpoint]:

@@ -1,17 +1,20 @@
 """Holds a lock on another connection during a call: a read lock throughout, or a write lock from a failpoint on.
 
 The call must either succeed or fail with a lock error. Once the lock is released, both clients must be able to go on.
+The storage decides what a lock is: Redis has none, so there a write lock means that its memory is full.
 """
 
 import contextlib
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
-from fencepost.engine.trial import Trial, dry_run
-from fencepost.failpoints import Failpoint, at_failpoint, on_blocked, on_failpoint
+from fencepost.engine.tasks import statements_stay_traced
+from fencepost.engine.trial import Trial, dry_run, recovery_variants
+from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
 from fencepost.model.explore import Scenario
 from fencepost.reproducer.faults import ReadLockHeld, WriteLockHeld
 from fencepost.stats import Stat
@@ -21,10 +24,25 @@ from fencepost.techniques.base import ScenarioTechnique
 from fencepost.timeline import Fault, FaultEvent, Remark
 
 MAX_SCENARIOS = 25
-MAX_RETRIES = 50  # a call may retry for ever, so the other connection releases its lock after so many attempts
+MAX_RETRIES = 50  # a call may retry for ever, so the other connection releases its lock after this many attempts
 
 READ_LOCKS = Stat("calls beside a reader")
 WRITE_LOCKS = Stat("beside a writer")
+
+
+@dataclass(frozen=True)
+class _ReadLock:
+    """A read lock that is held throughout the call."""
+
+
+@dataclass(frozen=True)
+class _WriteLock:
+    """A write lock that is taken at the failpoint with this number, counted from 0."""
+
+    failpoint: int
+
+
+_Lock = _ReadLock | _WriteLock
 
 
 class Blocked(ScenarioTechnique):
@@ -46,16 +64,14 @@ class Blocked(ScenarioTechnique):
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         session = context.session
         lockable = session.reuse.survey(scenario, partial(_lockable_failpoints, session, scenario))
-        write_points = [number for number, is_lockable in enumerate(lockable) if is_lockable]
-        # The clients that make one more call afterwards. Those calls could hide the damage, so unless the state can be
-        # read before them, another trial goes without.
-        recoveries = [(1, 0)] if context.target.direct_state else [(), (1, 0)]
-        for write_from in (None, *write_points):  # None stands for the read lock
-            for clients in recoveries:
-                is_repetition = session.reuse.is_repetition(scenario, write_from, clients, lockable)
-                trial = partial(_call_under_lock, session, scenario, write_from, clients)
-                session.reuse.run(trial, may_reuse=is_repetition)
-            context.count_fault(scenario.call, READ_LOCKS if write_from is None else WRITE_LOCKS)
+        locks: list[_Lock] = [_ReadLock()]
+        locks += [_WriteLock(number) for number, is_lockable in enumerate(lockable) if is_lockable]
+        for lock in locks:
+            for clients in reversed(recovery_variants(context.target)):
+                trial = partial(_call_under_lock, session, scenario, lock, clients)
+                # A failpoint number means the same in another scenario only if that has the same lockable failpoints.
+                session.reuse.run_fault(trial, scenario, fault=(lock, clients, lockable))
+            context.count_fault(scenario.call, READ_LOCKS if isinstance(lock, _ReadLock) else WRITE_LOCKS)
 
 
 def _lockable_failpoints(session: Session, scenario: Scenario) -> tuple[bool, ...]:
@@ -88,34 +104,32 @@ class _OtherConnection(contextlib.ExitStack):
         with contextlib.suppress(LockUnavailable):  # this time, the call may be writing already
             self.enter_context(self._session.storage.locked(self._session.directory, writes=True))
 
-    def count_retry(self) -> None:
+    def release_after_many_retries(self) -> None:
+        """Note that the call is waiting for a lock, and release ours if it keeps doing so."""
         self._retries += 1
         if self._retries % MAX_RETRIES == 0:  # not only once: the call may have retried before the lock was taken
             self.close()
 
 
-def _call_under_lock(session: Session, scenario: Scenario, write_from: int | None, clients: Sequence[int]) -> bool:
-    """Run one trial: under a write lock from this failpoint on or, with None, under a read lock.
-
-    Return True, which tells ``HandleReuse`` that the trial has reached its fault.
-    """
+def _call_under_lock(session: Session, scenario: Scenario, lock: _Lock, clients: Sequence[int]) -> bool:
+    """Run one trial, after which these clients make another call. Return True, so that it is not repeated."""
     trial = Trial(session, scenario)
-    opening_failpoints = session.clients.open_two()
+    opening_failpoints = session.clients.open_and_count_failpoints()
+    session.clients.open(1)
     fault: Fault
     with contextlib.ExitStack() as stack:
         other = stack.enter_context(_OtherConnection(session))
-        if write_from is None:
+        if isinstance(lock, _ReadLock):
             fault = ReadLockHeld()
             stack.enter_context(session.progress.during(Remark("while another connection reads:")))
-            # Without any listener, a cancelled call would stop the tracing of its connection. Then its own
-            # ``PRAGMA busy_timeout`` would take effect, and it would wait for the lock instead of failing.
-            stack.enter_context(on_failpoint(lambda _failpoint: None))
+            # Tracing also overrides a ``PRAGMA busy_timeout`` within the call, which would wait until the lock is gone.
+            stack.enter_context(statements_stay_traced())
             other.start_reading()
         else:
-            fault = WriteLockHeld(statement=opening_failpoints + write_from + 1)
+            fault = WriteLockHeld(statement=opening_failpoints + lock.failpoint + 1)  # a reproducer counts from 1
             stack.enter_context(session.progress.during(Remark("while another connection writes:")))
-            stack.enter_context(at_failpoint(write_from, other.start_writing))
-        with on_blocked(other.count_retry):
+            stack.enter_context(at_failpoint(lock.failpoint, other.start_writing))
+        with on_blocked(other.release_after_many_retries):
             operation = trial.call(scenario.call)
     trial.check(FaultEvent(fault, operation), contended=True)
     trial.check_current_state()

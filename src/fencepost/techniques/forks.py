@@ -145,7 +145,7 @@ class _Race:
                 self._make_call()
         else:
             preempt_at_moment(self._make_call, moment.matcher(), self._fork_and_wait)
-        if self._fork is None:  # the call has missed the moment
+        if self._fork is None:  # the call did not reach the moment
             return
 
         timeout_s = BLOCKED_AFTER_S if moment is None else 0  # at a moment, ``_fork_and_wait`` has waited already

@@ -207,7 +207,8 @@ def _race_on_two_handles(
     """Run the rivals at the failpoint with this number, and return them. The first pauses at ``rival_pause``."""
     trial = Trial(session, scenario)
     second_client = SecondClient(session)
-    opening_failpoints = session.clients.open_two()
+    opening_failpoints = session.clients.open_and_count_failpoints()
+    session.clients.open(1)
     rival_operations: list[Operation] = []
 
     def make_rival_calls() -> None:

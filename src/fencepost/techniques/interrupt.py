@@ -1,8 +1,8 @@
 """Delivers Ctrl-C in the middle of a call, which the program catches. Also SIGTERM, if the target has a handler for it.
 
-The signal arrives after each answer of the storage, and once at each other moment in the target's own code. A call
-that returns nevertheless must have happened; any other may or may not have. No lock may stay behind, and the next
-write on the same handle must not be lost.
+The signal arrives after each response of the storage, and once at each other place in the target's own code where
+Python can run a signal handler. A call that still returns must have taken effect; an interrupted one may or may not
+have. No lock may stay behind, and the next write on the same handle must not be lost.
 """
 
 import signal
@@ -12,7 +12,7 @@ from functools import partial
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
-from fencepost.engine.trial import Trial
+from fencepost.engine.trial import Trial, recovery_variants
 from fencepost.model.base import Raised
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
@@ -37,7 +37,7 @@ class Interrupt(Technique):
         return operation_parts(target, coroutines=False)  # Ctrl-C cancels a coroutine, which ``cancel`` tries
 
     def run(self, context: CheckContext) -> None:
-        if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # the runner's setting, which the target has left alone
+        if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # set by the runner; the target has no handler of its own
             signal.signal(signal.SIGINT, signal.default_int_handler)
         # The signals to send, each with the locations at which it has been sent.
         tried_locations: dict[signal.Signals, set[CodeLocation]] = {signal.SIGINT: set()}
@@ -57,26 +57,22 @@ def _interrupt_at_each_moment(
 ) -> None:
     session = context.session
     moments = session.reuse.survey(scenario, partial(moments_of, session, scenario))
-    # The clients that make one more call afterwards. Those calls could hide the damage, so unless the state can be
-    # read before them, another trial goes without.
-    recoveries = [(1, 0)] if context.target.direct_state else [(1, 0), ()]
     for moment in _choose_moments(moments, tried_locations):
-        for clients in recoveries:
-            is_repetition = session.reuse.is_repetition(scenario, moment, signal_number, clients)
+        for clients in recovery_variants(context.target):
             trial = partial(_interrupt, session, scenario, moment, signal_number, clients)
-            if session.reuse.run(trial, may_reuse=is_repetition):
+            if session.reuse.run_fault(trial, scenario, fault=(moment, signal_number, clients)):
                 context.count_fault(scenario.call, INTERRUPTS)
 
 
 def _choose_moments(moments: Sequence[Moment], tried_locations: set[CodeLocation]) -> list[Moment]:
-    """Return each answer of the storage, and the first moment at each new location. Those locations count as tried."""
-    answers = [moment for moment in moments if moment.location is None]
+    """Return each response of the storage, and the first moment at each new location, which then counts as tried."""
+    responses = [moment for moment in moments if moment.location is None]
     first_by_location = {}
     for moment in reversed(moments):  # an earlier moment replaces a later one
         if moment.location is not None and moment.location not in tried_locations:
             first_by_location[moment.location] = moment
     tried_locations.update(first_by_location)
-    return [*answers, *first_by_location.values()]
+    return [*responses, *first_by_location.values()]
 
 
 def _interrupt(

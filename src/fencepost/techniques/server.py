@@ -4,7 +4,6 @@ A request is lost, or its response; the server ends the session; or it dies and 
 the call must have happened completely or not at all. A call that returns must have done what it says.
 """
 
-import contextlib
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -35,7 +34,7 @@ BROKEN_CALLS = Stat("broken calls")
 
 @dataclass(frozen=True)
 class _Failure:
-    """Something that can happen to the server or to a connection."""
+    """A fault of the server or of a connection."""
 
     description: str
     inject: Callable[[], bool]
@@ -90,7 +89,10 @@ def _fail_at_each_request(context: CheckContext, scenario: Scenario, failure: _F
 
 
 def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, number: int) -> bool:
-    """Inject the failure before the request with this number. If there is none, do it at the end and return False."""
+    """Run one trial with the failure before the request with this number, and return whether the call made it.
+
+    If the call makes fewer requests, the failure is injected after the call.
+    """
     session = context.session
     trial = Trial(session, scenario)
     session.clients.open()
@@ -125,8 +127,6 @@ def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, numbe
 
 def _recover(session: Session) -> None:
     """Drop the broken handle, and wait until the server is ready for a new one."""
-    with contextlib.suppress(Exception):  # closing a broken connection may fail
-        session.clients.close()
-    session.clients.close()  # after such a failure, the event loops and threads are still to be closed
+    session.clients.close_broken()
     session.storage.wait_until_available()
     session.storage.wait_until_idle(session.directory)
