@@ -52,7 +52,7 @@ def test_a_database_has_no_fingerprint_if_other_files_hold_state(path, tmp_path)
 
 def test_a_corrupt_database_is_reported_each_time(path, connection):
     checker = IntegrityChecker()
-    assert checker.find_error(path) == ""
+    assert checker.find_error(path) is None
     connection.execute("CREATE TABLE orphan (value)")
     connection.executescript("PRAGMA writable_schema = ON; DELETE FROM sqlite_master WHERE name = 'orphan'")
     assert "never used" in checker.find_error(path)

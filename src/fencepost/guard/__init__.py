@@ -1,7 +1,7 @@
 """Keep the code under test away from databases that Fencepost does not own, and report its other connections.
 
 There are three layers. ``environment`` points the usual variables at Fencepost's own storage, which also covers
-subprocesses. ``sockets`` watches everything that uses Python's sockets. ``drivers`` watches the database drivers that
+subprocesses. ``sockets`` watches the connections of Python's sockets. ``drivers`` watches the database drivers that
 connect in C. The last two ask ``rules`` whether a connection may go ahead.
 
 This guards against mistakes. It is not a sandbox: ``docs/safety.md`` lists what it cannot see.
@@ -21,8 +21,8 @@ from fencepost.guard.rules import guard
 def installed(policy: Policy) -> Iterator[None]:
     """Guard this process and its forks within the context, and then undo all patches and restore the environment.
 
-    Enter it before any code under test is imported. Threads and ``atexit`` handlers of that code are not guarded once
-    the context has ended. If they can still run then, use ``install_permanently``.
+    Enter it before any code under test is imported. Threads and ``atexit`` handlers of that code are not guarded after
+    the context ends. If they can still run then, use ``install_permanently``.
     """
     with _install(policy):
         yield
@@ -46,7 +46,7 @@ def install_in_worker(storage_url: str, *, owns_server: bool) -> None:
 
 def _install(policy: Policy) -> contextlib.ExitStack:
     """Install all layers, and return the stack that removes them."""
-    from fencepost.guard import drivers, sockets  # noqa: PLC0415 - they import asyncio and ssl, which takes long
+    from fencepost.guard import drivers, sockets  # noqa: PLC0415 - they import asyncio and ssl, which is slow
 
     with contextlib.ExitStack() as stack:
         stack.enter_context(guard.enforcing(policy))

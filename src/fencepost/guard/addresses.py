@@ -13,7 +13,7 @@ from fencepost.errors import ConfigError
 from fencepost.text import add_secret, redact
 
 SCRATCH_PREFIX = "fencepost-check-"
-"""The prefix of Fencepost's own directories. It is reserved: such a directory is deleted unless it is locked."""
+"""The prefix of Fencepost's own directories. Fencepost deletes any directory with it that is not locked."""
 
 MAX_PORT = 65535
 
@@ -38,7 +38,7 @@ _SCHEMES = {
     "valkey": ServerKind.REDIS,
     "valkeys": ServerKind.REDIS,
 }
-# Not urlsplit: as in libpq, a password may hold "?" and "#", and there may be several hosts.
+# libpq allows "?" and "#" in a password, and several hosts in a URL, so `urlsplit` cannot be used.
 _URL = re.compile(
     r"""(?P<scheme>[a-z]+)(?:\+\w+)?://
     (?:(?P<user>[^/:?]*)(?::(?!\d+\?)(?P<password>[^/]*))?@)?
@@ -51,7 +51,7 @@ _HOST_AND_PORT = re.compile(r"(?:\[(?P<ipv6>[^\]]+)\]|(?P<name>[^\s:\[\]]*))(?::
 _IPV6_WITHOUT_BRACKETS = re.compile(r"[\da-f]*(:[\da-f]*){2,}")
 _OPTIONAL_PORT = re.compile(r"[0-9]{0,5}")
 
-# Bound before the guard patches it: the guard's own lookups must not be guarded.
+# The guard's own lookups must not be guarded, so keep the function as it is before the guard patches it.
 _resolve = socket.getaddrinfo
 
 
@@ -91,7 +91,10 @@ class Endpoint:
         return self.host.startswith("/")
 
     def covers(self, other: "Endpoint") -> bool:
-        """Whether ``other`` leads here. An endpoint without a port covers all ports; a directory, all its sockets."""
+        """Return whether ``other`` is this endpoint, perhaps under another name, or a part of it.
+
+        An endpoint without a port covers all ports of its host, and a directory covers all sockets in it.
+        """
         if self.is_unix or other.is_unix:
             return f"{other.host}/".startswith(f"{self.host.rstrip('/')}/")
         if self.port not in (None, other.port):
@@ -116,7 +119,7 @@ def _bracketed(host: str) -> str:
 
 @dataclass(frozen=True, repr=False)
 class ServerURL:
-    """The parts of a URL, decoded. ``str()`` hides the password; ``text`` is for drivers."""
+    """The parts of a URL, decoded. ``str()`` hides the password; ``text`` includes it, for drivers."""
 
     kind: ServerKind
     host: str = ""
@@ -132,7 +135,10 @@ class ServerURL:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Read a URL as libpq, SQLAlchemy or redis-py write it. The ``ConfigError`` for a bad one never quotes it."""
+        """Read a URL in the syntax of libpq, SQLAlchemy or redis-py.
+
+        Raise ``ConfigError`` if it is not valid. The message never quotes the URL, which may contain a password.
+        """
         found = _URL.fullmatch(text.strip())
         if not found:
             raise ConfigError(
@@ -169,7 +175,7 @@ class ServerURL:
         if self.tls:
             scheme += "s"
         parameters = dict(self.parameters)
-        if self.host.startswith("/") or "," in self.host:  # SQLAlchemy reads these only from the query
+        if self.host.startswith("/") or "," in self.host:  # SQLAlchemy reads such hosts only from the query
             address = ""
             parameters["host"] = self.host
             if self.port:
@@ -193,7 +199,7 @@ class ServerURL:
 
 
 def parse_option(option: str, text: str, *kinds: ServerKind) -> ServerURL:
-    """Read the URL that an option gives, and keep its password out of all output."""
+    """Read the URL in a command-line option, and keep its password out of all output."""
     try:
         url = ServerURL.parse(text)
     except ConfigError as error:
@@ -216,7 +222,7 @@ def _parts_and_parameters(url: re.Match[str]) -> tuple[dict[str, str], dict[str,
             parts[name] = value
         else:
             parameters[name] = value
-    if "," in parts["host"]:  # alternatives, which only libpq can choose from
+    if "," in parts["host"]:  # only libpq can choose among several hosts, so pass their ports on to it
         parameters["port"] = parts["port"]
         parts["port"] = ""
     if not _OPTIONAL_PORT.fullmatch(parts["port"]):
@@ -225,7 +231,7 @@ def _parts_and_parameters(url: re.Match[str]) -> tuple[dict[str, str], dict[str,
 
 
 def _query_pairs(query: str) -> Iterator[tuple[str, str]]:
-    # Not parse_qsl: for libpq, "+" is not a space.
+    # `parse_qsl` would turn "+" into a space, which libpq does not do.
     for pair in query.split("&"):
         if pair:
             name, _, value = pair.partition("=")

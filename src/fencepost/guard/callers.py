@@ -1,4 +1,4 @@
-"""Find the user's own line, and the library that it called, in a stack."""
+"""Find out from a stack which line of the user's code, or which library, caused a call or an exception."""
 
 import os
 import sys
@@ -8,7 +8,7 @@ from pathlib import Path
 from types import FrameType
 
 _START_DIRECTORY = os.getcwd()
-"""File names are shown relative to this. The working directory will not do: checks run in scratch directories."""
+"""File names are shown relative to this. It is saved now because checks change to scratch directories."""
 
 _INSTALLED_PACKAGES = "-packages/"
 """Part of the path of every library, whether in site-packages or in Debian's dist-packages."""
@@ -34,12 +34,12 @@ def raising_line(error: BaseException) -> str:
     return _users_line(stack) or _library_line(stack)
 
 
-def calling_package() -> str:
-    """Return the top-level package that made this call, not counting those that only pass it on."""
+def calling_package() -> str | None:
+    """Return the top-level package that made this call, skipping Fencepost, the standard library and transports."""
     for frame, _ in traceback.walk_stack(sys._getframe()):  # noqa: SLF001 - documented
         if not _is_infrastructure(frame) and _package(frame) not in _TRANSPORTS:
             return _package(frame)
-    return ""
+    return None
 
 
 def _waiting_elsewhere() -> Iterator[Position]:
@@ -52,11 +52,11 @@ def _waiting_elsewhere() -> Iterator[Position]:
             yield from ((frame, frame.f_lineno) for frame in task.get_stack())
 
 
-def _users_line(stack: Iterable[Position]) -> str:
+def _users_line(stack: Iterable[Position]) -> str | None:
     for frame, line in stack:
         if not _is_infrastructure(frame) and _INSTALLED_PACKAGES not in frame.f_code.co_filename:
             return _location(frame, line)
-    return ""
+    return None
 
 
 def _library_line(stack: Iterable[Position]) -> str:
@@ -71,7 +71,7 @@ def _package(frame: FrameType) -> str:
 
 
 def _is_infrastructure(frame: FrameType) -> bool:
-    """Return whether a frame belongs to neither the user nor a library that the user has chosen."""
+    """Return whether a frame belongs to neither the user nor a library that the user chose."""
     file = frame.f_code.co_filename
     is_generated = file.startswith("<")
     is_entry_point = _package(frame) == "sitecustomize" or os.path.dirname(file).endswith("/bin")

@@ -1,4 +1,4 @@
-"""Guard the drivers that connect in C, where Python's sockets see nothing, by wrapping their ways to connect."""
+"""Guard the database drivers that can connect without Python's sockets, by wrapping their connect functions."""
 
 import contextlib
 import functools
@@ -43,7 +43,7 @@ def guarded() -> Iterator[None]:
         yield
 
 
-def _check_libpq(given: Mapping[str, Any], unseen_driver: str = "") -> dict[str, Any]:
+def _check_libpq(given: Mapping[str, Any], unseen_driver: str | None = None) -> dict[str, Any]:
     """Check every server that libpq may try, and return the parameters to override if the connection is redirected."""
     settings = {}
     for name, variable in _LIBPQ_VARIABLES.items():
@@ -64,7 +64,7 @@ def _check_libpq(given: Mapping[str, Any], unseen_driver: str = "") -> dict[str,
 
 def _libpq_endpoints(settings: Mapping[str, str]) -> Iterator[Endpoint]:
     """Yield each of the alternative servers that these settings name."""
-    if settings["service"]:  # its file may name any server, so it is known only by its name
+    if settings["service"]:  # the service file may name any server, so use the name of the service as the host
         yield Endpoint(settings["service"])
         return
     ports = settings["port"].split(",")
@@ -98,7 +98,7 @@ def _guard_psycopg(psycopg: Any) -> Iterator[None]:
     with (
         patched(psycopg.Connection, "connect", classmethod(checked)),
         patched(psycopg.AsyncConnection, "connect", classmethod(checked_async)),
-        patched(psycopg, "connect", psycopg.Connection.connect),  # an alias, which is bound to the original
+        patched(psycopg, "connect", psycopg.Connection.connect),  # this alias would still call the original
     ):
         yield
 
@@ -115,8 +115,11 @@ def _guard_psycopg2(psycopg2: Any) -> AbstractContextManager[None]:
 
 
 def _guard_asyncpg(connect_utils: Any) -> AbstractContextManager[None]:
-    """Guard asyncpg, which bypasses Python's sockets under uvloop, and which a socket could not redirect."""
-    connect = connect_utils._connect_addr  # noqa: SLF001 - the one place where the address has been worked out
+    """Guard asyncpg itself, although it usually connects through Python's sockets.
+
+    Under uvloop it bypasses them. Also, a redirection must change the database and the password, not only the address.
+    """
+    connect = connect_utils._connect_addr  # noqa: SLF001 - it receives the final address of each attempt
 
     async def checked(*, addr: str | tuple[str, int], params: Any, **options: Any) -> Any:
         endpoint = Endpoint(addr) if isinstance(addr, str) else Endpoint(*addr)
@@ -153,7 +156,7 @@ def _guard_mysql(driver: str, connections: Any) -> AbstractContextManager[None]:
 
 def _guard_mysql_connector(connection_cext: Any) -> AbstractContextManager[None]:
     connection = connection_cext.CMySQLConnection
-    open_connection = connection._open_connection  # noqa: SLF001 - option files have been read by then
+    open_connection = connection._open_connection  # noqa: SLF001 - it runs after the option files are read
 
     def checked(self: Any) -> None:
         host = None if self.unix_socket else self.server_host
@@ -165,7 +168,7 @@ def _guard_mysql_connector(connection_cext: Any) -> AbstractContextManager[None]
 
 @contextlib.contextmanager
 def _report_apsw(apsw: Any) -> Iterator[None]:
-    """Report the use of apsw. It does no harm, but it bypasses the module ``sqlite3``, where statements are seen."""
+    """Report apsw as an unseen driver: it bypasses the module ``sqlite3``, where Fencepost intercepts statements."""
 
     def report(connection: Any) -> None:
         if connection.filename:  # not in memory

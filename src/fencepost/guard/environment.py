@@ -2,6 +2,9 @@
 
 Unlike the other layers of the guard, this one also reaches subprocesses such as ``psql`` or ``manage.py``. It changes
 ``os.environ`` on purpose; ``restored`` undoes that.
+
+A variable either leads to Fencepost's storage, or gets a *stand-in*: a host name that never resolves, and from which
+the guard can tell which server the variable named before.
 """
 
 import contextlib
@@ -18,15 +21,15 @@ from fencepost.text import add_secret
 
 URL_VARIABLES = {ServerKind.POSTGRES: "DATABASE_URL", ServerKind.REDIS: "REDIS_URL"}
 OVERRIDES_OF_HOST = ("PGHOSTADDR", "PGSERVICE")
-"""libpq follows these even if a URL names a host."""
+"""libpq obeys these variables even if a URL names a host."""
 
 _STAND_IN_DOMAIN = ".fencepost.invalid"
-"""The end of a host name that replaces one of the user's. RFC 2606 reserves it, so such a name never resolves."""
+"""The suffix of every stand-in. RFC 2606 reserves it, so such a name never resolves."""
 
 _REPLACED_PREFIX = "FENCEPOST_REPLACED_"
-"""Followed by the name of a variable that has a stand-in, this holds the endpoint that the variable named before.
+"""``FENCEPOST_REPLACED_PGHOST`` holds the endpoint that ``PGHOST`` named before it got a stand-in, and so on.
 
-The record is part of the environment because a stand-in is: any process that inherits one must be able to explain it.
+This is kept in the environment so that any process that inherits a stand-in can name the real server in its errors.
 """
 
 
@@ -78,7 +81,7 @@ def forget(*names: str) -> None:
 
 def forget_libpq_settings() -> None:
     """Remove all settings that were meant for another PostgreSQL server."""
-    # Names with an underscore, such as PG_CONFIG, are not libpq's; it has only this one.
+    # Keep names with an underscore, such as PG_CONFIG. The only such name that libpq reads is PGCONNECT_TIMEOUT.
     forget("PGCONNECT_TIMEOUT")
     forget(*[name for name in os.environ if re.fullmatch("PG[A-Z]+", name)])
 
@@ -103,24 +106,29 @@ def hide_other_servers(storage: ServerKind | None, scratch_file: Path, policy: P
         _hide_libpq_host(policy)
 
 
-def replaced_endpoint(host: str) -> Endpoint | None:
-    """If this host is a stand-in, return the endpoint that its variable named before."""
-    if not host.endswith(_STAND_IN_DOMAIN):
-        return None
-    name = host.removesuffix(_STAND_IN_DOMAIN).upper().replace("-", "_")
-    return Endpoint.parse(os.environ.get(_REPLACED_PREFIX + name, host))
+def is_stand_in(host: str) -> bool:
+    """Return whether ``hide_other_servers`` put this host in the place of one of the user's."""
+    return host.endswith(_STAND_IN_DOMAIN)
+
+
+def original_endpoint(endpoint: Endpoint) -> Endpoint:
+    """Return the server that a stand-in replaced. Return any other endpoint as it is."""
+    if not is_stand_in(endpoint.host):
+        return endpoint
+    name = endpoint.host.removesuffix(_STAND_IN_DOMAIN).upper().replace("-", "_")
+    return Endpoint.parse(os.environ.get(_REPLACED_PREFIX + name, endpoint.host))
 
 
 def _hide_libpq_host(policy: Policy) -> None:
     """Replace ``PGHOST`` even if it is not set, since libpq then connects to a local server."""
-    if os.environ.get("PGHOST", "").endswith(_STAND_IN_DOMAIN):
+    if is_stand_in(os.environ.get("PGHOST", "")):
         return
     host = os.environ.get("PGHOSTADDR") or os.environ.get("PGSERVICE") or os.environ.get("PGHOST") or "localhost"
     port = os.environ.get("PGPORT", "")
     endpoint = Endpoint.of_postgres(host, int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES])
     if not policy.allows(endpoint):
         forget(*OVERRIDES_OF_HOST)
-        os.environ["PGHOST"] = _stand_in("PGHOST", endpoint)
+        os.environ["PGHOST"] = _create_stand_in("PGHOST", endpoint)
 
 
 def _hide_url(name: str, scratch_file: Path, policy: Policy) -> None:
@@ -130,13 +138,13 @@ def _hide_url(name: str, scratch_file: Path, policy: Policy) -> None:
         os.environ[name] = f"{scheme}:///{scratch_file}"
         return
     url = _url_in(name)
-    if url and not url.host.endswith(_STAND_IN_DOMAIN) and not policy.allows(url.endpoint):
-        hidden = replace(url, host=_stand_in(name, url.endpoint), password="", parameters={})
+    if url and not is_stand_in(url.host) and not policy.allows(url.endpoint):
+        hidden = replace(url, host=_create_stand_in(name, url.endpoint), password="", parameters={})
         _, _, hidden_rest = hidden.text.partition("://")
         os.environ[name] = f"{scheme}://{hidden_rest}"
 
 
-def _stand_in(name: str, endpoint: Endpoint) -> str:
+def _create_stand_in(name: str, endpoint: Endpoint) -> str:
     """Record the endpoint that a variable names, and return the host that replaces it."""
     os.environ[_REPLACED_PREFIX + name] = str(endpoint)
     return name.lower().replace("_", "-") + _STAND_IN_DOMAIN

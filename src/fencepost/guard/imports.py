@@ -9,13 +9,13 @@ from types import ModuleType
 from typing import Any
 
 ModulePatch = Callable[[ModuleType], AbstractContextManager[object]]
-"""Returns a context manager that patches the module."""
+"""A function that takes a module, and returns a context manager that patches it."""
 
 
 def when_imported(name: str, patch: ModulePatch) -> AbstractContextManager[object]:
     """Enter ``patch(module)`` before the import of a module returns, or now if the module is already imported.
 
-    Like ``open``, this takes effect at once and belongs in a ``with`` statement, whose end undoes everything.
+    Like ``open``, this takes effect when it is called. Use it in a ``with`` statement, which undoes the patch.
     """
     hook = _ImportHook(name, patch)
     module = sys.modules.get(name)
@@ -46,12 +46,12 @@ class _ImportHook(AbstractContextManager["_ImportHook"]):
         if self._is_active:
             self._applied_patches.enter_context(self._patch(module))
 
-    def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
-        if name != self._name or self._is_searching:
+    def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:  # noqa: ARG002
+        if fullname != self._name or self._is_searching:
             return None
         self._is_searching = True  # the search below asks every finder, including this one
         try:
-            spec = importlib.util.find_spec(name)
+            spec = importlib.util.find_spec(fullname)
         finally:
             self._is_searching = False
         if spec and spec.loader:
@@ -60,7 +60,7 @@ class _ImportHook(AbstractContextManager["_ImportHook"]):
 
 
 class _NotifyingLoader:
-    """Behaves as another loader, and calls a function with each module that it has executed."""
+    """Delegates to another loader, and calls ``notify`` with each module after executing it."""
 
     def __init__(self, loader: Any, notify: Callable[[ModuleType], None]) -> None:
         self._loader = loader

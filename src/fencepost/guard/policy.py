@@ -22,7 +22,7 @@ class Policy:
 
     @classmethod
     def of(cls, allow_hosts: Iterable[str] = (), *, block_network: bool = False) -> Self:
-        """Combine these options with those in the environment. Each string may list several hosts, with commas."""
+        """Combine these options with those in the environment. A string may be a comma-separated list of hosts."""
         lists = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)
         lists.append(os.environ.get(ALLOW_HOSTS, ""))
         hosts = [host.strip() for host in ",".join(lists).split(",")]
@@ -36,7 +36,7 @@ class Policy:
 
     @classmethod
     def from_environment(cls) -> Self:
-        """Return the policy that a new process has inherited."""
+        """Return the policy that this process inherited from its parent."""
         return cls.of()
 
     @property

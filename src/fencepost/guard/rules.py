@@ -1,4 +1,8 @@
-"""Decide whether a connection may go ahead."""
+"""Decide whether a connection of the code under test may go ahead, is reported, or is refused.
+
+A *listener* is a server that the code under test runs in its own process. An *unseen driver* is a database driver
+whose statements Fencepost cannot intercept, so that it cannot inject faults between them.
+"""
 
 import contextlib
 import shlex
@@ -38,11 +42,11 @@ class _ThreadState(threading.local):
 
 
 class Guard:
-    """What this process may connect to. Forks inherit it, and then move on to storages of their own.
+    """What this process may connect to. A fork inherits this state, and then switches to its own storage.
 
     There is one instance, ``guard``, because what it protects exists once per process: the audit hooks, the socket
-    class, the drivers and the environment. Their patches are called by the code under test, which cannot pass a guard
-    along, and two guards would each refuse the storage of the other.
+    class, the drivers and the environment. The code under test calls their patches and cannot pass them a guard.
+    Besides, two guards would each refuse the storage of the other.
 
     Outside of ``fencepost.guard.installed``, the guard checks no connection and remembers nothing that it is given.
     """
@@ -57,7 +61,7 @@ class Guard:
         return patched(self, "_installation", _Installation(policy))
 
     def keep_alive(self, layers: contextlib.ExitStack) -> None:
-        """Hold on to the patches: the garbage collector would finalize their generators, and so undo them."""
+        """Keep a reference to the patches. Otherwise the garbage collector would undo them."""
         if self._installation:
             self._installation.layers = layers
 
@@ -92,7 +96,10 @@ class Guard:
             self._installation.import_storage = storage
 
     def use(self, storage: ServerURL, *, owns_server: bool) -> None:
-        """Give this storage to the code under test. Unless Fencepost owns the server, that is only one database."""
+        """Point the code under test at this storage.
+
+        With ``owns_server``, it may use every database of the server. Otherwise it may use only the one in the URL.
+        """
         if not self._installation:
             return
         if storage != self._installation.storage:
@@ -102,27 +109,27 @@ class Guard:
         self._installation.owns_server = owns_server
 
     def trusted(self) -> contextlib.AbstractContextManager[None]:
-        """Treat the connections of the current thread as Fencepost's own within the context."""
+        """Do not check the connections of the current thread within the context, because they are Fencepost's own."""
         return patched(self._thread, "is_trusted", value=True)
 
     def setup(self) -> contextlib.AbstractContextManager[None]:
-        """Let any driver use the storage within the context, in which no fault is injected."""
+        """Let unseen drivers use the storage without being reported. Enter this only where no fault is injected."""
         return patched(self, "_in_setup", value=True)
 
     def add_listener(self, endpoint: Endpoint) -> None:
-        """Allow connections to a server that the code under test has started itself."""
+        """Allow connections to a server that the code under test started itself."""
         if self._installation:
             self._installation.listeners.add(endpoint)
 
     def is_listener(self, endpoint: Endpoint) -> bool:
-        """Return whether the code under test has bound a socket to this endpoint."""
+        """Return whether the code under test started a server at this endpoint."""
         if not self._installation:
             return False
-        listeners = tuple(self._installation.listeners)  # another thread may be adding one
+        listeners = tuple(self._installation.listeners)  # a copy, since another thread may be adding one
         return any(listener.covers(endpoint) for listener in listeners)
 
     def remember_name(self, name: str, addresses: Iterable[str]) -> None:
-        """Record the IP addresses that a host name resolved to: the user knows, and allows, hosts by their name."""
+        """Record the IP addresses that a host name resolved to, because messages and ``--allow-host`` use the name."""
         if self._installation:
             self._installation.names_by_address.update(dict.fromkeys(addresses, name))
 
@@ -131,7 +138,10 @@ class Guard:
         return self._installation.names_by_address.get(host, host) if self._installation else host
 
     def redirection(self, endpoint: Endpoint, database: str) -> ServerURL | None:
-        """Return the storage to connect to instead, if the code remembers the URL that it saw during its import."""
+        """Return the current storage if a connection is aimed at the import's storage instead; otherwise None.
+
+        This happens when the code under test reads a URL from the environment during its import, and keeps it.
+        """
         imported = self.import_storage
         if not self.is_watching or imported is None or imported == self.storage:
             return None
@@ -140,11 +150,11 @@ class Guard:
         return None
 
     def is_storage(self, endpoint: Endpoint) -> bool:
-        """Return whether this endpoint leads to the server of the current storage, or to that of the import."""
+        """Return whether this endpoint leads to the server of ``storage`` or of ``import_storage``."""
         return any(storage.endpoint.covers(endpoint) for storage in self._storages())
 
     def check_database(
-        self, kind: ServerKind, endpoint: Endpoint, *, database: str | None = None, unseen_driver: str = ""
+        self, kind: ServerKind, endpoint: Endpoint, *, database: str | None = None, unseen_driver: str | None = None
     ) -> None:
         """Raise ``ConfigError`` unless a database server is Fencepost's or allowed.
 
@@ -180,8 +190,8 @@ class Guard:
     def refuse_database(
         self, kind: ServerKind | None, endpoint: Endpoint, database: str | None = None, *, can_be_allowed: bool = True
     ) -> NoReturn:
-        """Refuse a connection to a database. ``can_be_allowed`` says whether ``--allow-host`` would lift this."""
-        endpoint = environment.replaced_endpoint(endpoint.host) or endpoint
+        """Refuse a connection to a database. ``can_be_allowed`` says whether ``--allow-host`` would permit it."""
+        endpoint = environment.original_endpoint(endpoint)
         refused = f"{kind or 'the server'} at {endpoint}"
         if database:
             refused = f"database {database} of {refused}"
@@ -192,7 +202,7 @@ class Guard:
 
     def refuse(self, message: str) -> NoReturn:
         """End the run with this message, and raise it as a ``ConfigError``."""
-        post(Topic.REFUSED, message)  # the code under test may swallow the exception, or retry for minutes
+        post(Topic.REFUSED, message)  # raising is not enough: the code under test may catch the error and retry
         raise ConfigError(message)
 
     def _how_to_reach_storage(self, kind: ServerKind | None) -> str:
@@ -212,7 +222,7 @@ class Guard:
         return any(storage.database == database for storage in self._storages())
 
     def _is_local(self, endpoint: Endpoint) -> bool:
-        """Return whether the code under test has started this server itself."""
+        """Return whether the endpoint is a listener, or a Unix socket in a scratch directory."""
         is_in_scratch_directory = endpoint.is_unix and f"/{SCRATCH_PREFIX}" in endpoint.host
         return is_in_scratch_directory or self.is_listener(endpoint)
 

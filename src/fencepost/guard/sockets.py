@@ -1,7 +1,9 @@
-"""Guard everything that uses Python's sockets, with or without TLS.
+"""Stop code that uses Python's sockets from reaching the user's databases, and report its other connections.
 
-A database is recognized when the connection is made, by the library that makes it or by the port. Failing that, it is
-recognized by the first packet, before that is sent.
+A connection counts as one to a database if a known driver opens it, or if it goes to the default port of a database.
+Otherwise, the client's handshake identifies the database before it is sent, with or without TLS.
+
+Of the name lookups, only ``getaddrinfo`` is watched. Of ``sendto``, only the address is checked, and not the data.
 """
 
 import asyncio
@@ -12,13 +14,13 @@ import os
 import socket
 import ssl
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from fencepost.guard import handshakes
 from fencepost.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
 from fencepost.guard.callers import calling_package
-from fencepost.guard.environment import replaced_endpoint
+from fencepost.guard.environment import is_stand_in
 from fencepost.guard.rules import guard
 from fencepost.patching import audit_hook, patched
 
@@ -35,7 +37,10 @@ DRIVERS = {
     "redis": ServerKind.REDIS,
     "valkey": ServerKind.REDIS,
 }
-"""The top-level packages that use Python's sockets, and only to reach a database."""
+"""The top-level packages that use Python's sockets only to reach a database."""
+
+_INTERCEPTED_DRIVER = "asyncpg"
+"""The only PostgreSQL or MySQL driver in ``DRIVERS`` whose statements Fencepost can see."""
 
 _KINDS_BY_PORT = {port: kind for kind, port in DEFAULT_PORTS.items()}
 
@@ -49,17 +54,19 @@ Function = Callable[..., Any]
 
 @contextlib.contextmanager
 def guarded() -> Iterator[None]:
-    """Check every name lookup, connection and packet of Python's sockets within the context."""
+    """Check where Python's sockets connect, and which handshakes they send, within the context."""
     with (
         audit_hook(_check_audit_event),
-        # No audit event has the result of a lookup, and that of bind comes before the port is known.
+        # Audit events do not tell the result of a lookup, the port that a server gets, or the data that is sent.
+        # The functions that know these are wrapped instead.
         _wrapped(socket, "getaddrinfo", _checking_lookup),
-        _wrapped(socket.socket, "bind", _noting_listener),
-        # No audit event has the data that is sent.
+        _wrapped(socket.socket, "listen", _recording_stream_server),
+        _wrapped(socket.socket, "bind", _recording_datagram_server),
         _wrapped(socket.socket, "send", _checking_packet),
         _wrapped(socket.socket, "sendall", _checking_packet),
         _wrapped(socket.socket, "sendmsg", _checking_buffers),
-        # Below these, the bytes are encrypted. A stream may also belong to uvloop, which has sockets of its own.
+        # With TLS, the methods above never see the plain text, and uvloop does not use them at all. So the data is
+        # also checked where it enters an SSL socket or a stream.
         _wrapped(ssl.SSLSocket, "send", _checking_packet),
         _wrapped(ssl.SSLSocket, "write", _checking_packet),
         _wrapped(asyncio.StreamWriter, "write", _checking_packet),
@@ -83,13 +90,13 @@ def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
 
 def _check_connection(endpoint: Endpoint, *, report: bool = True) -> None:
     if guard.storage and guard.storage.kind is ServerKind.REDIS and guard.is_storage(endpoint):
-        return  # the common case, and any client is welcome
+        return  # the common case, which needs no look at the stack: any client may use Fencepost's own Redis
     package = calling_package()
-    kind = DRIVERS.get(package) or _KINDS_BY_PORT.get(endpoint.port or 0)
-    if replaced_endpoint(endpoint.host):
+    kind = DRIVERS.get(package or "") or _KINDS_BY_PORT.get(endpoint.port or 0)
+    if is_stand_in(endpoint.host):  # the code read this host from a variable that used to name the user's database
         guard.refuse_database(kind, endpoint)
-    if kind:
-        unseen_driver = _unseen_driver(kind) if package in DRIVERS else ""
+    elif kind:
+        unseen_driver = _unseen_driver(kind) if package in DRIVERS else None
         guard.check_database(kind, endpoint, unseen_driver=unseen_driver)
     else:
         guard.check_other(endpoint, report=report)
@@ -102,27 +109,43 @@ def _checking_lookup(getaddrinfo: Function) -> Function:
             return getaddrinfo(host, port, *arguments, **options)
         has_port = str(port).isdecimal() and int(port) != 0
         if has_port and guard.is_watching:
-            # Refuse before the lookup can fail with a less helpful error. Only the connection itself is reported.
+            # Refuse now, before the lookup can fail with a less helpful error. A warning waits for the connection.
             _check_connection(Endpoint(name, int(port)), report=False)
         found = getaddrinfo(host, port, *arguments, **options)
         addresses = [socket_address[0] for *_, socket_address in found]
+        # Leave out loopback addresses, or every later connection to this machine would appear under this name.
         guard.remember_name(name, [address for address in addresses if not _is_loopback(address)])
         return found
 
     return checked
 
 
-def _noting_listener(bind: Function) -> Function:
-    def noted(self: socket.socket, address: Any) -> None:
-        bind(self, address)
-        endpoint = _endpoint(self.getsockname())
-        if endpoint is None or not guard.is_watching:
-            return
-        if endpoint.host in _WILDCARD_HOSTS:
-            endpoint = Endpoint("localhost", endpoint.port)
-        guard.add_listener(endpoint)
+def _recording_stream_server(listen: Function) -> Function:
+    def recorded(self: socket.socket, /, *arguments: int) -> None:
+        listen(self, *arguments)
+        _record_listener(self)
 
-    return noted
+    return recorded
+
+
+def _recording_datagram_server(bind: Function) -> Function:
+    def recorded(self: socket.socket, address: object, /) -> None:
+        bind(self, address)
+        # A datagram server never calls `listen`, so record it now. A stream socket that binds may still be a client
+        # that chooses its source address.
+        if self.type == socket.SOCK_DGRAM:
+            _record_listener(self)
+
+    return recorded
+
+
+def _record_listener(server: socket.socket) -> None:
+    endpoint = _endpoint(server.getsockname())
+    if endpoint is None or not guard.is_watching:
+        return
+    if endpoint.host in _WILDCARD_HOSTS:
+        endpoint = Endpoint("localhost", endpoint.port)
+    guard.add_listener(endpoint)
 
 
 def _checking_packet(send: Function) -> Function:
@@ -134,8 +157,9 @@ def _checking_packet(send: Function) -> Function:
 
 
 def _checking_buffers(send: Function) -> Function:
-    def checked(self: Any, buffers: Any, *arguments: Any) -> Any:
-        buffers = list(buffers)  # an iterator could be read only once
+    # The parameter is called `data` because `writelines` accepts it by that keyword.
+    def checked(self: Any, data: Iterable[bytes], *arguments: Any) -> Any:
+        buffers = list(data)  # it may be an iterator, which can be read only once
         _check_packet(self, b"".join(buffers))
         return send(self, buffers, *arguments)
 
@@ -156,26 +180,27 @@ def _check_packet(sender: socket.socket | asyncio.StreamWriter, data: Any) -> No
     if peer is None:
         return
     if local is not None and guard.is_listener(local):
-        return  # the sender is a server, and the reply of a fake Redis can look like a command
+        return  # do not check what a server sends: the reply of a fake Redis can look like a command
     unseen_driver = _unseen_driver(handshake.kind)
     guard.check_database(handshake.kind, peer, database=handshake.database, unseen_driver=unseen_driver)
 
 
-def _unseen_driver(kind: ServerKind) -> str:
-    """Return the name of the driver that is connecting, or "" if Fencepost sees its statements."""
+def _unseen_driver(kind: ServerKind) -> str | None:
+    """Return the name of the driver that is connecting, or None if Fencepost sees its statements."""
     if kind is ServerKind.REDIS:
-        return ""
+        return None  # Redis commands are intercepted at the socket, so the client library does not matter
     package = calling_package()
     if package in DRIVERS:
-        return "" if package == "asyncpg" else package
-    # asyncpg sends from callbacks of the event loop, where its stack is not visible.
-    if kind is ServerKind.POSTGRES and "asyncpg" in sys.modules:
-        return ""
+        return None if package == _INTERCEPTED_DRIVER else package
+    # asyncpg sends from callbacks of the event loop, and is then not on the stack. If it is imported, assume that it
+    # is the sender.
+    if kind is ServerKind.POSTGRES and _INTERCEPTED_DRIVER in sys.modules:
+        return None
     return f"this {kind} client"
 
 
 def _endpoint(address: object) -> Endpoint | None:
-    """Convert a socket address; to None for unnamed and abstract Unix sockets, netlink and the like."""
+    """Convert a socket address. Return None for unnamed and abstract Unix sockets, netlink and the like."""
     if isinstance(address, str | bytes):
         path = os.fsdecode(address)
         return Endpoint(os.path.abspath(path)) if path and not path.startswith("\0") else None

@@ -1,1 +1,1 @@
-"""Where a system keeps its state, seen from outside: each kind of storage is one file."""
+"""Save, restore and lock the state of a target, which is in files, in PostgreSQL or in Redis."""

@@ -17,7 +17,7 @@ from fencepost.guard.addresses import ServerKind
 SnapshotT = TypeVar("SnapshotT")
 
 MIB = 2**20
-# Hundreds of snapshots are kept in memory, and one is restored for each trial.
+# Hundreds of snapshots are kept in memory, and one is restored for each trial, so they must be small.
 MAX_STORAGE_BYTES = 32 * MIB
 
 _BUSY_MESSAGE = re.compile(
@@ -50,14 +50,15 @@ class Storage(Protocol[SnapshotT]):
 
     One object serves all checks of a target. It is constructed from ``(instruments, resources)`` before the code under
     test is imported, and each check inherits it through a fork. Most methods take the ``directory`` of one instance of
-    the target, which is a subdirectory of a scratch directory. Files live in it; a server derives a database from it.
+    the target, which is a subdirectory of a scratch directory. Files are kept in that directory, and
+    PostgreSQL derives the name of a database from it.
 
     An implementation must guarantee:
 
     - Isolation: processes that pass different directories never see each other's data.
-    - Fidelity: after ``restore``, the code under test cannot tell the state from the one that ``snapshot`` has seen.
+    - Fidelity: after ``restore``, the code under test sees the same state as when ``snapshot`` was called.
     - Snapshots are values. They never change, and can be restored any number of times, in any order.
-    - Safety: it changes and deletes only what Fencepost has created.
+    - Safety: it changes and deletes only what Fencepost created.
     - Its own use of the storage is never announced as a failpoint.
     - Whatever it starts is released by ``remove`` or by the ``resources``, even if a check is killed.
     """
@@ -92,25 +93,25 @@ class Storage(Protocol[SnapshotT]):
         """
 
     def logical_content(self, snapshot: SnapshotT) -> object:
-        """Return the data in a snapshot without timestamps and physical layout: equal data has an equal ``repr``."""
+        """Return a snapshot's data without timestamps and physical layout, so that equal data has an equal ``repr``."""
 
     def with_shifted_ids(self, snapshot: SnapshotT) -> SnapshotT:
-        """Return the same data in a storage that will generate different ids, if it is allowed to skip some.
+        """Return a snapshot with the same data that generates different ids, if the storage is allowed to skip ids.
 
         Comparing runs from both snapshots shows which parts of a result are generated ids.
         """
 
     def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
-        """Return the committed rows as (table, text), without blocking clients. Omit what cannot be read just now."""
+        """Return the committed rows as (table, text), without blocking clients. Omit any that cannot be read now."""
 
     def keep_imported(self, directory: Path) -> None:
-        """Make whatever the import of the check file has stored the initial state of every check."""
+        """Use the data that the check file stored during its import as the initial state of every check."""
 
     def randomize(self, random: Random) -> None:
         """Choose among the behaviors that the code under test must not rely on, such as query plans."""
 
     def remove(self, directory: Path) -> None:
-        """Delete everything that was created for this directory outside of it."""
+        """Delete whatever belongs to this directory but is stored elsewhere, such as a database on a server."""
 
     # Concurrency
 
@@ -124,7 +125,7 @@ class Storage(Protocol[SnapshotT]):
         """Hold back the ``count`` calls that start within the context, and release them together. Best effort."""
 
     def wait_until_idle(self, directory: Path) -> None:
-        """Wait until the storage has finished all work, including that of clients that were killed."""
+        """Wait until the storage has finished all requests, including requests from clients that were killed."""
 
     def wait_until_available(self) -> None:
         """Wait until the storage accepts connections again, as after a crash."""
@@ -133,12 +134,12 @@ class Storage(Protocol[SnapshotT]):
         """Return whether a client still has a session on the server. False if the storage cannot tell."""
 
     def is_driver_return(self, function: object) -> bool:
-        """Return whether the storage has just been used when this C function returns, as a profiler reports it."""
+        """Return whether this C function, whose return a profiler reports, is a driver's call to the storage."""
 
     # Time
 
     def shift_clock(self, seconds: float) -> bool:
-        """Let the storage's clock run this far ahead of the real time. Return False if it cannot be set."""
+        """Set the storage's clock this far ahead of the real time. Return False if it cannot be set."""
 
 
 class ConnectionFaultKind(Enum):
@@ -154,7 +155,7 @@ class ConnectionFaultKind(Enum):
 
 @dataclass(frozen=True)
 class ConnectionFault:
-    """A fault of the connection that the code under test has used last."""
+    """A fault of the connection that the code under test used last."""
 
     kind: ConnectionFaultKind
     description: str
@@ -169,7 +170,7 @@ class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
 
     @property
     def is_ours(self) -> bool:
-        """Whether Fencepost has started the server. Only then may it be crashed or reconfigured."""
+        """Whether Fencepost started the server. Only then may it be crashed or reconfigured."""
 
     @property
     def connection_faults(self) -> Sequence[ConnectionFault]:
@@ -178,7 +179,7 @@ class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
     def share(self, address: str) -> None:
         """Let the code under test use the storage at an address that another process of this run manages.
 
-        It must be kept away from the rest of the user's server just as in that process.
+        As in that process, the code under test must be kept away from the rest of the user's server.
         """
 
     def crash(self) -> None:
@@ -188,7 +189,7 @@ class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
 def is_busy_message(text: str) -> bool:
     """Return whether an error message says that a storage is temporarily unavailable.
 
-    Libraries wrap the errors of their drivers in classes of their own, so only the message is left to go by.
+    Libraries wrap the errors of their drivers in classes of their own, so the message is more reliable than the class.
     """
     return _BUSY_MESSAGE.search(text) is not None
 

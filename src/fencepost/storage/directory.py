@@ -1,4 +1,4 @@
-"""Snapshots of a directory tree, with everything in it that a program can tell apart."""
+"""Snapshots of a directory tree, with its files, links, permissions and modification times."""
 
 import contextlib
 import os
@@ -13,7 +13,7 @@ from fencepost.storage.base import require_small
 
 # Pipes and sockets are left out: they mean nothing without the process behind them.
 _SAVED_TYPES = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
-# The shared memory of SQLite and of LMDB, which the first process to open the database creates anew.
+# The shared memory of SQLite and LMDB is left out, too: the first process to open the database creates it anew.
 _SHARED_MEMORY_SUFFIXES = ("-shm", "lock.mdb")
 
 
@@ -77,7 +77,7 @@ def restore_directory(directory: Path, snapshot: DirectorySnapshot) -> None:
 
 
 def remove_tree(directory: Path) -> None:
-    """Delete a directory tree if it exists, even if the code under test has made parts of it read-only."""
+    """Delete a directory tree if it exists, even if the code under test made parts of it read-only."""
     shutil.rmtree(directory, ignore_errors=True)
     for parent, subdirectories, _ in os.walk(directory):
         for name in subdirectories:
@@ -110,7 +110,7 @@ def _create(path: str, entry: Entry) -> None:
 
 def _recreate_empty(directory: Path) -> None:
     try:
-        # Most storages hold only a few plain files, and this runs before every trial: `rmtree` takes longer.
+        # This runs before every trial, and most storages hold only a few plain files, so avoid the slower `rmtree`.
         for name in os.listdir(directory):
             os.unlink(f"{directory}/{name}")
         directory.rmdir()

@@ -55,7 +55,7 @@ class Faketime:
 
 
 def remove_shared_memory(pid: int) -> None:
-    """Delete the files that libfaketime has created for a process. It would leave them behind if it were killed."""
+    """Delete the files that libfaketime created for a process. They would stay behind if the process were killed."""
     for name in ("faketime_shm", "sem.faketime_sem"):
         with contextlib.suppress(OSError):
-            Path(f"/dev/shm/{name}_{pid}").unlink()  # noqa: S108 - libfaketime has chosen the path
+            Path(f"/dev/shm/{name}_{pid}").unlink()  # noqa: S108 - libfaketime chooses the path

@@ -39,7 +39,7 @@ class FileStorage(Storage[DirectorySnapshot]):
         return ("sqlite",)
 
     def interceptors(self) -> Sequence[Interceptor]:
-        """Return none: the ``Instruments`` intercept SQLite and files for every storage."""
+        """Return no interceptors: the ``Instruments`` intercept SQLite and files for every storage."""
         return ()
 
     def address(self, directory: Path) -> str:
@@ -105,7 +105,7 @@ class FileStorage(Storage[DirectorySnapshot]):
             yield
 
     def barrier(self, directory: Path, count: int) -> AbstractContextManager[None]:
-        """Do nothing: no server is there to hold the calls back."""
+        """Do nothing: there is no server to hold the calls back."""
         return contextlib.nullcontext()
 
     def wait_until_idle(self, directory: Path) -> None:

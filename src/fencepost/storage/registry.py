@@ -19,13 +19,16 @@ class StorageType:
     """One kind of storage."""
 
     prefixes: tuple[str, ...]
-    """``STORAGE = "..."`` chooses it if the value starts with one of these."""
+    """``STORAGE = "..."`` chooses this type if the value starts with one of these."""
     create: Callable[[Instruments, Resources, str], Storage[Any]]
-    """Constructs it. The last argument is the URL given by ``--database``, or empty."""
+    """Constructs the storage. The last argument is the URL given by ``--database``, or empty."""
     packages: frozenset[str] = frozenset()
-    """Without ``STORAGE``, importing one of these packages chooses it."""
+    """Without ``STORAGE``, importing one of these packages chooses this type."""
     words: frozenset[str] = frozenset()
-    """So does a name with one of these words: ``taskiq_redis`` and ``RedisHuey``, but not ``redistribute``."""
+    """Without ``STORAGE``, importing a name that contains one of these words chooses this type.
+
+    The word "redis" is in ``taskiq_redis`` and ``RedisHuey``, but not in ``redistribute``.
+    """
 
 
 def _create_files(instruments: Instruments, resources: Resources, _database: str) -> Storage[Any]:

@@ -19,7 +19,7 @@ RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent for `mkdtemp`
 LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
 # Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.
 MIN_FREE_BYTES = 512 * 2**20
-# Hides a new directory from `sweep` until it is locked.
+# A new directory has this prefix until it is locked, so that `sweep` does not delete it.
 _UNLOCKED_PREFIX = "new-"
 
 
@@ -42,7 +42,7 @@ def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
 
 
 def sweep(parent: Path | None = None) -> None:
-    """Delete the scratch directories that killed processes have left in ``parent``, by default in the usual place."""
+    """Delete the scratch directories that killed processes left in ``parent``, or in the default location."""
     parent = parent or _choose_parent(executable=False)
     for directory in parent.glob(f"{SCRATCH_PREFIX}*"):
         with contextlib.suppress(OSError), _locked(directory):  # the directory is in use, or already gone

@@ -1,4 +1,4 @@
-"""Starts a database server as a child process that never outlives Fencepost."""
+"""Run a database server as a child process: find a free port, start it, wait until it answers, and stop it."""
 
 import contextlib
 import ctypes
@@ -22,17 +22,18 @@ PR_SET_PDEATHSIG = 1  # see prctl(2)
 PORT_ATTEMPTS = 5
 START_TIMEOUT_S = 30
 RETRY_INTERVAL_S = 0.005
-LOG_TAIL_LINES = 5  # enough for the error that has ended a server
+LOG_TAIL_LINES = 5  # enough for the error with which a server exited
 
 
 class PortInUse(ConfigError):
-    """A server has exited because another process has taken its port."""
+    """A server exited because another process took its port."""
 
 
 class ServerProcess:
     """A running server, which logs to ``directory``.
 
-    It gets ``stop_signal`` when the resources are closed, or when this process ends in any other way.
+    The server gets ``stop_signal`` when the resources are closed. The kernel also sends it that signal when the thread
+    that started it ends, even if Fencepost is killed. So start a server only from a thread that outlives it.
     """
 
     def __init__(
@@ -47,21 +48,25 @@ class ServerProcess:
     ) -> None:
         self._log = directory / "log"
         self._stop_signal = stop_signal
+
+        def stop_with_parent_thread() -> None:
+            ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, stop_signal)
+
         with self._log.open("w") as log:
             self._process = subprocess.Popen(  # noqa: S603 - our own command
                 command,
                 stdout=log,
                 stderr=log,
-                start_new_session=True,  # Ctrl-C is not for the server: cleaning up still needs it
-                preexec_fn=lambda: ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, stop_signal),  # noqa: PLW1509 - no other way
+                start_new_session=True,  # keep Ctrl-C from the server, which is still needed for cleaning up
+                preexec_fn=stop_with_parent_thread,  # noqa: PLW1509 - only the child itself can ask for this
                 **subprocess_options(directory, environment, user_id),
             )
         self.pid = self._process.pid
-        resources.services.add(self.pid)
+        resources.keep_between_checks(self.pid)
         resources.callback(self.stop)
 
     def stop(self) -> None:
-        """End the server at once, if it is still running."""
+        """Send ``stop_signal`` to the server if it is still running, and wait until it exits."""
         self._process.send_signal(self._stop_signal)
         self._process.wait()
 
@@ -73,13 +78,13 @@ class ServerProcess:
         lines = self._log.read_text(errors="replace").splitlines()
         log_tail = " ".join(lines[-LOG_TAIL_LINES:])
         reason = log_tail or f"it has ended with status {status}"
-        # Servers have no exit status for this. They log the C library's "Address already in use".
+        # No exit status means that the port is taken, so look for "Address already in use" in the log.
         error_class = PortInUse if "in use" in log_tail else ConfigError
         raise error_class(f"the server does not answer: {reason}") from None
 
 
 def subprocess_options(directory: Path, environment: Mapping[str, str], user_id: int | None) -> dict[str, Any]:
-    """Return the arguments of ``Popen`` for a server or one of its tools. ``user_id`` is also its group."""
+    """Return the arguments of ``Popen`` for a server or one of its tools. ``user_id`` is also the group id."""
     options: dict[str, Any] = {
         "cwd": directory,
         "env": {**os.environ, "LC_ALL": "C", **environment},  # the user's locale may not be installed
@@ -98,6 +103,7 @@ def start_on_free_port(start: Callable[[int], ResultT]) -> ResultT:
 
 
 def _free_port() -> int:
+    # Without `trusted`, the guard would take this port for a server of the code under test, and exempt it from checks.
     with guard.trusted(), socket.create_server((LOOPBACK, 0)) as listener:
         _, port = listener.getsockname()
         return int(port)

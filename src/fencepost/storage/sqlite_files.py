@@ -18,7 +18,7 @@ from fencepost.drivers.sqlite import connect_unwatched
 
 MAGIC = b"SQLite format 3"
 FORMAT_VERSIONS = slice(18, 20)  # for writing and for reading; they tell a write-ahead log from a rollback journal
-CHANGE_COUNTER = slice(24, 28)  # a connection drops its page cache when this has changed
+CHANGE_COUNTER = slice(24, 28)  # a connection drops its page cache when this changes
 VERSION_VALID_FOR = slice(92, 96)  # a copy of the change counter
 ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
 
@@ -35,7 +35,7 @@ def is_database(path: str) -> bool:
 @contextlib.contextmanager
 def open_exclusively(path: str) -> Iterator[FileIO]:
     """Open a database file for reading and writing. Raise ``OSError`` if any connection has a lock on it."""
-    # A path in bytes is not noticed by `FileTimeInterceptor`, which would take this for a write of the target.
+    # `FileTimeInterceptor` would take this for a write by the target, so pass the path as bytes, which it ignores.
     with FileIO(os.fsencode(path), "r+") as file:
         # Unlike a classic POSIX lock, an open file description lock also conflicts with the locks of this process.
         fcntl.fcntl(file, fcntl.F_OFD_SETLK, _WHOLE_FILE_WRITE_LOCK)
@@ -64,7 +64,7 @@ def disable_durability(connection: object) -> None:
 def fingerprint(path: str) -> int | None:
     """Return a hash of a database file that ignores how often it has been changed.
 
-    Return None if the file does not tell the whole state: it is locked, is no database, or has other files beside it.
+    Return None if the file may not hold the whole state: it is locked, is not a database, or is not the only file.
     """
     try:
         if not _holds_whole_state(path):
@@ -103,7 +103,7 @@ def dump(content: bytes) -> list[str] | None:
 
 
 def read_rows(path: Path) -> set[tuple[str, str]]:
-    """Return the rows of a database file as (table, text); none if SQLite cannot read it."""
+    """Return the rows of a database file as (table, text), or an empty set if SQLite cannot read it."""
     try:
         with contextlib.closing(connect_unwatched(path)) as connection:
             statements = "\n".join(connection.iterdump())
@@ -113,16 +113,16 @@ def read_rows(path: Path) -> set[tuple[str, str]]:
 
 
 class IntegrityChecker:
-    """Runs SQLite's integrity check, once for each content: thousands of trials end in the same few."""
+    """Runs SQLite's integrity check. It remembers intact files, as thousands of trials end in the same few states."""
 
     def __init__(self) -> None:
         self._intact_fingerprints: set[int] = set()
 
-    def find_error(self, path: str) -> str:
-        """Return the first error that SQLite finds in a file; an empty string if it is intact, or no database."""
+    def find_error(self, path: str) -> str | None:
+        """Return the first error that SQLite finds in a file, or None if the file is intact or is not a database."""
         content_hash = fingerprint(path)
         if content_hash in self._intact_fingerprints or not is_database(path):
-            return ""
+            return None
         with contextlib.closing(connect_unwatched(path)) as connection:
             try:
                 findings = connection.execute("PRAGMA integrity_check").fetchall()
@@ -133,4 +133,4 @@ class IntegrityChecker:
             return str(first_finding)
         if content_hash is not None:
             self._intact_fingerprints.add(content_hash)
-        return ""
+        return None

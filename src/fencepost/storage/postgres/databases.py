@@ -11,8 +11,8 @@ from fencepost.guard.addresses import SCRATCH_PREFIX
 from fencepost.storage.postgres.server import AdminConnection, PostgresServer
 
 EMPTY_TEMPLATE = "template0"  # unlike template1, it cannot have been changed by the user
-SESSION_END_TIMEOUT_S = 2  # a backend ends a moment after it is told to, or after its client has closed the connection
-FIRST_VERSION_WITH_STRATEGY = 150_000
+SESSION_END_TIMEOUT_S = 2  # a backend ends a moment after it is told to, or after its client closes the connection
+FIRST_VERSION_WITH_STRATEGY = 150_000  # PostgreSQL 15 added CREATE DATABASE ... STRATEGY
 
 
 class Databases:
@@ -26,9 +26,9 @@ class Databases:
         return f"{self._server.run_name}_{directory.parent.name.removeprefix(SCRATCH_PREFIX)}"
 
     def require_ours(self, connection: psycopg.Connection[Any], name: str) -> None:
-        """Raise ``ConfigError`` unless the connection leads to this database, and this run has created it.
+        """Raise ``ConfigError`` unless the connection leads to this database, and this run created it.
 
-        Call this before anything is changed. It asks the server, since a pooler may lead anywhere.
+        Call this before anything is changed. It asks the server, since a connection pooler may pick another database.
         """
         ((actual,),) = connection.execute("SELECT current_database()").fetchall()
         if actual != name or not name.startswith(self._server.run_name):
@@ -56,7 +56,7 @@ class Databases:
     def drop_all(self) -> None:
         """Leave nothing of this run on the server."""
         with self._server.connect() as connection:
-            # The session of a check that was killed may still be creating a database.
+            # The session of a check that was killed may still be creating a database, so end it first.
             connection.execute(
                 "SELECT pg_terminate_backend(pid, %s) FROM pg_stat_activity"
                 " WHERE application_name = %s AND pid <> pg_backend_pid()",

@@ -8,13 +8,13 @@ from fencepost.guard import environment
 from fencepost.guard.addresses import ServerURL
 from fencepost.storage.postgres.server import PostgresServer
 
-# libpq reports no SQLSTATE for a failed connection. With any other message, the server may still be starting, as the
-# service of a CI job does.
+# libpq reports no SQLSTATE for a failed connection, so match the message. Any other error is worth a retry, because the
+# server may still be starting, as often happens in a CI job.
 _PERMANENT_ERRORS = re.compile("password|authentication|pg_hba|does not exist|invalid")
 
 
 class ExternalPostgresServer(PostgresServer):
-    """A server of the user's. Raises ``ConfigError`` if it cannot be reached."""
+    """The user's server. Raises ``ConfigError`` if it cannot be reached."""
 
     def __init__(self, url: ServerURL) -> None:
         super().__init__(url)
@@ -23,12 +23,12 @@ class ExternalPostgresServer(PostgresServer):
         self.url = self._resolved_url()
 
     def _resolved_url(self) -> ServerURL:
-        """Connect once, and spell out whatever libpq has taken from its defaults or chosen among several hosts.
+        """Connect once, and return a URL with the host, port, user and password that libpq actually used.
 
-        The guard later changes the environment variables from which those defaults come.
+        libpq takes missing parts from environment variables that the guard changes later, so record them now.
         """
         parameters = {name: value for name, value in self.url.parameters.items() if name not in ("port", "service")}
-        with self.connect_when_ready() as connection:
+        with self._wait_for_connection() as connection:
             info = connection.info
             return ServerURL(self.url.kind, info.host, info.port, info.user, info.password or "", parameters=parameters)
 

@@ -11,12 +11,12 @@ from fencepost.program.postgres import break_connection, stop_receiving
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
 from fencepost.storage.postgres.server import PostgresServer
 
-# What using a closed connection raises. `select` raises ValueError for a closed socket.
+# The errors from using a closed connection. `select` raises ValueError for a closed socket.
 _CLOSED_ERRORS = (psycopg.Error, OSError, ValueError)
 
 
 def connection_faults(monitor: StatementMonitor, server: PostgresServer) -> list[ConnectionFault]:
-    """Return the faults, each of which strikes the session that the monitor has seen last."""
+    """Return the faults, each of which affects the session that the monitor saw last."""
 
     def inject(fault: Callable[[HasFileno, int], None]) -> bool:
         session = monitor.last_session
@@ -50,7 +50,8 @@ def connection_faults(monitor: StatementMonitor, server: PostgresServer) -> list
 def _terminate(server: PostgresServer, socket: HasFileno, backend_pid: int) -> None:
     """Terminate the backend of a session, and wait until its client can notice."""
     with server.connect() as connection:
-        # The session may be on a server that `--allow-host` permits. Here, its pid may belong to a stranger.
+        # The session may be on another server, which `--allow-host` permits. On this server, the same pid may then
+        # belong to an unrelated session, so also require one of this run's databases.
         terminated = connection.execute(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = %s AND starts_with(datname, %s)",
             [backend_pid, server.run_name],

@@ -32,7 +32,7 @@ from fencepost.storage.server_process import (
 from fencepost.text import add_secret
 
 SUPERUSER = "postgres"
-NOBODY = 65534  # the user and group under which the server runs if Fencepost is root, which PostgreSQL refuses to be
+NOBODY = 65534  # PostgreSQL refuses to run as root, so if Fencepost is root, the server gets this user and group
 PROBE_TIME_S = 10**9  # in 2001, so no real clock shows it
 SETTINGS_FILE = Path(__file__).with_name("server.conf")
 INITDB_OPTIONS = (
@@ -44,14 +44,15 @@ INITDB_OPTIONS = (
     "--no-locale",
     "--locale-provider=builtin",
     "--builtin-locale=C.UTF-8",
-    # The Unix socket is in a private directory.
+    # The Unix socket is in a private directory, so it needs no password.
     "--auth-local=trust",
-    # SCRAM would take longer than the rest of a connection. The password is random, and never leaves this machine.
+    # SCRAM would take longer than the rest of a connection, so send the password as plain text. It is random, and
+    # never leaves this machine.
     "--auth-host=password",
     "--pwfile=password",
     "--set=scram_iterations=1",
 )
-# These override whatever the code under test has put into libpq's environment variables.
+# These override whatever the code under test puts into libpq's environment variables.
 CONNECTION_OPTIONS = {"hostaddr": LOOPBACK, "sslmode": "disable", "gssencmode": "disable"}
 
 
@@ -85,7 +86,7 @@ class OwnPostgresServer(PostgresServer):
             if backend.ppid() != self._process.pid:
                 raise ConfigError(f"refusing to kill process {backend.pid}: Fencepost has not started it")
             backend.kill()
-            select.select([witness], [], [])  # until the server has noticed, and ends the other sessions
+            select.select([witness], [], [])  # wait until the server notices, and ends the other sessions
 
     def _create_cluster(self, password: str) -> None:
         if self._user_id is not None:
@@ -116,7 +117,8 @@ class OwnPostgresServer(PostgresServer):
         )
 
         def connect_to_unix_socket() -> AdminConnection:
-            # The socket appears only once this very server has the port. Another one may answer on the port itself.
+            # Another server may answer on the TCP port, so use the Unix socket. It appears only after this server has
+            # taken the port.
             with guard.trusted():
                 return AdminConnection.connect(
                     host=str(self._directory), port=port, user=SUPERUSER, dbname=MAINTENANCE_DATABASE

@@ -1,4 +1,4 @@
-"""How Fencepost itself connects to a PostgreSQL server, whoever has started it."""
+"""Fencepost's own connections to a PostgreSQL server, which is either a temporary one or the user's."""
 
 import inspect
 import secrets
@@ -19,7 +19,8 @@ MAINTENANCE_DATABASE = "postgres"
 class AdminConnection(psycopg.Connection[Any]):
     """A connection of Fencepost's own. Its statements are not failpoints, and do not move any clock."""
 
-    # The interceptor patches the base class, and may have done so already.
+    # The interceptor patches `wait` in the base class, perhaps before this module is imported. Bypass that patch by
+    # giving this class the original method.
     wait = inspect.unwrap(psycopg.Connection.wait)
 
 
@@ -39,23 +40,26 @@ class PostgresServer:
         with guard.trusted():
             return AdminConnection.connect(url.text, **options)
 
-    def connect_when_ready(self) -> AdminConnection:
+    def wait_until_available(self) -> None:
+        """Wait until the server accepts connections. Raise ``ConfigError`` if it never will."""
+        self._wait_for_connection().close()
+
+    def _wait_for_connection(self) -> AdminConnection:
         """Open a connection as soon as the server accepts one. Raise ``ConfigError`` if it never will."""
 
-        def connect() -> AdminConnection:
+        def attempt() -> AdminConnection:
             try:
                 return self.connect()
             except psycopg.Error as error:
                 if self._is_temporary(error):
-                    raise
+                    raise  # `connect_when_ready` catches this, and tries again
                 raise ConfigError(f"cannot connect to PostgreSQL at {self.url.endpoint}: {error}") from None
 
-        return connect_when_ready(connect, (psycopg.OperationalError,))
-
-    def wait_until_available(self) -> None:
-        """Wait until the server accepts connections. Raise ``ConfigError`` if it never will."""
-        self.connect_when_ready().close()
+        return connect_when_ready(attempt, retry_on=(psycopg.OperationalError,))
 
     def _is_temporary(self, error: psycopg.Error) -> bool:
-        """Return whether a connection that has failed with this error may succeed later."""
+        """Return whether a connection that failed with this error may succeed later.
+
+        ``ExternalPostgresServer`` overrides this to rule out errors in the user's URL, such as a wrong password.
+        """
         return isinstance(error, psycopg.OperationalError)

@@ -14,7 +14,10 @@ from fencepost.storage.postgres.server import AdminConnection
 SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
 
 EXPECT_ONE_ROW = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
-"""Sets the planner's statistics as ANALYZE would if each of the user's tables had one row."""
+"""Sets the planner's statistics as ANALYZE would if each of the user's tables had one row.
+
+Object ids below 16384 belong to PostgreSQL itself.
+"""
 
 Schema = tuple[str, ...]
 """A description of everything in a database except the rows of its tables and the positions of its sequences.
@@ -36,7 +39,7 @@ class PostgresSnapshot:
 
     schema: Schema = ()
     tables: Mapping[str, bytes] = field(default_factory=dict)
-    """By the quoted name of a table, its rows in the text format of COPY."""
+    """Maps the quoted name of each table to its rows, in the text format of COPY."""
     sequences: Mapping[str, SequencePosition] = field(default_factory=dict)
 
 
@@ -84,8 +87,7 @@ def read_rows_as_text(connection: AdminConnection) -> set[tuple[str, str]]:
     """Return every row as the name of its table and its text."""
     rows = set()
     for table in relation_names(connection, "r"):
-        for (text,) in connection.execute(
-            f"SELECT _::text FROM {table} _"
-        ):  # an alias that no column is likely to have
+        # A column with the same name would hide the alias of the table, so the alias is an unlikely name.
+        for (text,) in connection.execute(f"SELECT _::text FROM {table} _"):
             rows.add((table, text))
     return rows

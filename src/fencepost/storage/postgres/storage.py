@@ -1,4 +1,4 @@
-"""The implementation of ``ServerStorage`` for PostgreSQL."""
+"""Save, restore and lock the PostgreSQL database in which a target keeps its state."""
 
 import contextlib
 import os
@@ -24,7 +24,7 @@ from fencepost.model.base import LOCKED
 from fencepost.program import postgres as reproducer_tools
 from fencepost.program.moments import PSYCOPG_WAIT
 from fencepost.program.postgres import POSTGRES_URL, lock_all_tables, relation_names
-from fencepost.storage.base import Dialect, LockUnavailable
+from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
 from fencepost.storage.postgres.external_server import ExternalPostgresServer
@@ -57,7 +57,7 @@ _OTHER_SESSIONS = (
 _BUSY_SESSIONS = f"{_OTHER_SESSIONS} AND state <> 'idle'"
 
 
-class Postgres:
+class Postgres(ServerStorage[PostgresSnapshot]):
     """Keeps the state in a database on the server at ``url``, or on a temporary server if that is None.
 
     See ``Storage`` and ``ServerStorage`` for the contract of each method.
@@ -83,7 +83,6 @@ class Postgres:
         resources.callback(self._disconnect)
 
         self._monitor = StatementMonitor(instruments.clock, self._clock)
-        self.connection_faults = connection_faults(self._monitor, self._server)
         self._initial_state = PostgresSnapshot()
         self._templates: dict[Schema, str] = {}  # for each schema that a snapshot has, a database to copy it from
         self._expects_one_row = False  # whether the planner expects one row in each table, or many
@@ -92,8 +91,12 @@ class Postgres:
 
     @property
     def is_ours(self) -> bool:
-        """Whether Fencepost has started the server."""
+        """Whether Fencepost started the server."""
         return self._own_server is not None
+
+    @property
+    def connection_faults(self) -> Sequence[ConnectionFault]:
+        return connection_faults(self._monitor, self._server)
 
     def interceptors(self) -> Sequence[Interceptor]:
         """Return the interceptors of psycopg and asyncpg."""
@@ -108,7 +111,7 @@ class Postgres:
         setup_lines: tuple[str, ...] = ()
         if self._expects_one_row:
             setup_lines = (f"psycopg.connect({POSTGRES_URL!r}, autocommit=True).execute({EXPECT_ONE_ROW!r})",)
-        return Dialect(POSTGRES_URL, reproducer_tools, LOCKED.error, setup_lines)
+        return Dialect(address=POSTGRES_URL, tools=reproducer_tools, busy_error=LOCKED.error, setup_lines=setup_lines)
 
     # State
 
@@ -140,7 +143,8 @@ class Postgres:
         else:
             self.set_lock_timeout(directory, max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS))
 
-        leftovers = _BUSY_SESSIONS if in_use else _OTHER_SESSIONS  # such as the transaction of a cancelled task
+        # End the sessions that the last trial left behind, such as the open transaction of a cancelled task.
+        leftovers = _BUSY_SESSIONS if in_use else _OTHER_SESSIONS
         connection.execute(f"SELECT pg_terminate_backend(pid) {leftovers}", [name])
         self.wait_until_idle(directory)
         write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
@@ -160,13 +164,14 @@ class Postgres:
         try:
             connection = self._connection(directory)
             with connection.transaction():
-                lock_all_tables(connection, "ACCESS SHARE MODE NOWAIT")  # a paused worker would hold its lock forever
+                # A paused worker would hold its lock forever, so do not wait for it.
+                lock_all_tables(connection, "ACCESS SHARE MODE NOWAIT")
                 return read_rows_as_text(connection)
         except psycopg.DatabaseError:
             return set()
 
     def keep_imported(self, directory: Path) -> None:
-        """Keep what the import has stored. Raise ``ConfigError`` if it has left a connection open."""
+        """Keep what the import stored. Raise ``ConfigError`` if it left a connection open."""
         deadline = time.monotonic() + SESSION_END_TIMEOUT_S
         while self.has_sessions(directory):
             if time.monotonic() > deadline:
@@ -180,7 +185,7 @@ class Postgres:
         self._disconnect()
 
     def randomize(self, random: Random) -> None:
-        """Choose whether the planner expects one row in each table. It may then run a statement in another way."""
+        """Choose whether the planner expects one row in each table. That can change the plan of a statement."""
         self._expects_one_row = random.random() < 0.5
 
     def remove(self, directory: Path) -> None:
@@ -200,7 +205,7 @@ class Postgres:
 
     @contextlib.contextmanager
     def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
-        """Lock all tables from a session of its own."""
+        """Lock all tables from a separate session."""
         name = self.databases.name_for(directory)
         with self._server.connect(name) as connection, connection.transaction():
             self.databases.require_ours(connection, name)
@@ -227,7 +232,7 @@ class Postgres:
                     break
 
     def wait_until_idle(self, directory: Path) -> None:
-        """Wait until no other session is active or in a transaction. That of a killed client lingers for a moment."""
+        """Wait until no other session is active or in a transaction. A killed client's session lingers briefly."""
         guard.use(self._url(directory), owns_server=self.is_ours)  # this may be the first use of the database
         while self._any_session(directory, _BUSY_SESSIONS):
             time.sleep(POLL_INTERVAL_S)
@@ -277,7 +282,7 @@ class Postgres:
         pid = os.getpid()
         if pid not in self._connections:
             self._connections[pid] = self._server.connect(self.databases.name_for(directory))
-            self._connections[pid].execute("SET lock_timeout = 0")  # the database's is for the code under test
+            self._connections[pid].execute("SET lock_timeout = 0")  # the timeout is only for the code under test
         return self._connections[pid]
 
     def _is_connected_to(self, name: str, schema: Schema) -> bool:
@@ -293,5 +298,6 @@ def _start_server(instruments: Instruments, resources: Resources) -> OwnPostgres
     library = provide_libfaketime(resources)
     if library is None:
         return OwnPostgresServer(resources)
-    directory = resources.enter_context(scratch_directory())  # the server's own is private, and owned by its user
+    # The server's directory is private and may belong to another user, so the clock's file gets a separate one.
+    directory = resources.enter_context(scratch_directory())
     return OwnPostgresServer(resources, Faketime(library, directory, instruments.clock))

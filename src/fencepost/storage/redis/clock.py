@@ -14,31 +14,31 @@ CATCH_UP_TIMEOUT_S = 10
 
 
 class ClockSync:
-    """Follows Python's clock with that of the server at ``url``. ``server_clock`` is None if it cannot be set."""
+    """Makes the server at ``url`` follow Python's clock. ``server_clock`` is None if its clock cannot be set."""
 
     def __init__(self, url: ServerURL, python_clock: VirtualClock, server_clock: ServerClock | None) -> None:
         self._url = url
         self._python_clock = python_clock
         self._server_clock = server_clock
-        self._offset_s = 0.0  # of Python's time from the real time, when this process has last looked
+        self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
 
     def sync(self) -> None:
         """Let the server's clock run from Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
         if self._server_clock is None:
-            if self._has_jumped():
+            if self._detect_jump():
                 self._require_no_expiring_keys()
         elif self._python_clock.is_frozen:
             self._server_clock.run_since(self._python_clock.real_ns())
-            if self._has_jumped():  # each process waits for itself, even if another one has just set the clock
+            if self._detect_jump():  # every process must wait, even if another one already set the clock
                 self._wait_until_caught_up(self._server_clock)
 
-    def _has_jumped(self) -> bool:
-        """Return whether Python's clock has jumped since the last call in this process."""
+    def _detect_jump(self) -> bool:
+        """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""
         previous_s = self._offset_s
         self._offset_s = self._python_clock.now() - self._python_clock.real_ns() / 1e9
         return abs(self._offset_s - previous_s) > JUMP_S
 
-    # These two open a connection each time: they also run in forks and threads, which cannot share one.
+    # The next two methods also run in forks and threads, which cannot share a connection, so they open a new one.
 
     def _require_no_expiring_keys(self) -> None:
         with AdminConnection(self._url) as connection:

@@ -1,4 +1,4 @@
-"""Keeps the code under test within the database that Fencepost has borrowed on the user's server.
+"""Keeps the code under test within the database that Fencepost borrowed on the user's server.
 
 This guards against mistakes. ``docs/safety.md`` lists what it cannot see.
 """
@@ -28,7 +28,7 @@ class Confinement:
 
     def __init__(self, url: ServerURL) -> None:
         self._url = url
-        self._selected: weakref.WeakSet[socket.socket] = weakref.WeakSet()  # all others are still in database 0
+        self._selected: weakref.WeakSet[socket.socket] = weakref.WeakSet()  # other connections are in database 0
 
     def confine(self, connection: socket.socket, packet: bytes) -> bytes:
         """Return the packet to send instead. Raise ``ConfigError`` if a command would reach another database."""
@@ -41,7 +41,7 @@ class Confinement:
         return encode_commands(*commands)
 
     def _check_connection(self, connection: socket.socket, command: RedisCommand) -> None:
-        """Require the connection to be in the borrowed database, and redirect a SELECT that means that one."""
+        """Require the connection to be in the borrowed database, and rewrite a SELECT of the import's database."""
         name = command[0].upper()
         if name == b"SELECT":
             database = command[-1].decode(errors="replace")
@@ -74,7 +74,7 @@ class Confinement:
 
 
 def reject_all(_connection: socket.socket, _packet: bytes) -> NoReturn:
-    """Confine a process that has no database. To the client, it looks as if the server had gone."""
+    """Reject every packet of a process that has no database. The client sees a lost connection."""
     raise ConnectionResetError("Fencepost has given back the database that it had borrowed")
 
 

@@ -1,4 +1,4 @@
-"""A minimal Redis client, so that Fencepost depends on no client library, and on no version of the user's."""
+"""A minimal Redis client, so that Fencepost works with whichever client library the user has, or none."""
 
 import os
 import socket
@@ -15,7 +15,7 @@ CRLF = b"\r\n"
 
 
 class RedisError(Exception):
-    """The server has replied with an error."""
+    """The server replied with an error."""
 
 
 class AdminConnection:
@@ -29,7 +29,7 @@ class AdminConnection:
             self._socket = socket.create_connection((url.host, url.port), CONNECT_TIMEOUT_S)
         self._socket.settimeout(None)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # Not `makefile`: a profiler would take its calls of `recv_into` for those of the code under test.
+        # Avoid `makefile`: it calls `recv_into`, which a profiler would attribute to the code under test.
         self._reader = os.fdopen(os.dup(self._socket.fileno()), "rb")
         try:
             if url.password:

@@ -1,8 +1,10 @@
 """The Redis server that ``--database`` names. Fencepost borrows numbered databases there, and flushes only those.
 
-The hash ``fencepost`` in database 0 records who has borrowed which. A run shows that it is alive by a subscription,
-which ends with its process on whatever machine. Redis does not keep others out of a borrowed database, so one that a
-dead run has left may hold anyone's data by now: only the user may flush it.
+The hash ``fencepost`` in database 0 records the borrower of each database. A run shows that it is alive by subscribing
+to a channel: the subscription ends with the run's process, and runs on other machines can see it.
+
+Redis does not keep other clients out of a borrowed database. A database that a dead run left behind may therefore hold
+anyone's data by now, and only the user may flush it.
 """
 
 import os
@@ -64,7 +66,7 @@ class ExternalRedisServer:
         self._sign_of_life.close()
 
     def give_back_unused(self) -> None:
-        """Give back the databases of those processes of this run that have ended."""
+        """Give back this run's databases whose borrowing process has ended."""
         self._give_back(only_of_ended_processes=True)
 
     def _give_back(self, *, only_of_ended_processes: bool) -> None:
@@ -108,7 +110,7 @@ class ExternalRedisServer:
 class BorrowedDatabase:
     """An empty database of the user's server, for this process and its forks."""
 
-    clock = None  # that of the user's server cannot be set
+    clock = None  # the clock of the user's server cannot be set
 
     def __init__(self, server: ExternalRedisServer) -> None:
         self.admin = AdminConnection(server.url)
@@ -156,11 +158,12 @@ def _loans(connection: AdminConnection) -> dict[str, str]:
 
 
 def _abandoned_databases(connection: AdminConnection) -> list[str]:
-    """Return the databases of runs that have ended without giving them back."""
+    """Return the databases of runs that ended without giving them back."""
     abandoned = []
     for database, borrower in sorted(_loans(connection).items()):
         run_name, _, _ = borrower.partition(" ")
-        # The order matters: a run that ends properly gives its databases back before it unsubscribes.
+        # A run that ends properly gives its databases back before it unsubscribes. So check the subscription first,
+        # and then whether the loan still exists.
         _, subscribers = connection.execute("PUBSUB", "NUMSUB", run_name)
         current_borrower = connection.execute("HGET", LOANS_KEY, database)
         if subscribers == 0 and current_borrower == borrower.encode():
@@ -170,7 +173,7 @@ def _abandoned_databases(connection: AdminConnection) -> list[str]:
 
 def _holds_foreign_data(connection: AdminConnection) -> bool:
     """Return whether there are keys other than the hash of loans and those in borrowed databases."""
-    # In a transaction, as other runs may be borrowing and giving back meanwhile.
+    # Other runs may borrow and give back databases at any time, so read everything in one transaction.
     results = connection.pipeline(["MULTI"], ["INFO"], ["DBSIZE"], ["HKEYS", LOANS_KEY], ["EXEC"])
     info, keys_in_database_0, borrowed = results[-1]
     databases_with_keys = set(re.findall(rb"db(\d+):", info))

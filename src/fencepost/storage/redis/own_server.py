@@ -18,7 +18,7 @@ SETTINGS = {
     # Each write reaches the log before it is acknowledged. That survives a kill even without fsync.
     "appendonly": ["yes"],
     "appendfsync": ["no"],
-    "hz": ["100"],  # how often a second it refreshes its time and ends blocking commands
+    "hz": ["100"],  # how many times per second the server refreshes its time and ends blocking commands
     "bind": [LOOPBACK],
 }
 
@@ -70,7 +70,8 @@ class OwnRedisServer:
         self.admin = connect_when_ready(self._connect, (OSError, RedisError), self.process)
         self._resources.callback(self.admin.close)
 
-        # The server caches its time, so setting the clock and asking for it would prove nothing.
+        # The server caches its time, so asking for it would not show whether the clock can be set. Check instead
+        # that the library is loaded.
         self.clock = None
         if self._faketime is not None and self._faketime.is_loaded_by(self.process.pid):
             self.clock = self._faketime.clock

@@ -6,10 +6,10 @@ from typing import NamedTuple
 from fencepost.storage.base import require_small
 from fencepost.storage.redis.connection import AdminConnection
 
-NEVER = 0  # the expiry time of a key that has none, as RESTORE wants it
+NEVER = 0  # the expiry time that RESTORE takes for a key that does not expire
 MAIN_DATABASE = 0
 
-# A script, so that no key expires between being listed and being read.
+# This is a script so that no key expires between being listed and being read.
 _DUMP_KEYS = """local found = {}
 for _, key in ipairs(redis.call('KEYS', '*')) do
     found[#found + 1] = {key, math.max(redis.call('PEXPIRETIME', key), 0), redis.call('DUMP', key)}

@@ -1,4 +1,4 @@
-"""The implementation of ``ServerStorage`` for Redis."""
+"""Save, restore and lock the Redis keys in which a target keeps its state."""
 
 import contextlib
 import re
@@ -15,7 +15,7 @@ from fencepost.errors import ConfigError
 from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
 from fencepost.guard.rules import guard
 from fencepost.program import network as reproducer_tools
-from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable
+from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.redis.confinement import Confinement, reject_all
@@ -33,7 +33,7 @@ BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed b
 MAX_PAUSE_MS = 1000  # the server resumes by itself if the barrier is left with an exception
 
 
-class Redis:
+class Redis(ServerStorage[RedisSnapshot]):
     """Keeps the state in a borrowed database of the server at ``url``, or on temporary servers if that is None.
 
     See ``Storage`` and ``ServerStorage`` for the contract of each method. The directory matters only to the first
@@ -63,7 +63,10 @@ class Redis:
         # Whether `restore` also empties the script cache, as a restart would. A worker is never randomized, and starts
         # with an empty cache so that it sends the same commands in each run.
         self._forgets_scripts = self.is_ours
-        self.connection_faults = [
+
+    @property
+    def connection_faults(self) -> Sequence[ConnectionFault]:
+        return [
             ConnectionFault(ConnectionFaultKind.REQUEST_LOST, "the command is lost", self._lose_request),
             ConnectionFault(ConnectionFaultKind.RESPONSE_LOST, "the answer is lost", self._lose_response),
             ConnectionFault(ConnectionFaultKind.SESSION_ENDED, "the server closes the connection", self._end_session),
@@ -83,8 +86,8 @@ class Redis:
         return self._server.url.text
 
     def dialect(self) -> Dialect:
-        """Return the dialect, in which a full memory takes the place of a lock."""
-        return Dialect(REPRODUCER_URL, reproducer_tools, OUT_OF_MEMORY_ERROR)
+        """Return the dialect, in which running out of memory takes the place of a lock."""
+        return Dialect(address=REPRODUCER_URL, tools=reproducer_tools, busy_error=OUT_OF_MEMORY_ERROR)
 
     # State
 
@@ -99,7 +102,7 @@ class Redis:
         return read_snapshot(server.admin, int(server.url.database), other_databases)
 
     def restore(self, directory: Path, snapshot: RedisSnapshot | None, *, in_use: bool = False) -> None:
-        """Flush the keys, and write those of the snapshot. Open connections are no obstacle."""
+        """Flush the keys, and write those of the snapshot. Connections may stay open."""
         if self._acquired is None:
             self._acquire(directory)
         server = self._server
@@ -111,7 +114,7 @@ class Redis:
         self._traffic.execute_and_reset(server.admin, commands)
 
     def logical_content(self, snapshot: RedisSnapshot) -> object:
-        """Return the keys in sorted order: the server lists them in that of its hash table."""
+        """Sort the keys, because the server lists them in the order of its hash table."""
         return {number: sorted(keys) for number, keys in snapshot.items()}
 
     def with_shifted_ids(self, snapshot: RedisSnapshot) -> RedisSnapshot:
@@ -124,15 +127,16 @@ class Redis:
         for keys in self.snapshot(directory).values():
             for key in keys:
                 # The checks of workers look for words that are stored only while a job is unfinished. A key that
-                # expires is never such a leftover, so it gets no word. The digit keeps the dump from being one.
+                # expires is never such a leftover, so it gets no word. The leading 0 keeps the dump from counting as
+                # a word.
                 word = "data" if key.expires_at_ms == NEVER else ""
                 rows.add((key.name.decode("latin1"), f"{word} 0{key.dump.hex()}"))
         return rows
 
     def keep_imported(self, directory: Path) -> None:
-        """Keep what the import has stored, and let each check acquire a server or a database of its own.
+        """Keep what the import stored, and let each check acquire a server or a database of its own.
 
-        The import's own server keeps running. The code under test may remember its port, so no other may take it.
+        The import's own server keeps running. The code under test may remember its port, so it must stay taken.
         """
         self._initial_state = self.snapshot(directory)
         self._forgets_scripts = False
@@ -160,7 +164,7 @@ class Redis:
 
     @contextlib.contextmanager
     def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
-        """Make the memory full in place of a writer's lock. A reader is never in the way."""
+        """Simulate a writer's lock by making the server run out of memory. A reader blocks nobody."""
         admin = self._server.admin
         with contextlib.ExitStack() as stack:
             if writes:
@@ -191,12 +195,13 @@ class Redis:
         """Wait for the server's event loop. Raise ``Unsupported`` if a client has bypassed the interceptor."""
         admin = self._server.admin
         self._traffic.require_visible_client(admin)
-        # The first may be served in the same round of the loop as a dead client's last command, and before it.
+        # The server may answer one PING just before a dead client's last command, in the same round of its event loop.
+        # So send a second one.
         admin.execute("PING")
         admin.execute("PING")
 
     def wait_until_available(self) -> None:
-        """Do nothing: ``crash`` has waited for the restart."""
+        """Do nothing: ``crash`` already waits for the restart."""
 
     def has_sessions(self, directory: Path) -> bool:
         """Return False: an idle connection to Redis holds nothing."""
@@ -219,7 +224,7 @@ class Redis:
         """Tell the guard about the database. If it is a borrowed one, confine all commands to it."""
         url = ServerURL.parse(address)
         if url == self._shared_url:
-            return  # the confinement remembers which connections have selected the database
+            return  # keep the confinement, which remembers which connections have selected the database
         self._shared_url = url
         guard.use(url, owns_server=self.is_ours)
         if not self.is_ours:
@@ -281,7 +286,7 @@ class Redis:
             self._traffic.invalidate()
             if self._server.admin.execute("CLIENT", "KILL", "ADDR", Endpoint(host, port)):
                 return True
-            # Behind a forwarded port, the server sees other addresses than its clients have.
+            # Behind a forwarded port, the server knows the client by another address, so disconnect all clients.
             return isinstance(self._server, BorrowedDatabase) and self._server.disconnect_clients()
         except OSError:
             return False

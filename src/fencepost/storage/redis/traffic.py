@@ -31,17 +31,17 @@ class TrafficMeter:
         self._bytes_at_reset = _received_bytes(connection, commands)
 
     def invalidate(self) -> None:
-        """Stop measuring until the next reset, because Fencepost has sent commands of its own."""
+        """Stop measuring until the next reset, because Fencepost sent commands of its own."""
         self._interceptor.has_seen_traffic = True
 
     def require_visible_client(self, connection: AdminConnection) -> None:
-        """Raise ``Unsupported`` if the server has received something since the reset, but the interceptor nothing."""
+        """Raise ``Unsupported`` if the server received data since the reset and the interceptor saw nothing."""
         if self._interceptor.has_seen_traffic:
             return
         expected = self._bytes_at_reset + len(encode_commands(_STATISTICS))
         if _received_bytes(connection) <= expected:
             return
-        if self._is_own_server:  # on the user's server, it may have been another check
+        if self._is_own_server:  # on the user's server, the data may come from another check
             post(Topic.UNSEEN_DRIVER, _likely_client())
         raise Unsupported("its client does not use the sockets of Python")
 
