@@ -14,7 +14,7 @@ LOCK_TIMEOUT_MS = 7
 
 @pytest.fixture
 def watching(instruments):
-    with instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=True), instruments.clock.frozen():
+    with instruments.watching(lock_timeout_ms=LOCK_TIMEOUT_MS, sql_follows_clock=True), instruments.clock.frozen():
         yield
 
 

@@ -76,6 +76,16 @@ def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_pat
     assert result.reproducer[-1] == "# done: a 0 x, b 1 x"
 
 
+def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path):
+    setup = (
+        "import subprocess\n"
+        "subprocess.run([sys.executable, '-c', 'pass'], check=True)\n"
+        'connect().execute("CREATE TABLE created_by_the_import (id)")\n'
+    )
+    with runner_for(tmp_path, SQLITE_QUEUE + setup + MARKING_WORKER) as runner:
+        assert "did a #1" in {check.part for check in runner.checks}
+
+
 @pytest.mark.parametrize(
     ("source", "message"),
     [

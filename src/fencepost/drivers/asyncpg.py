@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.polling import polling
 from fencepost.drivers.postgres import Session, StatementMonitor
@@ -10,8 +11,8 @@ from fencepost.guard.imports import when_imported
 from fencepost.program.asyncpg_patch import AsyncpgRequest, asyncpg_socket, intercept_asyncpg
 
 
-class AsyncpgInterceptor:
-    """Intercepts asyncpg once the code under test imports it. It is optional, and slow to import."""
+class AsyncpgInterceptor(Interceptor):
+    """Intercepts asyncpg only once the code under test imports it, because asyncpg is optional and slow to import."""
 
     def __init__(self, instruments: Instruments, monitor: StatementMonitor) -> None:
         self._instruments = instruments

@@ -1,7 +1,7 @@
 """The time of day as the code under test reads it: frozen, and moved only by waits and sleeps.
 
-This module sets Python's clocks. SQLite's (``sql_time``), the times of files (``file_times``) and the clocks of servers
-follow them. Monotonic clocks keep running.
+This module sets Python's time of day. SQLite's clock (``sql_time``), the timestamps of files (``file_times``) and the
+clocks of servers (``server_clock``) follow it. Monotonic clocks keep running.
 """
 
 import contextlib
@@ -16,6 +16,7 @@ from datetime import UTC, datetime
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
+from fencepost.drivers.base import Interceptor
 from fencepost.failpoints import report_blocked
 from fencepost.patching import like_builtin, patched
 
@@ -50,7 +51,7 @@ class _ThreadState(threading.local):
     longest_sleep_s: float | None = None  # None unless this thread skips its sleeps
 
 
-class VirtualClock:
+class VirtualClock(Interceptor):
     """Controls the time of day of this process. It is also the interceptor of ``time.sleep``."""
 
     def __init__(self) -> None:
@@ -126,8 +127,8 @@ class VirtualClock:
         def running_ns() -> int:
             return int(frozen_ns(traveller)) + self.real_ns() - real_ns
 
-        # time_machine's own `tick=True` starts at the first reading, which is different in each process. All of its
-        # clocks read this method, and the override ends with the traveller.
+        # time_machine's own `tick=True` starts at the first reading, which is different in each process. So override
+        # the method that all of its clocks read. The override ends with the traveller.
         traveller.time_ns = running_ns
 
     def skipping_sleeps(self, longest_s: float) -> AbstractContextManager[None]:
@@ -137,7 +138,7 @@ class VirtualClock:
     def skip_async_sleeps(self, loop: "asyncio.AbstractEventLoop", task: "asyncio.Future[Any]") -> None:
         """Extend ``skipping_sleeps`` to ``asyncio.sleep`` in one task. Other tasks keep sleeping in real time.
 
-        This changes only ``loop``, which must belong to Fencepost, and replaces an earlier call for that loop.
+        This patches only ``loop``, which must belong to Fencepost. For each loop, only the latest task is affected.
         """
         real_call_later = type(loop).call_later
 

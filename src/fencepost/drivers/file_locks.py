@@ -5,12 +5,13 @@ import fcntl
 import time
 from collections.abc import Callable, Iterator
 
+from fencepost.drivers.base import Interceptor
 from fencepost.patching import like_builtin, patched
 
 RETRY_INTERVAL_S = 0.001  # the same order as the retries of SQLite's busy handler
 
 
-class FileLockInterceptor:
+class FileLockInterceptor(Interceptor):
     """Turns each blocking wait for a file lock into polling.
 
     The holder may be a client that is paused at a failpoint, and a wait in the kernel would never end. A sleep between

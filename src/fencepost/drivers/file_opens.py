@@ -5,6 +5,7 @@ import os
 from contextlib import AbstractContextManager
 from typing import Any
 
+from fencepost.drivers.base import Interceptor
 from fencepost.failpoints import Failpoint, FailpointKind, announce, is_listening
 from fencepost.patching import audit_hook
 from fencepost.program.data_files import DATABASE_NAME, is_data_file
@@ -12,7 +13,7 @@ from fencepost.program.data_files import DATABASE_NAME, is_data_file
 _is_data_file = functools.lru_cache(is_data_file)  # the same few files are opened in every trial
 
 
-class FileOpenInterceptor:
+class FileOpenInterceptor(Interceptor):
     """Announces each data file that Python code opens. Files that a C library opens itself are not seen."""
 
     def installed(self) -> AbstractContextManager[None]:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from fencepost.drivers.base import Interceptor
 from fencepost.drivers.clock import VirtualClock
 from fencepost.patching import audit_hook, like_builtin, patched
 
@@ -43,13 +44,13 @@ class _SharedFlag:
         self._memory[0] = 0
 
 
-class FileTimeInterceptor:
+class FileTimeInterceptor(Interceptor):
     """Keeps the timestamps in one directory on the virtual clock, as long as that is frozen."""
 
     def __init__(self, clock: VirtualClock) -> None:
         self._clock = clock
         self._real_lstat = os.lstat
-        self._directory = ""
+        self._directory: str | None = None
         # Whether Python code has written to the directory. It stays set, as an open file can be written again unseen.
         # Most targets write only through SQLite, and never pay for a walk of the directory.
         self._was_written = _SharedFlag()
@@ -69,7 +70,7 @@ class FileTimeInterceptor:
             yield
 
     def track(self, directory: str | os.PathLike[str]) -> None:
-        """Follow the changes in this directory from now on, and leave the timestamps that its files have so far."""
+        """Follow the changes in this directory from now on, and keep the current timestamps of its files."""
         directory = os.fspath(directory)
         if directory != self._directory:
             self._directory = directory
@@ -77,7 +78,7 @@ class FileTimeInterceptor:
         self._was_written.clear()
 
     def _on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event not in _RELEVANT_AUDIT_EVENTS or not self._directory:
+        if event not in _RELEVANT_AUDIT_EVENTS or self._directory is None:
             return
         if not str(arguments[0]).startswith(self._directory):
             return
@@ -92,7 +93,7 @@ class FileTimeInterceptor:
 
     def _stamp_changed_files(self) -> None:
         """Give the current virtual time to everything that has a real timestamp."""
-        if not self._was_written or not self._clock.is_frozen or self._is_stamping:
+        if self._directory is None or not self._was_written or not self._clock.is_frozen or self._is_stamping:
             return
         now_ns = time.time_ns()
         with patched(self, "_is_stamping", value=True):  # the walk raises `os.scandir` events itself
@@ -107,14 +108,14 @@ class FileTimeInterceptor:
                 os.utime(path, ns=(now_ns, now_ns), follow_symlinks=False)
 
     def _is_real(self, timestamp_ns: int) -> bool:
-        """Return whether the kernel has written this timestamp while the code under test sees another time."""
+        """Return whether this timestamp comes from the real clock although the code under test sees the virtual one."""
         return self._clock.is_frozen and abs(self._clock.real_ns() - timestamp_ns) < REAL_TIME_WINDOW_NS
 
     def _with_virtual_times(self, real_stat: StatFunction) -> StatFunction:
         @functools.wraps(real_stat)
         def stat(*args: Any, **kwargs: Any) -> os.stat_result:
             result = real_stat(*args, **kwargs)
-            if not self._is_real(result.st_ctime_ns):  # no program can set the ctime, so this file is old
+            if not self._is_real(result.st_ctime_ns):  # any change sets a real ctime, so this file is old
                 return result
             is_stamped = not self._is_real(result.st_mtime_ns)
             return _with_times(result, result.st_mtime_ns if is_stamped else time.time_ns())
@@ -124,7 +125,7 @@ class FileTimeInterceptor:
 
 def _with_times(result: os.stat_result, time_ns: int) -> os.stat_result:
     """Return a copy of ``result`` in which all timestamps are ``time_ns``."""
-    # A `stat_result` is immutable. Only its pickled form has both its items and the fields that are not among them.
+    # A `stat_result` is immutable. Build the copy from its pickled form, which has the items and the other fields.
     reduced: Any = result.__reduce__()
     _class, (items, fields) = reduced
     items = list(items[: -len(_TIME_FIELDS)])

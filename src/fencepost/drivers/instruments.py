@@ -13,7 +13,7 @@ from fencepost.drivers.threads import ThreadInterceptor
 
 
 class Instruments:
-    """Fencepost's hold on the standard library. There is one for each loaded target, and it is passed explicitly.
+    """The virtual clock and the interceptors of the standard library. Each loaded target has one instance.
 
     The interceptors of a server's drivers come from ``Storage.interceptors``, and read their settings from here.
     """
@@ -52,7 +52,8 @@ class Instruments:
         """Take control of the connections that are opened within the context.
 
         Their statements are failpoints, and they wait ``lock_timeout_ms`` for a lock, whatever the code under test asks
-        for. A longer wait would be useless if the holder of the lock is paused. None turns off both.
+        for. A longer wait would be useless if the holder of the lock is paused. If ``lock_timeout_ms`` is None, the
+        connections have no failpoints and keep their own timeouts.
 
         With ``sql_follows_clock``, SQLite's date and time functions read Python's clock.
         """
@@ -64,5 +65,5 @@ class Instruments:
         return self.sqlite.lock_timeout_ms
 
     def untrace_shared_connections(self) -> None:
-        """Stop announcing the statements of SQLite connections that several threads may use, which would deadlock."""
+        """Stop announcing the statements of SQLite connections that threads share, because that could deadlock."""
         self.sqlite.untrace_shared_connections()

@@ -1,4 +1,4 @@
-"""Polling while a coroutine waits, which is the only way to notice that it is blocked."""
+"""Calls a function at short intervals while a coroutine waits, to notice when the coroutine is blocked."""
 
 import sys
 from collections.abc import Awaitable, Callable

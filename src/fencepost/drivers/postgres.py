@@ -2,7 +2,7 @@
 
 The clock of Fencepost's own server is frozen at Python's time. But PostgreSQL also uses it to measure waits, for a lock
 or in ``pg_sleep``. So it runs during such a wait, and Python's clock then catches up. It also runs while several
-processes are at work, since no two of them may act at the same instant.
+processes send statements, since no two of them may act at the same instant.
 """
 
 import contextlib
@@ -50,7 +50,7 @@ class Session:
         try:
             if psutil.Process(self.backend_pid).status() != psutil.STATUS_SLEEPING:
                 return False
-        except (psutil.NoSuchProcess, ProcessLookupError):  # the second, if it ends while psutil reads its status
+        except (psutil.NoSuchProcess, ProcessLookupError):  # the latter if the backend exits during the read
             return False
         readable, _, _ = select.select([self.socket], [], [], 0)
         return not readable
@@ -61,7 +61,7 @@ class StatementMonitor:
 
     def __init__(self, python_clock: VirtualClock, server_clock: ServerClock | None) -> None:
         self.last_session: Session | None = None
-        """The session that is about to send a statement, or has done so last. Connection faults strike here."""
+        """The session that is about to send a statement, or that sent the last one. Connection faults apply to it."""
         self._python_clock = python_clock
         self._server_clock = server_clock
         self._check_pid: int | None = None  # the process that runs the check; any other is one of its forks
@@ -77,7 +77,7 @@ class StatementMonitor:
 
     @contextlib.contextmanager
     def running(self, session: Session) -> Iterator[Callable[[], None]]:
-        """Keep both clocks together while a statement runs. Call what this yields for as long as there is no result."""
+        """Keep both clocks in step while a statement runs. Yield a function to poll until the result arrives."""
         python_clock = self._python_clock
         server_clock = self._server_clock
         if server_clock is None or not python_clock.is_frozen:
@@ -87,7 +87,7 @@ class StatementMonitor:
         python_clock.advance(TICK_NS / 1e9)
         if os.getpid() == self._check_pid:
             server_clock.freeze()
-        elif not server_clock.lead_ns():  # otherwise another fork has started it already
+        elif not server_clock.lead_ns():  # otherwise another fork already started the clock
             server_clock.run_since(python_clock.real_ns())
         started_ns = python_clock.real_ns()
 

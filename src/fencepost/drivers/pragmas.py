@@ -16,7 +16,7 @@ _SETS_JOURNAL_MODE = re.compile(r"\s*PRAGMA\s+(?:\w+\.)?journal_mode\s*[=(]\s*['
 def pinned_pragmas(interceptor: SqliteInterceptor, pragmas: Mapping[str, str]) -> Iterator[Mapping[str, str]]:
     """Apply ``pragmas`` to the connections that are opened within the context, and ignore attempts to change them.
 
-    Yields the values that the library has asked for, by pragma. A pragma with an empty value is only recorded.
+    Yields the values that the library asks for, by pragma. A pragma with an empty value is only recorded.
     """
     pins = _Pins(pragmas)
     with contextlib.ExitStack() as stack:
@@ -59,7 +59,7 @@ class _Pins:
 def _reporting_journal_mode(base: type[sqlite3.Connection], requested: dict[str, str]) -> type[sqlite3.Connection]:
     """Return a connection class that turns each change of the journal mode into a query for it.
 
-    Libraries expect a row with the mode that is in force. A statement that the authorizer skips returns none.
+    Libraries expect a row with the current mode, but a statement that the authorizer skips returns no rows.
     """
 
     class Cursor(sqlite3.Cursor):

@@ -4,12 +4,13 @@ from collections.abc import Generator
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
+from fencepost.drivers.base import Interceptor
 from fencepost.drivers.polling import POLL_INTERVAL_S
 from fencepost.drivers.postgres import Session, StatementMonitor
 from fencepost.program.psycopg_patch import PsycopgRequest, intercept_psycopg
 
 
-class PsycopgInterceptor:
+class PsycopgInterceptor(Interceptor):
     """Intercepts psycopg 3, synchronous and asynchronous."""
 
     def __init__(self, monitor: StatementMonitor) -> None:

@@ -1,4 +1,4 @@
-"""Makes each packet of commands to Redis a failpoint. It works at Python's sockets, so with any client library."""
+"""Makes each packet of commands to Redis a failpoint. It patches Python's sockets, so any client library works."""
 
 import _socket
 import mmap
@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.drivers.base import Interceptor
 from fencepost.drivers.redis_timeouts import with_short_timeouts
 from fencepost.failpoints import Failpoint, FailpointKind, announce
 from fencepost.guard.addresses import Endpoint
@@ -26,19 +27,19 @@ class WatchedServer:
 
     endpoint: Endpoint
     confine: Callable[[socket.socket, bytes], bytes]
-    """Gets each packet first. Returns what may be sent instead, or raises ``ConfigError``."""
+    """Receives each packet before it is sent. Returns the data to send in its place, or raises ``ConfigError``."""
     sync_clock: Callable[[], None] = lambda: None
     """Runs after each failpoint, just before the commands are sent."""
 
 
-class RedisInterceptor:
-    """Intercepts the packets to one server. Those to any other are left to the guard."""
+class RedisInterceptor(Interceptor):
+    """Intercepts the packets to one server. Packets to any other server are left to the guard."""
 
     def __init__(self) -> None:
         self.server: WatchedServer | None = None
         self.last_connection: socket.socket | None = None
-        """The connection that is about to send a packet, or has done so last. Connection faults strike here."""
-        self._discards_result = False  # of the packet that is about to be sent
+        """The connection that is about to send a packet, or that sent the last one. Connection faults apply to it."""
+        self._discards_result = False  # applies only to the packet that is about to be sent
         self._last_packet_has_commands = False  # as opposed to a mere handshake
         self._send_methods: tuple[object, ...] = ()
         self._has_seen_traffic = mmap.mmap(-1, 1)  # one byte of memory that all forks share
@@ -69,7 +70,7 @@ class RedisInterceptor:
         self._discards_result = True
 
     def is_driver_return(self, function: Any) -> bool:
-        """Return whether the server has got commands, or the client their results, when this C function returns."""
+        """Return whether this C function just sent commands to the server, or received their results."""
         if not self._last_packet_has_commands:
             return False
         if function.__name__ in ("recv", "recv_into"):
@@ -123,7 +124,8 @@ def _describe(commands: list[RedisCommand]) -> str:
 def _report_to_profiler(packet: Packet) -> None:
     """Tell the profiler, if there is one, that the client's ``send`` or ``sendall`` has returned from C.
 
-    Signals and thread switches are injected at such returns. Without the patch, as in a reproducer, this is one.
+    Signals and thread switches are injected at such returns. A reproducer runs without this patch and sees the real
+    return, so the check must count it as well.
     """
     profiler = sys.getprofile()
     if callable(profiler):
@@ -131,7 +133,7 @@ def _report_to_profiler(packet: Packet) -> None:
 
 
 def _redirected(address: Any) -> Any:
-    """Send a client that has read ``REDIS_URL`` during the import to the server of the current check."""
+    """Send a client that read ``REDIS_URL`` during the import to the server of the current check."""
     if guard.import_storage is None or not isinstance(address, tuple):
         return address
     host, port, *ipv6_fields = address

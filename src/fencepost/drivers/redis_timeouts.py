@@ -8,7 +8,7 @@ SHORT_TIMEOUT_MS = 10
 
 _TIMEOUT_FIRST = (b"BLMPOP", b"BZMPOP")
 _TIMEOUT_LAST = (b"BLPOP", b"BRPOP", b"BRPOPLPUSH", b"BLMOVE", b"BZPOPMIN", b"BZPOPMAX")
-# These have an option `BLOCK <milliseconds>`. The values are where their options begin.
+# These have an option `BLOCK <milliseconds>`. Each value is the index of the command's first option.
 _STREAM_READS = {
     b"XREAD": 1,
     b"XREADGROUP": 4,  # after GROUP <group> <consumer>, either of which may be called "block"

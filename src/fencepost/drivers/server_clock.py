@@ -1,4 +1,4 @@
-"""The time of day of a server that Fencepost has started.
+"""The time of day of a server that Fencepost started.
 
 The server runs under libfaketime, which reads the time from a file whenever the server asks for it. The file holds
 either a timestamp, at which the clock is frozen, or a signed offset from the real time, at which it runs.
@@ -44,7 +44,7 @@ class ServerClock:
         self._write(f"{seconds:+.7f}")
 
     def lead_ns(self) -> int:
-        """Return how far the clock has run ahead of Python's; 0 if it is frozen."""
+        """Return how far the server's clock is ahead of Python's; 0 if it is frozen."""
         first_line, second_line = self._content[:].split(b"\n", 1)
         setting = second_line if first_line.startswith(COMMENT) else first_line
         if not setting.startswith((b"+", b"-")):

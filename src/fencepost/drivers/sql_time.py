@@ -8,7 +8,8 @@ from typing import Any
 
 from fencepost.drivers.clock import VirtualClock
 
-# SQLite evaluates each of these keywords by calling a function of the same name, which equals another function.
+# SQLite evaluates each of these keywords by calling a function of the same name. That function takes no time argument,
+# so its replacement calls the equivalent function that does.
 _FUNCTION_BY_KEYWORD = {
     "current_timestamp": "datetime",
     "current_date": "date",

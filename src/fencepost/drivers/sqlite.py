@@ -9,6 +9,7 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from fencepost.drivers.base import Interceptor
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.sql_time import override_time_functions
 from fencepost.drivers.sqlite_library import database_pointer, set_busy_timeout
@@ -20,7 +21,7 @@ connect_unwatched = _sqlite3.connect
 """Opens a connection for Fencepost's own use. No patch reaches the extension module."""
 
 
-class SqliteInterceptor:
+class SqliteInterceptor(Interceptor):
     """Configures each new SQLite connection. Outside of ``watching``, it leaves connections as they are."""
 
     def __init__(self, clock: VirtualClock) -> None:
@@ -61,7 +62,7 @@ class SqliteInterceptor:
         """Stop tracing the open connections that several threads may use. Call it before two threads can run.
 
         SQLite holds the connection's mutex while its trace callback waits for the GIL. Another thread may hold the GIL
-        and wait for that mutex.
+        and wait for that mutex, which is a deadlock.
         """
         while self._shared:
             connection = self._shared.pop()
@@ -72,7 +73,7 @@ class SqliteInterceptor:
         if self.on_connect is not None:
             self.on_connect(connection)
         if self.lock_timeout_ms is not None:
-            # A subclass may override `execute`, and its own `__init__` has not finished yet.
+            # A subclass may override `execute`, and its `__init__` is still running, so call the base method.
             _sqlite3.Connection.execute(connection, f"PRAGMA busy_timeout = {self.lock_timeout_ms}").close()
             # The callback gets a pointer: a reference would form a cycle, and keep an abandoned connection open.
             connection.set_trace_callback(functools.partial(self._before_statement, database_pointer(connection)))
@@ -83,6 +84,7 @@ class SqliteInterceptor:
 
     def _before_statement(self, database: ctypes.c_void_p, statement: str) -> None:
         # SQLite applies this pragma as it prepares the statement, so the library's own timeout is in force by now.
+        # Replace it with Fencepost's timeout again.
         if "busy_timeout" in statement.lower():
             set_busy_timeout(database, self.lock_timeout_ms or 0)
         announce(Failpoint(FailpointKind.STATEMENT, statement))

@@ -1,10 +1,11 @@
-"""Intercepts the start of threads: a library's own thread works for the client that has started it."""
+"""Intercepts the start of threads, so that a library's own thread counts as part of the client that started it."""
 
 import sys
 import threading
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
+from fencepost.drivers.base import Interceptor
 from fencepost.failpoints import bind_listener, current_listener
 from fencepost.patching import patched
 
@@ -12,10 +13,10 @@ ENGINE_THREAD_PREFIX = "fencepost"
 """How the names of Fencepost's own threads begin. All other threads belong to the code under test."""
 
 
-class ThreadInterceptor:
+class ThreadInterceptor(Interceptor):
     """Sends the failpoints of each new thread of the code under test to the listener of the thread that starts it.
 
-    ``before_concurrency`` is called first if the two threads are likely to run at the same time.
+    ``before_concurrency`` is called before the new thread starts if the two threads are likely to run at the same time.
     """
 
     def __init__(self, before_concurrency: Callable[[], None]) -> None:
@@ -27,7 +28,8 @@ class ThreadInterceptor:
 
         def start(thread: threading.Thread) -> None:
             if not thread.name.startswith(ENGINE_THREAD_PREFIX):
-                # A coroutine usually hands its work to a thread and waits for the result, as aiosqlite does.
+                # A coroutine usually hands its work to a thread and waits for the result, as aiosqlite does. So a
+                # thread that starts from an event loop does not count as concurrent.
                 if not _is_in_event_loop():
                     self._before_concurrency()
                 _inherit_listener(thread)

@@ -5,7 +5,7 @@ that it needs were one. Code in this package therefore follows four rules:
 
 - Import only the standard library, drivers, psutil and this package.
 - Import from this package by name, at module level, without ``as``: ``from ...threads import at_once``. These imports
-  are dropped when the source is pasted, so an attribute of a module would not resolve.
+  are dropped when the source is pasted, so ``threads.at_once`` would not resolve.
 - Keep top-level names unique across the package. The exception is the functions that each storage defines for itself,
   such as ``before_statement``: a reproducer uses only one storage.
 - Define names with ``def``, ``class`` or an assignment to a single name. Other statements are not pasted.

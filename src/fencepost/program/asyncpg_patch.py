@@ -24,7 +24,11 @@ class AsyncpgRequest(NamedTuple):
     follows_prepare: bool
 
     def is_statement(self, *, at_prepare: bool) -> bool:
-        """Count each statement once: when it is run, or ``at_prepare``, which already takes its locks."""
+        """Return whether this request counts as a statement, so that each statement is counted once.
+
+        With ``at_prepare``, the first request of a statement counts, because preparing already takes locks. Otherwise
+        the request that runs the statement counts.
+        """
         if at_prepare:
             return not self.follows_prepare
         return self.method != "prepare"
@@ -36,7 +40,7 @@ def intercept_asyncpg(hook: Callable[[AsyncpgRequest], AbstractContextManager[ob
 
     The hook's context is entered before anything is sent, and left once the result has arrived.
     """
-    # asyncpg's own query loggers are called only afterwards, and must be added to each connection.
+    # asyncpg's query loggers run only after a statement and must be added to each connection, so patch the protocol.
     protocol_class = importlib.import_module("asyncpg.protocol").Protocol
     last_methods: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
 

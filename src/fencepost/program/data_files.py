@@ -7,7 +7,7 @@ DATABASE_NAME = "queue.db"
 
 
 def is_data_file(path: str, directories: tuple[str, ...]) -> bool:
-    """Return whether ``path`` derives from ``DATABASE_NAME``, or lies in one of ``directories`` and is no module."""
+    """Return whether ``path`` derives from ``DATABASE_NAME``, or lies in one of ``directories`` and is not code."""
     if DATABASE_NAME in path:
         return True
     return os.path.abspath(path).startswith(directories) and not path.endswith((".py", ".pyc"))

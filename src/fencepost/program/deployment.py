@@ -1,4 +1,7 @@
-"""Runs real workers, answers their failpoint reports, and pauses the first worker at a chosen failpoint."""
+"""Runs real workers, answers their failpoint reports, and pauses the first worker at a chosen failpoint.
+
+A *deployment* is the set of worker processes of one run. A *successor* is any worker that starts after the first.
+"""
 
 import contextlib
 import select
@@ -31,7 +34,7 @@ class ReachedFailpoint(NamedTuple):
     """A failpoint at which a thread of a worker is waiting."""
 
     report: FailpointReport
-    occurrence: int  # how often its label has been reached, by any thread of any worker
+    occurrence: int  # counts the reports with this label from 1, across all threads of all workers
     reply_address: bytes
 
     @property
@@ -53,12 +56,12 @@ class DeploymentClock:
     def __init__(self, directory: Path) -> None:
         self.board = Board.open(directory)
 
-    def now(self) -> float:
-        """Return the time in seconds, from an arbitrary origin."""
+    def poll(self) -> float:
+        """Return the time in seconds, from an arbitrary origin. A subclass may first skip idle time."""
         return time.monotonic()
 
     def poll_interval_s(self) -> float:
-        """Return how long the deployment may wait before it calls ``now`` again."""
+        """Return how long the deployment may wait before it calls ``poll`` again."""
         return DEPLOYMENT_POLL_S
 
     def advance(self, seconds: float) -> None:
@@ -67,7 +70,7 @@ class DeploymentClock:
 
 
 class Deployment:
-    """The workers of one check. It is a context manager, which kills them at its end.
+    """The workers of one check. As a context manager, it kills them on exit.
 
     Workers pass their failpoints only while ``wait`` is running. ``settle`` gives them ``settle_s`` seconds, or less if
     ``is_settled`` says that waiting longer cannot change the outcome.
@@ -102,10 +105,10 @@ class Deployment:
         self._socket.close()
 
     def put(self, jobs: Sequence[str]) -> psutil.Popen:
-        """Put these jobs in. Return the producer, whose ``returncode`` is 0 if it has succeeded."""
+        """Put these jobs in. Return the producer, whose ``returncode`` is 0 on success."""
         producer = self.launcher.spawn_producer(jobs)
         self.wait_for_exit(producer, STARTUP_TIMEOUT_S)
-        self._times_reached.clear()  # only what workers do counts
+        self._times_reached.clear()  # the failpoints of the producer do not count
         self.times_done.clear()
         return producer
 
@@ -134,7 +137,7 @@ class Deployment:
             self._socket.sendto(reply.value, failpoint.reply_address)
 
     def settle(self) -> None:
-        """Let the workers run until they have done what they can."""
+        """Let the workers run for ``settle_s`` seconds, or until ``is_settled`` returns True."""
         self.wait(self._settle_s, self._is_settled)
 
     def wait_for_exit(self, process: psutil.Popen, timeout_s: float) -> bool:
@@ -149,17 +152,17 @@ class Deployment:
     ) -> bool:
         """Let the workers run until the condition holds. Return False if the time is up first.
 
-        ``observer`` is called at each failpoint, while the thread that has reached it is still waiting.
+        ``observer`` is called at each failpoint, while the thread that reached it is still waiting.
         """
-        deadline = self.clock.now() + timeout_s
+        deadline = self.clock.poll() + timeout_s
         while until is None or not until():
-            if self.clock.now() >= deadline:
+            if self.clock.poll() >= deadline:
                 return False
             self._serve(self.clock.poll_interval_s(), observer)
         return True
 
     def _serve(self, seconds: float, observer: Callable[[ReachedFailpoint], None] | None) -> None:
-        """Answer failpoint reports for so many real seconds."""
+        """Answer failpoint reports for this many real seconds."""
         deadline = time.monotonic() + seconds
         while failpoint := self._receive(deadline - time.monotonic()):
             if observer:

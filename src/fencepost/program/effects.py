@@ -26,7 +26,7 @@ def stub_effects(effects: Collection[Any], on_call: Callable[..., object] | None
     """Replace the bodies of these functions and methods for the rest of the process.
 
     A stub calls ``on_call`` with a dict of its arguments by name, in which ``"*"`` holds the surplus positional ones.
-    It returns None, or the function's value if ``effects`` is a dict.
+    The stub returns None, or ``effects[function]`` if ``effects`` is a dict.
     """
     for effect in effects:
         result = effects[effect] if isinstance(effects, dict) else None
@@ -38,7 +38,7 @@ def _replace_body(function: Any, result: object, on_call: Callable[..., object] 
     """Change the function object in place, so that the stub applies under every name that it was imported as."""
     parameter_names = function.__code__.co_varnames[: function.__code__.co_argcount]
     is_async = inspect.iscoroutinefunction(function)
-    # The callers of an ordinary wrapper around a coroutine function await what it returns.
+    # Callers await the result of an ordinary wrapper around a coroutine function, so its stub must return an awaitable.
     wraps_async = not is_async and inspect.iscoroutinefunction(inspect.unwrap(function))
 
     async def awaitable_result() -> object:

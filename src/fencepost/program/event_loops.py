@@ -1,4 +1,4 @@
-"""Bridges between coroutines and the tools for ordinary functions, and control over when an event loop sees I/O.
+"""Adapts coroutines to the tools that expect ordinary functions, and controls when an event loop sees I/O.
 
 Each function imports asyncio itself: that import is slow, and most users of this package do not need it.
 """
@@ -21,7 +21,7 @@ def in_own_loop(call: AsyncCall) -> Callable[[], object]:
     import asyncio  # noqa: PLC0415 - see the module docstring
 
     def run_to_completion() -> object:
-        # The calling thread may be inside a running loop already, and loops cannot be nested.
+        # The calling thread may be inside a running loop already, and loops cannot be nested, so use a new thread.
         return futures.ThreadPoolExecutor().submit(asyncio.run, call()).result()
 
     return run_to_completion
@@ -43,8 +43,8 @@ def delay_results(loop: Any, pause_s: float) -> None:
     """Make results reach this event loop only once its tasks are waiting for them, as from a distant server.
 
     A task can be cancelled or overtaken only where it is suspended. A local server or a quick thread often delivers its
-    result before the task has begun to wait, so the number of suspensions would vary from run to run, and the ones
-    that occur in production would be missed.
+    result before the task has begun to wait, so the number of suspensions would vary from run to run, and some
+    suspensions that occur in production would be missed.
 
     The patches apply to this loop object only and last as long as it does, since cleanup may outlive a call. They need
     private attributes of asyncio's selector loop; any other loop, such as uvloop, is left alone.
@@ -72,7 +72,8 @@ def delay_results(loop: Any, pause_s: float) -> None:
     def run_in_executor(*arguments: Any, **options: Any) -> Any:
         future = type(loop).run_in_executor(loop, *arguments, **options)
         if future.done():
-            # Since Python 3.14, a quick thread yields a finished future, and awaiting that does not suspend the task.
+            # Since Python 3.14, a quick thread yields a finished future. Awaiting that would not suspend the caller,
+            # so wrap it in a task.
             return loop.create_task(asyncio.wait_for(future, None))
         return future
 

@@ -8,12 +8,12 @@ from collections.abc import Callable
 from fencepost.program.threads import at_once, in_two_threads
 
 FORK_TIMEOUT_S = 100
-"""A child can inherit a lock without the thread that would release it. It would then wait forever."""
+"""A child is killed after this time: it may wait forever for a lock that it inherited without the owning thread."""
 
 
 def in_a_copy(call: Callable[[], object]) -> None:
     """Make the call in a fork of this process, and wait until the child has exited."""
-    # Forking while other threads run is the point. The filter stays, since catch_warnings is not thread-safe.
+    # Forking while other threads run is intended. The filter is never removed, as catch_warnings is not thread-safe.
     warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
     pid = os.fork()
     if pid == 0:

@@ -38,7 +38,7 @@ def others_are_idle() -> bool:
 
 
 def proc_entries() -> list[str]:
-    """Return the directories in /proc of the threads of this process and of its children."""
+    """Return the directories in /proc for each thread of this process, and for each child process."""
     thread_entries = glob("/proc/self/task/*")
     child_entries = []
     for entry in thread_entries:

@@ -18,7 +18,7 @@ from fencepost.program.worker_protocol import (
 
 
 class WorkerProcessState:
-    """What ``did`` has learned about this process. User code calls it without any context, so there is one instance."""
+    """What ``did`` knows about this process. User code passes no context to ``did``, so the one instance is global."""
 
     def __init__(self) -> None:
         self.runs_jobs = False
@@ -53,7 +53,7 @@ def jobs_in(value: object) -> list[str]:
 
 
 def jobs_in_record(record: dict[str, object]) -> list[str]:
-    """Return the jobs in the field that holds them. Another field may look like a job, as a queue called "b" does."""
+    """Return the jobs in the field that holds them. Prefer a field named "job": a queue may be called "b", too."""
     jobs_by_field = {}
     for field, value in record.items():
         jobs = jobs_in(value)

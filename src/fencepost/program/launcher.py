@@ -33,7 +33,7 @@ class Launcher:
     ) -> None:
         self.directory = directory
         self.processes: list[psutil.Popen] = []
-        self.standby: list[psutil.Popen] = []  # workers that have stopped themselves, to be used before new ones
+        self._standby: list[psutil.Popen] = []
         self._module = module
         self._command = command
         self._working_directory = working_directory or directory
@@ -41,15 +41,17 @@ class Launcher:
 
     def start_worker(self) -> psutil.Popen:
         """Resume a worker on standby if there is one, or else start a new one."""
-        if not self.standby:
-            return self.spawn_worker()
-        worker = self.standby.pop()
+        if not self._standby:
+            return self._spawn_worker()
+        worker = self._standby.pop()
         signal_process_tree(signal.SIGCONT, worker)
         return worker
 
-    def spawn_worker(self) -> psutil.Popen:
-        """Start a new worker process."""
-        return self._spawn(self._command or self._python_calling(f"run_worker({self._module!r})"))
+    def spawn_standby_worker(self) -> psutil.Popen:
+        """Start a worker for ``start_worker`` to resume later. ``sitecustomize.py`` must make it stop itself."""
+        worker = self._spawn_worker()
+        self._standby.append(worker)
+        return worker
 
     def spawn_producer(self, jobs: Sequence[str]) -> psutil.Popen:
         """Start a process that sets up the storage, puts these jobs in, and exits."""
@@ -67,13 +69,16 @@ class Launcher:
     def _log_path(self, index: int) -> Path:
         return self.directory / f"log {index}"
 
+    def _spawn_worker(self) -> psutil.Popen:
+        return self._spawn(self._command or self._python_calling(f"run_worker({self._module!r})"))
+
     def _python_calling(self, call: str) -> list[str]:
         return [sys.executable, "-c", f"import sitecustomize; sitecustomize.{call}"]
 
     def _spawn(self, command: Sequence[str]) -> psutil.Popen:
         environment = self._environment()
         environment[DEPLOYMENT_VARIABLE] = str(self.directory)
-        environment["PYTHONUNBUFFERED"] = "1"  # a process that is killed must not take its output along
+        environment["PYTHONUNBUFFERED"] = "1"  # or a process that is killed would lose its buffered output
         prepend_path(environment, "PYTHONPATH", self.directory)
         with self._log_path(len(self.processes)).open("w") as log, sigint_not_ignored():
             process = psutil.Popen(
@@ -96,7 +101,7 @@ def prepend_path(environment: dict[str, str], variable: str, directory: Path) ->
 
 @contextlib.contextmanager
 def sigint_not_ignored() -> Iterator[None]:
-    """Handle SIGINT within the context. A child inherits an ignored signal, and then ``STOP`` would not reach it."""
+    """Handle SIGINT within the context. If it were ignored, a child would inherit that and not stop on SIGINT."""
     previous = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         yield

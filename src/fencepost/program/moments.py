@@ -13,10 +13,10 @@ from types import FrameType
 from typing import Any
 
 MomentMatcher = Callable[[FrameType, Any], bool]
-"""Given the frame of the caller and the C function that has just returned, whether the chosen moment has come."""
+"""Takes the frame of the caller and the C function that just returned, and returns whether this is the moment."""
 
 PSYCOPG_WAIT = types.SimpleNamespace(__name__="wait")
-"""Stands in for a C function when psycopg has received a result: it waits in Python code, or in Cython."""
+"""Stands in for a C function when psycopg receives a result, because psycopg waits in Python or Cython code."""
 
 PSYCOPG_WAIT_METHODS = ("Connection.wait", "AsyncConnection.wait")
 

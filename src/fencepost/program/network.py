@@ -1,6 +1,6 @@
 """Reproducer tools that inject faults into a call on Redis, or into a task that waits for any server.
 
-They work at Python's sockets, whatever the client. A pipeline, a transaction and a script count as one command each:
+They patch Python's sockets, so any client works. A pipeline, a transaction and a script count as one command each:
 once it is sent, the kernel delivers all of it. Commands are numbered from 1.
 """
 
@@ -17,7 +17,7 @@ from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.tasks import cancelled
 
 REDIS_ADDRESS = ("127.0.0.1", 6379)
-RESULT_DELAY_S = 0.05  # how long a task waits for a result to arrive, and how long that is then held back
+RESULT_DELAY_S = 0.05  # how long to wait for a result to arrive, and then how long to hold it back
 LATE_RESULT_DELAY_S = 1  # after the cancellation: long enough for the next call to have sent its command
 
 
@@ -57,7 +57,7 @@ def both_halfway(call: Callable[[], object], number: int, other: Callable[[], ob
 
 
 def without_memory(call: Callable[[], object], number: int) -> None:
-    """Make the call. From its command with this number on, Redis is out of memory: it removes, but adds nothing."""
+    """Make the call. From its command with this number on, Redis is out of memory and refuses to add data."""
     with socket.create_connection(REDIS_ADDRESS) as admin:
 
         def set_memory_limit(size: int) -> None:
@@ -65,12 +65,13 @@ def without_memory(call: Callable[[], object], number: int) -> None:
             admin.recv(1024)
 
         try:
-            before_statement(call, number, lambda: set_memory_limit(1))
+            before_statement(call, number, lambda: set_memory_limit(size=1))
         finally:
-            set_memory_limit(0)  # no limit
+            set_memory_limit(size=0)  # no limit
 
 
-# Redis has no locks. A full memory is what makes writes fail, and a reader is never in the way.
+# Each storage has these two tools for locks, but Redis has no locks. Running out of memory makes its writes fail
+# instead, and a reader never blocks another client.
 while_written = without_memory
 while_read = None
 
@@ -92,7 +93,7 @@ def unanswered(call: Callable[[], object], number: int) -> None:
 
 
 async def cancelled_unanswered(call: AsyncCall, *moments: int, **options: Any) -> int:
-    """Cancel the call at these moments, as ``cancelled`` does, and deliver the result that it was waiting for late."""
+    """Cancel the call at these moments, as ``cancelled`` does, and delay the result that it was waiting for."""
     import asyncio  # noqa: PLC0415 - importing it is slow, and few reproducers need it
 
     loop = asyncio.get_running_loop()

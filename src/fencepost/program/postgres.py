@@ -88,7 +88,7 @@ def break_connection(connection: Any) -> None:
 
 
 def stop_receiving(connection: Any) -> None:
-    """Let the socket below a connection still send, but receive nothing more."""
+    """Make the socket below a connection receive nothing more. It can still send."""
     with socket.socket(fileno=os.dup(connection.fileno())) as duplicate:
         if duplicate.family != socket.AF_UNIX:
             # TCP still delivers what arrives after the shutdown, so a filter of one instruction drops every packet.
@@ -99,7 +99,7 @@ def stop_receiving(connection: Any) -> None:
 
 
 def while_read(mode: str = "ACCESS SHARE") -> psycopg.Connection[Any]:
-    """Let another client hold this lock on all tables, until the end of the context that is returned."""
+    """Lock all tables in this mode from another connection. Use the result as a context, which releases the locks."""
     connection = psycopg.connect(POSTGRES_URL)
     lock_all_tables(connection, f"{mode} MODE")
     return connection
@@ -122,6 +122,6 @@ def relation_names(connection: psycopg.Connection[Any], relkind: str) -> list[st
 
 
 def lock_all_tables(connection: psycopg.Connection[Any], mode: str) -> None:
-    """Lock all tables until the transaction ends."""
+    """Lock all tables until the transaction ends. ``mode`` is the SQL after ``IN``, such as "EXCLUSIVE MODE NOWAIT"."""
     if tables := relation_names(connection, "r"):
         connection.execute(f"LOCK {', '.join(tables)} IN {mode}")

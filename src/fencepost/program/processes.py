@@ -20,7 +20,7 @@ def signal_process_tree(number: int, process: psutil.Process, others: Iterable[p
 
     The group includes processes whose parent has exited. The descendants include those that have left the group.
     """
-    individually = [*others, *descendants_of(process)]  # first: a killed process has no descendants
+    individually = [*others, *descendants_of(process)]  # list them first, because a killed process has no descendants
     with contextlib.suppress(ProcessLookupError):
         os.killpg(process.pid, number)
     for member in individually:

@@ -20,7 +20,7 @@ class PsycopgRequest:
     @property
     def query(self) -> object:
         """The SQL as text, bytes or ``sql.Composable``; None for COMMIT and the like. Read it before sending."""
-        # psycopg passes the query to nothing but its generator, which has not started yet.
+        # psycopg passes the query only to its generator, so read it from the frame of the generator before it starts.
         return getattr(self.steps, "gi_frame").f_locals.get("query")  # noqa: B009 - typeshed omits it
 
     @property

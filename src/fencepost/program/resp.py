@@ -14,7 +14,7 @@ RedisCommand = list[bytes]
 
 
 def split_commands(packet: bytes) -> tuple[list[RedisCommand], bool]:
-    """Return the commands of a packet, and whether it ends inside a further one. Anything but RESP has no commands.
+    """Return the commands of a packet, and whether an incomplete one follows. Data that is not RESP has no commands.
 
     Only the lengths say where a word ends: a value may contain line breaks, or look like a command.
     """

@@ -33,9 +33,9 @@ class Packet(NamedTuple):
 
 @contextlib.contextmanager
 def intercept_packets(hook: Callable[[Packet], bool]) -> Iterator[None]:
-    """Call ``hook(packet)`` before each packet on any socket. It returns whether it has done the sending itself.
+    """Call ``hook(packet)`` before each packet on any socket. The hook returns True if it sent the packet itself.
 
-    A client sends a large value in several pieces. They are held back until the packet ends with a whole command.
+    A client sends a large value in several pieces. The pieces are held back until they end with a whole command.
     """
     original_send = socket.socket.send
     original_sendmsg = socket.socket.sendmsg

@@ -41,7 +41,7 @@ def tracing_statements(callback: Callable[[str], None]) -> Iterator[None]:
 
     def connect(*args: Any, **kwargs: Any) -> sqlite3.Connection:
         connection = connect_with_factory(real_connect, Connection, *args, **kwargs)
-        connection.set_trace_callback(callback)  # the library may pass a factory that it has defined before the patch
+        connection.set_trace_callback(callback)  # the library may pass a factory that it defined before the patch
         return connection
 
     with patch_sqlite(Connection, connect=connect):
@@ -79,7 +79,7 @@ def while_written(call: Callable[[], object], number: int) -> None:
 
     The call must open its own connection.
     """
-    # The library may run its statements in a thread of its own.
+    # The library may run its statements in a thread of its own, so any thread must be able to use the writer.
     with contextlib.closing(sqlite3.connect(DATABASE_NAME, timeout=0, check_same_thread=False)) as writer:
         before_statement(call, number, lambda: writer.execute("BEGIN IMMEDIATE"))
 

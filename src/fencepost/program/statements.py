@@ -1,6 +1,7 @@
 """Faults that strike before a statement, on any storage.
 
-Each storage has a function ``before_statement``. Its ``killed`` and ``both_halfway`` pass it to the functions here.
+The module of each storage defines ``before_statement``, and builds its tools ``killed`` and ``both_halfway`` by passing
+that function to the functions here.
 """
 
 import signal

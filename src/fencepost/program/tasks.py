@@ -15,10 +15,10 @@ from fencepost.program.event_loops import AsyncCall, delay_results
 from fencepost.program.idle import IDLE_POLL_S, IDLE_POLLS_IN_A_ROW, poll_until_idle, real_sleep
 
 PACKET_PAUSES_PER_PATIENCE = 20
-"""The pause for the remaining packets of a result is this fraction of the patience: it is taken for every result."""
+"""``patience_s`` divided by this is the pause for the remaining packets of a result. Every result incurs that pause."""
 
 BLIND_POLLS_PER_SECOND = 500
-"""If threads cannot be watched, the number of polls that they get for each second of patience."""
+"""The number of polls for each second of ``patience_s`` if the state of the threads cannot be watched."""
 
 LEFTOVER_TASKS: set[object] = set()
 """Strong references to the tasks that outlive a call.
@@ -125,7 +125,7 @@ def step_through(
 
 
 async def wait_until_settled(tasks: Sequence[Any], patience_s: float, polls: Iterable[object]) -> None:
-    """Wait until the tasks are done, but at most for ``patience_s`` and then for these polls: they may be blocked.
+    """Wait until the tasks are done. They may be blocked, so give up after ``patience_s`` seconds and these polls.
 
     Without any tasks, let the event loop run for all of that time.
     """

@@ -28,10 +28,10 @@ REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks ha
 
 
 @contextlib.contextmanager
-def failpoint_after(board: Board, label: str, lose_result: Callable[[], None] | None = None) -> Iterator[None]:
-    """Report a failpoint after the statement that is run within the context, unless its label is empty.
+def failpoint_after(board: Board, label: str | None, lose_result: Callable[[], None] | None = None) -> Iterator[None]:
+    """Report a failpoint after the statement that is run within the context, unless it has no label.
 
-    ``lose_result`` breaks the connection, and raises what the driver would.
+    ``lose_result`` is called if the deployment asks for it. It must make the driver fail as on a broken connection.
     """
     sent_at = time.monotonic()
     yield
@@ -57,7 +57,7 @@ def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sql
     """
 
     class Cursor(sqlite3.Cursor):
-        _fetch_label = ""
+        _fetch_label: str | None = None  # the label of the failpoint after the next fetch
 
         def execute(self, sql: str, /, *parameters: Any) -> Any:
             with self._executing(sql):
@@ -88,12 +88,12 @@ def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sql
                 return super().__next__()
 
         def _executing(self, sql: str) -> AbstractContextManager[None]:
-            self._fetch_label = f"the answer to {statement_label(sql)}" if "RETURNING" in sql.upper() else ""
+            self._fetch_label = f"the answer to {statement_label(sql)}" if "RETURNING" in sql.upper() else None
             return failpoint_after(board, labels.label(sql, self.connection))
 
         def _fetching(self) -> AbstractContextManager[None]:
             label = self._fetch_label
-            self._fetch_label = ""
+            self._fetch_label = None
             return failpoint_after(board, label)
 
     return Cursor
@@ -133,7 +133,7 @@ def reporting_sqlite_connection(
                 return super().__exit__(error_type, *details)
 
         def _committing(self) -> AbstractContextManager[None]:
-            return failpoint_after(board, labels.label("COMMIT", self) if self.in_transaction else "")
+            return failpoint_after(board, labels.label("COMMIT", self) if self.in_transaction else None)
 
     return Connection
 
@@ -185,7 +185,7 @@ def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
     """Report the commands of any Redis client that uses Python's sockets."""
 
     def send_and_report(packet: Packet) -> bool:
-        label = redis_packet_label(packet.data) if board.reports_statements else ""
+        label = redis_packet_label(packet.data) if board.reports_statements else None
         if not label:
             return False
         with failpoint_after(board, label, lambda: discard_result(packet.connection)):
@@ -196,11 +196,11 @@ def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
     return intercept_packets(send_and_report)
 
 
-def redis_packet_label(data: bytes) -> str:
+def redis_packet_label(data: bytes) -> str | None:
     """Label a single command by its first words, and a pipeline by the distinct names of its commands."""
     commands = data_commands(data)
     if not commands:
-        return ""
+        return None
     names = dict.fromkeys(command[0] for command in commands)
     words = commands[0] if len(commands) == 1 else names
     return statement_label(b" ".join(words).decode("latin1"))

@@ -1,4 +1,4 @@
-"""What can happen to a worker that is paused at a failpoint. Each event ends with another worker at work."""
+"""What can happen to a worker that is paused at a failpoint. Each event also starts a successor."""
 
 import os
 import signal
@@ -14,7 +14,7 @@ SIGNAL_HANDLING_S = 0.4  # the time that the main thread gets to run a signal ha
 def kill_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
     """Kill all processes of the worker. Its successor starts when the lease has expired."""
     signal_process_tree(signal.SIGKILL, worker.process)
-    worker.process.wait()  # until it is reaped, its pid exists, and its successor may take it for alive
+    worker.process.wait()  # until it is reaped, its pid exists, and its successor may think it is alive
     deployment.start_successor(lease_s)
 
 
@@ -24,7 +24,7 @@ def stop_worker(deployment: Deployment, worker: PausedWorker, stop_signal: int) 
     signal_and_resume(deployment, worker, stop_signal, worker.process.pid)
     exits_in_time = deployment.wait_for_exit(worker.process, STOP_GRACE_S)
     signal_process_tree(signal.SIGKILL, worker.process, descendants)  # as at the end of a container
-    deployment.start_successor(0)
+    deployment.start_successor(delay_s=0)
     return exits_in_time
 
 
@@ -39,7 +39,7 @@ def exceed_time_limit(deployment: Deployment, worker: PausedWorker, lease_s: flo
 
 
 def hold_up_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
-    """Freeze the worker until its lease has expired and its successor has worked, and then let it continue."""
+    """Freeze the worker while its lease expires and a successor runs, and then let it continue."""
     signal_process_tree(signal.SIGSTOP, worker.process)
     deployment.start_successor(lease_s)
     signal_process_tree(signal.SIGCONT, worker.process)
@@ -57,7 +57,8 @@ def lose_statement_result(deployment: Deployment, worker: PausedWorker, lease_s:
 def signal_and_resume(deployment: Deployment, worker: PausedWorker, number: int, pid: int) -> None:
     """Send a signal to one process of the worker, so that it is handled before the paused thread continues."""
     os.kill(pid, number)
-    # Python runs handlers in the main thread. If that is the paused one, the signal interrupts its wait.
+    # Python runs handlers in the main thread. If the main thread is the paused one, the signal interrupts its wait.
+    # Otherwise, give it time to run the handler.
     if worker.failpoint.report.thread_id != pid:
         deployment.wait_for_exit(worker.process, SIGNAL_HANDLING_S)
     deployment.resume(worker.failpoint)

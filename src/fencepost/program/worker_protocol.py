@@ -1,7 +1,7 @@
 """How the processes of a worker communicate with the deployment that started them.
 
 They share a directory. A worker process sends a ``FailpointReport`` to the datagram socket there, and blocks until it
-receives a ``FailpointReply``. What has to be read too often for a message is in shared memory, on the ``Board``.
+receives a ``FailpointReply``. Settings that are read too often for messages are in shared memory: the ``Board``.
 """
 
 import ctypes
@@ -35,7 +35,7 @@ class FailpointReport(NamedTuple):
     job: str | None  # None for a statement
     sent_at: float | None  # when the statement was sent, by ``time.monotonic``; None for a job
     pid: int
-    thread_id: int  # the kernel's, so it equals ``pid`` in the main thread
+    thread_id: int  # the kernel's id, which equals ``pid`` in the main thread
     time_limit_signal: int | None  # the signal that would end the current job, if the process handles one
 
     def encode(self) -> bytes:
@@ -72,7 +72,7 @@ class Board(ctypes.Structure):
 
 
 def map_shared_file(path: str, size: int) -> mmap.mmap:
-    """Map a file that several processes share. The first of them creates it, filled with zeros."""
+    """Map a file that several processes share. The first process creates it, filled with zeros."""
     with open(path, "a+b") as file:
         file.truncate(size)
         return mmap.mmap(file.fileno(), size)

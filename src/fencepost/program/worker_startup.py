@@ -1,7 +1,7 @@
 """Prepares a Python process of a worker before any of the worker's own code runs.
 
-Python imports the module ``sitecustomize`` at startup, and that of a deployment calls ``join_deployment``. So every
-process of a worker has failpoints, whether it is started by a console script or spawned by the worker itself.
+Python imports the module ``sitecustomize`` at startup, and a deployment provides one that calls ``join_deployment``. So
+every process of a worker has failpoints, whether it is started by a console script or spawned by the worker itself.
 """
 
 import contextlib
@@ -26,13 +26,17 @@ DriverFailpoints = Callable[[Board], AbstractContextManager[object]]
 
 def join_deployment(
     check_file: str, drivers: Iterable[DriverFailpoints], import_path: Iterable[str] = (), package: str | None = None
-) -> None:
-    """Follow the deployment's clock, patch the drivers, import the check file, and stub its effects."""
+) -> bool:
+    """Follow the deployment's clock, patch the drivers, import the check file, and stub its effects.
+
+    Return whether this process joined. It does not if the environment names no deployment, as in a subprocess that the
+    import of the check file starts. If joining fails, the process exits.
+    """
     # The variable is hidden during the import. Otherwise a Python process that the import starts would import the
     # check file in turn, without end. This also keeps the statements of the import from being failpoints.
     directory = os.environ.pop(DEPLOYMENT_VARIABLE, None)
     if not directory:
-        return
+        return False
     with abort_worker_on_error():
         board = Board.open(directory)
         hold_until_exit(shifted_time_of_day(board))
@@ -42,19 +46,20 @@ def join_deployment(
         module = import_check_file(check_file, package)
         stub_effects(getattr(module, "EFFECTS", ()), did)
     os.environ[DEPLOYMENT_VARIABLE] = directory
+    return True
 
 
 def run_worker(module: str) -> None:
-    """Be a worker: call ``worker()`` of the check file."""
+    """Call ``worker()`` of the check file. This is the main function of a worker process."""
     call_if_defined(module, "worker")
 
 
 def put_jobs(module: str, jobs: Iterable[str]) -> NoReturn:
-    """Be the producer: call ``make()`` of the check file, then ``put(job)`` for each job, and exit."""
+    """Call ``make()`` of the check file, then ``put(job)`` for each job, and exit. The producer process runs this."""
     call_if_defined(module, "make")
     for job in jobs:
         call_if_defined(module, "put", job)
-    os._exit(0)  # a normal exit would wait for any thread that the library has started
+    os._exit(0)  # a normal exit would wait for any thread that the library started
 
 
 def call_if_defined(module: str, function: str, *arguments: str) -> None:
@@ -69,7 +74,7 @@ def call_if_defined(module: str, function: str, *arguments: str) -> None:
 
 
 def import_check_file(path: str, package: str | None) -> ModuleType:
-    """Import the file under its bare name, which is the one by which a worker looks up its jobs."""
+    """Import the file under its bare name, because a worker looks up the functions of its jobs by that name."""
     spec = importlib.util.spec_from_file_location(Path(path).stem, path)
     if spec is None or spec.loader is None:
         raise ImportError(f"{path} is not a Python file")
@@ -91,7 +96,7 @@ def shifted_time_of_day(board: Board) -> Iterator[None]:
         return time_machine.escape_hatch.time.time_ns() + board.clock_offset_ns
 
     with time_machine.travel(0) as traveller:
-        # time-machine derives all of its clocks from this method. It has no API for an offset that changes by itself.
+        # time-machine has no API for an offset that changes by itself, so replace the method that all its clocks read.
         traveller.time_ns = time_ns  # type: ignore[method-assign]
         yield
 

@@ -36,15 +36,15 @@ class Failpoint:
     events: frozenset[Event]
     """The events that are worth trying here by default."""
     precedes_jobs: bool
-    """The worker has not changed any row that ``put`` has written."""
+    """Whether all rows that ``put`` wrote are still unchanged at this failpoint."""
 
 
 @dataclass(frozen=True)
 class Baseline:
-    """What a run without faults has shown. It can be pickled."""
+    """What a run without faults shows about a worker. It can be pickled."""
 
     failpoints: tuple[Failpoint, ...]
-    """In the order in which to try them."""
+    """The failpoints, in the order in which to check them."""
     traits: WorkerTraits
 
     @property
@@ -70,26 +70,27 @@ class Baseline:
 def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool = False) -> Baseline:
     """Let one worker do its jobs without any fault. Raise ``ConfigError`` unless it does each exactly once.
 
-    ``directory`` is an unused scratch directory. After a failure, try again with ``import_sets_up`` in another one, and
-    report the first error if that fails as well. Only such a second attempt can tell that ``import_sets_up`` is needed.
+    ``directory`` is an unused scratch directory. For ``import_sets_up``, see ``WorkerTraits``. Only trying can tell
+    whether it is needed, so after a failure the caller should try again with it, in a new directory. If the second
+    attempt fails as well, the first error is the one to report.
     """
     with start_run(target, directory, FEW_JOBS, Promise.EXACTLY_ONCE, WorkerTraits(import_sets_up)) as run:
         deployment = run.deployment
         recorder = _Recorder(run)
         deployment.board.reports_statements = True
-        started = run.clock.now()
+        started = run.clock.poll()
         worker = run.launcher.start_worker()
 
         def has_exited() -> bool:
             return worker.poll() is not None
 
         deployment.wait(BASELINE_TIMEOUT_S, lambda: not run.undone_job() or has_exited(), recorder.record)
-        usual_s = run.clock.now() - started
-        deployment.wait(QUIET_S, has_exited, recorder.record)  # it has yet to acknowledge its last job
+        usual_s = run.clock.poll() - started
+        deployment.wait(QUIET_S, has_exited, recorder.record)  # let the worker acknowledge its last job
         _require_each_job_once(run, worker)
         pending_words = recorder.words_of_jobs() - words_in(target.rows())
 
-    # Packages tend to lose a job just after taking it, so those failpoints come before the ones of the startup.
+    # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
     failpoints = sorted(recorder.failpoints, key=lambda failpoint: failpoint.precedes_jobs)
     return Baseline(tuple(failpoints), WorkerTraits(import_sets_up, usual_s, frozenset(pending_words)))
 
@@ -103,19 +104,19 @@ def _require_each_job_once(run: Run, worker: psutil.Popen) -> None:
 
 
 class _StorageState(NamedTuple):
-    first_seen_at: float  # on the warped clock, which is the ``time.monotonic`` of the workers
+    first_seen_at: float  # on the warped clock, which is what ``time.monotonic`` returns in a worker
     rows: Rows
 
 
 class _Recorder:
-    """Reads the storage at each failpoint, to find out whether the worker has just written something."""
+    """Records the failpoints of a worker. It reads the storage at each one, to find out which follow a write."""
 
     def __init__(self, run: Run) -> None:
         self.failpoints: list[Failpoint] = []
         self._run = run
         self._rows_of_put = run.target.rows()
-        self._states = [_StorageState(0, self._rows_of_put)]
-        self._first_state_with_job: int | None = None  # the index of the first change that concerns a job
+        self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
+        self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
 
     def record(self, reached: ReachedFailpoint) -> None:
         """Record a failpoint at which the worker is waiting."""
@@ -134,7 +135,7 @@ class _Recorder:
         self.failpoints.append(Failpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
 
     def words_of_jobs(self) -> set[StoredWord]:
-        """Return all that was stored about jobs. What came and went while the worker was starting is left out."""
+        """Return all words that were stored about jobs, except those that came and went during the worker's startup."""
         words = words_in(self._rows_of_put)
         for state in self._states[self._first_state_with_job :]:
             words |= words_in(state.rows)
@@ -144,10 +145,11 @@ class _Recorder:
         if self._follows_write(reached.report):
             events = set(Event)
         elif reached.occurrence == 1:
-            # A dead worker leaves only what it has written, but one that lives on may act on what it has read.
+            # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
+            # what it read, so try only events that the worker survives.
             events = {Event.STOPPED, Event.LIMITED}
             if self._run.target.config.promises[Event.HELD_UP].forbids_repeats:
-                events.add(Event.HELD_UP)  # a stale read can only make it repeat a job
+                events.add(Event.HELD_UP)  # a stale read can only make the worker repeat a job
         else:
             events = set()
         has_server = self._run.target.has_server
@@ -156,5 +158,6 @@ class _Recorder:
     def _follows_write(self, report: FailpointReport) -> bool:
         if report.sent_at is None:  # the failpoint of a job, whose effect counts as a write
             return True
-        # The change may have been noticed at the failpoint of another thread, while this statement was under way.
+        # The failpoint of another thread may be the first to see this statement's write. So count any change that
+        # was first seen after the statement was sent.
         return self._states[-1].first_seen_at > report.sent_at

@@ -1,4 +1,11 @@
-"""Sets up a Python process of a worker that runs under Fencepost: the guard, the time warp, and the failpoints."""
+"""Prepares each Python process of a whole worker, before any of the worker's own code runs.
+
+A *deployment* is the set of worker processes of one run, together with the object that controls them. Its directory is
+on their ``PYTHONPATH``, so at startup Python imports the ``sitecustomize.py`` there, which calls ``bootstrap``.
+
+``bootstrap`` installs the guard and the *time warp*, which skips the time in which all workers are idle. It then joins
+the deployment: the drivers report failpoints, and follow the settings that the deployment keeps on a shared ``Board``.
+"""
 
 import contextlib
 import os
@@ -29,7 +36,7 @@ DRIVERS: Mapping[str, DriverFailpoints] = {
     "redis": failpoints_in_redis,
     "sqlite": failpoints_in_sqlite,
 }
-"""By the names in ``Storage.drivers``."""
+"""The function that adds failpoints to each driver. The keys are the names that ``Storage.drivers`` uses."""
 
 SITECUSTOMIZE = """\
 from fencepost.program.worker_startup import put_jobs, run_worker
@@ -37,6 +44,7 @@ from fencepost.workers.bootstrap import BootstrapSettings, bootstrap
 
 bootstrap({settings!r}, {directory!r}, standby={standby!r})
 """
+"""The source of ``sitecustomize.py``. It exports ``put_jobs`` and ``run_worker`` for the commands of ``Launcher``."""
 
 
 @dataclass(frozen=True)
@@ -45,47 +53,57 @@ class BootstrapSettings:
 
     check_file: str
     package: str | None
+    """The package against which the relative imports of the check file are resolved, if any."""
     import_path: tuple[str, ...]
-    home: str
+    """The entries to add to ``sys.path``."""
+    working_directory: str
     drivers: tuple[str, ...]
+    """Drivers that are patched at startup."""
     lazy_drivers: tuple[str, ...]
     """Drivers that may not be installed, and are patched only if the worker imports them."""
     storage_url: str
     """The only database server that the worker may connect to; empty if there is none."""
     owns_server: bool
+    """Whether Fencepost started that server. If not, the worker may use only the database in ``storage_url``."""
 
 
 def write_sitecustomize(directory: Path, settings: BootstrapSettings, *, standby: bool) -> None:
-    """Make the Python processes that the deployment in this directory starts from now on call ``bootstrap``."""
+    """Write ``sitecustomize.py`` into the directory of a deployment. It applies to processes that start afterwards."""
     source = SITECUSTOMIZE.format(settings=settings, directory=str(directory), standby=standby)
     (directory / "sitecustomize.py").write_text(source)
 
 
 def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> None:
-    """Prepare this process, and import the check file. With ``standby``, then stop until SIGCONT arrives."""
+    """Prepare this process for the deployment in ``directory``, and import the check file.
+
+    Some check files can be imported only while the storage is empty, so their workers must start before the jobs are
+    put in. With ``standby``, the process therefore stops after the import, until the deployment sends SIGCONT.
+    """
     with abort_worker_on_error():
         guard.install_in_worker(settings.storage_url, owns_server=settings.owns_server)
-        import_time_machine()
+        import_time_machine()  # the fast way, so that the plain import in ``join_deployment`` finds it loaded
         hold_until_exit(_sqlite_follows_clock())
         hold_until_exit(follow_time_warp(TimeWarp(Path(directory))))
         drivers = [DRIVERS[name] for name in settings.drivers]
         drivers.extend(_once_imported(name) for name in settings.lazy_drivers)
-    join_deployment(settings.check_file, drivers, settings.import_path, settings.package)
-    if standby:
+        has_joined = join_deployment(settings.check_file, drivers, settings.import_path, settings.package)
+    # A subprocess of the check file's import does not join. It must not stop either, or the import would wait for it.
+    if standby and has_joined:
         os.kill(os.getpid(), signal.SIGSTOP)
-        os.chdir(settings.home)  # the directory has been replaced by an empty one in the meantime
+        # Meanwhile, ``WorkerTarget.reset_storage`` deleted and recreated the working directory, so enter the new one.
+        os.chdir(settings.working_directory)
 
 
 @contextlib.contextmanager
 def _sqlite_follows_clock() -> Iterator[None]:
-    """Make "now" in SQLite's SQL the time of day of Python, which the deployment moves."""
+    """Make SQLite's date and time functions read Python's clock, which the deployment moves."""
     instruments = Instruments()
-    with instruments.sqlite.installed(), instruments.watching(None, sql_follows_clock=True):
+    with instruments.sqlite.installed(), instruments.watching(lock_timeout_ms=None, sql_follows_clock=True):
         yield
 
 
 def _once_imported(driver: str) -> DriverFailpoints:
-    """Return the failpoints of a driver in a form that does not import it."""
+    """Return a variant of ``DRIVERS[driver]`` that patches the driver only when the worker imports it."""
 
     def failpoints(board: Board) -> AbstractContextManager[object]:
         return when_imported(driver, lambda _module: DRIVERS[driver](board))

@@ -20,7 +20,7 @@ DEFAULT_LEASE_S = 3600
 MAX_LEASE_S = 1e9  # the clock moves ahead by a few leases, and counts nanoseconds in 64 bits
 PYTHON = Path(sys.executable)
 ISOLATING_FLAGS = frozenset({"-E", "-I", "-S"})
-"""With one of these, Python does not import the ``sitecustomize`` of the deployment."""
+"""With any of these flags, Python does not import the ``sitecustomize`` of the deployment."""
 
 
 class Promise(StrEnum):
@@ -74,7 +74,7 @@ def read_config(module: ModuleType) -> WorkerConfig:
 
 
 def prefer_this_python(environment: dict[str, str]) -> None:
-    """Make the commands of this Python win over others on ``PATH``, as in an activated virtual environment."""
+    """Put the directory of this Python first on ``PATH``, as activating a virtual environment does."""
     prepend_path(environment, "PATH", PYTHON.parent)
 
 
@@ -146,7 +146,7 @@ def _imports_sitecustomize(command: tuple[str, ...]) -> bool:
 
     program, *arguments = command
     if program == PYTHON.name:
-        return ISOLATING_FLAGS.isdisjoint(arguments[:2])  # later arguments are likely to be those of the script
+        return ISOLATING_FLAGS.isdisjoint(arguments[:2])  # later arguments probably belong to the script
     return bool(entry_points(name=program))
 
 

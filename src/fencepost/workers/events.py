@@ -11,16 +11,16 @@ TOGETHER = "together"
 class Event(StrEnum):
     """What happens to a worker at a failpoint. The value is the name of the technique."""
 
-    KILLED = auto()
-    STOPPED = auto()
-    LIMITED = auto()
-    HELD_UP = auto()
-    UNANSWERED = auto()
+    KILLED = auto()  # all of its processes get SIGKILL
+    STOPPED = auto()  # it gets the signal that asks it to shut down
+    LIMITED = auto()  # its job exceeds the time limit
+    HELD_UP = auto()  # it is frozen for longer than its lease
+    UNANSWERED = auto()  # its connection breaks before the result of a statement arrives
 
     def applies_to(self, report: FailpointReport, *, has_server: bool) -> bool:
-        """Return whether this event can happen at the failpoint that a worker has reported."""
+        """Return whether this event can happen at the reported failpoint."""
         if self is Event.LIMITED:
-            # A job that is out of time before it has done anything may rightly be given up.
+            # A worker may rightly give up a job that runs out of time before it does anything, so skip its start.
             return report.time_limit_signal is not None and report.kind is not WorkerFailpointKind.JOB_START
         if self is Event.UNANSWERED:
             return has_server and report.kind is WorkerFailpointKind.STATEMENT

@@ -35,7 +35,7 @@ class JobRepeated:
 
 @dataclass(frozen=True)
 class JobNotReleased:
-    """A worker that was asked to stop has neither finished a job nor given it back."""
+    """A worker that was asked to stop neither finishes its job nor gives it back."""
 
     severity: ClassVar = Severity.DELAYED
     job: str
@@ -78,7 +78,7 @@ Problem = JobLost | JobRepeated | JobNotReleased | JobForgotten | WorkerIgnoresS
 
 @dataclass(frozen=True)
 class WorkerFinding:
-    """The worst problem of a check, with the means to understand and reproduce it."""
+    """The worst problem of a check, with a description and a reproducer."""
 
     problem: Problem
     headline: str

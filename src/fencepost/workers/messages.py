@@ -62,7 +62,7 @@ def headline(problem: Problem) -> str:
 
 
 def story(command: str | None, remarks: Sequence[str], times_done: Mapping[str, int]) -> list[str]:
-    """Tell a run as pseudocode: the jobs that are put in, a line for each remark on a worker, and the outcome."""
+    """Describe a run as pseudocode: the jobs that are put in, a line for each remark on a worker, and the outcome."""
     start_worker = textwrap.shorten(command or "worker()", COMMAND_WIDTH, placeholder=" ...")
     lines = ["; ".join(f"put({job!r})" for job in times_done)]
     lines.extend(f"{start_worker}  # {remark}" for remark in remarks)
@@ -71,7 +71,7 @@ def story(command: str | None, remarks: Sequence[str], times_done: Mapping[str, 
 
 
 def first_worker(event: Event, failpoint: ReachedFailpoint, stop_signal: signal.Signals, *, ignores_stop: bool) -> str:
-    """Say what has happened to the first worker."""
+    """Say what happened to the first worker."""
     match event:
         case Event.KILLED:
             return f"killed after {failpoint.name}"
@@ -90,7 +90,7 @@ def first_worker(event: Event, failpoint: ReachedFailpoint, stop_signal: signal.
 
 
 def successors(delays_s: Sequence[float], *, last_follows_kill: bool) -> list[str]:
-    """Say when each worker after the first has started."""
+    """Say when each worker after the first was started."""
     remarks = [f"the next one, {delay_s:g} s later" if delay_s else "the next one, at once" for delay_s in delays_s]
     if last_follows_kill:
         remarks[-1] += ", when the first one is killed"
@@ -98,7 +98,7 @@ def successors(delays_s: Sequence[float], *, last_follows_kill: bool) -> list[st
 
 
 def concurrent_workers(count: int) -> str:
-    """Say that several workers have started together."""
+    """Say that several workers were started together."""
     return f"{count} at the same time"
 
 

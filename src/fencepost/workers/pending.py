@@ -9,7 +9,7 @@ from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 Rows = AbstractSet[tuple[str, str]]
-"""The content of a storage: the text of each row, after the name of its table."""
+"""The content of a storage. Each row is a pair: the name of its table, and its text."""
 
 _WORD = re.compile(r"(?<![\w+/=-])[A-Za-z_]{2,}(?![\w+/=-])")
 """Letters that are not part of a number, a UUID or Base64, all of which differ from run to run."""
@@ -23,7 +23,7 @@ class StoredWord(NamedTuple):
 
 
 def words_in(rows: Iterable[tuple[str, str]]) -> set[StoredWord]:
-    """Return the words of these rows. The name of a table, which may be a Redis key, loses its ids as well."""
+    """Return the words of these rows. Ids are also removed from the name of a table, which may be a Redis key."""
     words: set[StoredWord] = set()
     for table, row in rows:
         stable_table = ":".join(_WORD.findall(table))

@@ -22,40 +22,42 @@ from fencepost.workers.pending import StoredWord, words_in
 from fencepost.workers.target import WorkerTarget
 from fencepost.workers.time_warp import TimeWarp
 
-FEW_JOBS = JOB_NAMES[:2]  # one to be disturbed, and one that must not suffer from that
+FEW_JOBS = JOB_NAMES[:2]  # one job to disturb, and one that must not be affected
 QUIET_S = 1.5  # workers get their usual time and this much more to settle
-PATIENCE_S = 6  # and then this much for each job that is not done: they may look for such jobs only now and then
-MAX_WORKERS_PER_RUN = 4  # the first, its successor, one after another lease, and one after the first is killed
+PATIENCE_S = 6  # the extra time for each job that is still not done: workers may look for such jobs only now and then
+# The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
+MAX_WORKERS_PER_RUN = 4
 ERROR_LINE = re.compile(r"^[\w.]+Error: .*", re.MULTILINE)
 
 
 @dataclass(frozen=True)
 class WorkerTraits:
-    """What a run must know about its worker. The baseline run finds this out, so it starts with the defaults."""
+    """What a run must know about its worker. The baseline run measures these values, and itself uses defaults."""
 
     import_sets_up: bool = False
-    """Importing the check file works only on an empty storage, as when it creates tables unconditionally."""
+    """Whether the check file can be imported only on an empty storage, as when it creates tables unconditionally."""
     usual_s: float = 0
     """How long a new worker takes to start and to do ``FEW_JOBS``."""
     pending_words: frozenset[StoredWord] = frozenset()
-    """What is stored only while a job is not done."""
+    """The words that are stored only while a job is unfinished."""
 
 
 class WarpedClock(DeploymentClock):
-    """A clock that skips the time in which workers are idle, and keeps the clock of the storage in step with theirs.
+    """A clock that skips the time in which workers are idle, and moves the clock of the storage along with it.
 
-    It measures the time that the workers have had: skipped time counts, but time spent waiting for a CPU does not.
+    It measures the time that was available to the workers: skipped time counts, but waiting for a CPU does not.
     """
 
     def __init__(self, target: WorkerTarget, launcher: Launcher) -> None:
         super().__init__(launcher.directory)
         self.warp = TimeWarp(launcher.directory)
-        self.moves_storage = target.storage.shift_clock(0)  # this also undoes the shifts of an earlier run
+        # Setting the shift to zero undoes the shifts of an earlier run, and tells whether the clock can be set at all.
+        self.moves_storage = target.storage.shift_clock(0)
         self._target = target
         self._launcher = launcher
         self._stopwatch = Stopwatch(os.getpid())
 
-    def now(self) -> float:
+    def poll(self) -> float:
         """Jump ahead if everything is idle, and return the time."""
         if self.moves_storage:
             skipped_ns = self.warp.jump(self._running_pids(), self._target.resources.services)
@@ -72,7 +74,7 @@ class WarpedClock(DeploymentClock):
         super().advance(seconds)
 
     def _running_pids(self) -> list[int]:
-        """Return the processes that have a say in a jump. One that is held up or on standby does not."""
+        """Return the processes that must be idle before a jump. Those that are held up or on standby are left out."""
         alive = [process for process in self._launcher.processes if process.poll() is None]
         return [process.pid for process in alive if process.status() != psutil.STATUS_STOPPED]
 
@@ -126,7 +128,7 @@ class Run:
         return Leftover(min(words)) if words else None
 
     def wait_for_owed_jobs(self) -> str | None:
-        """Wait as long as the workers make progress on the jobs that are owed. Return the first that they do not do."""
+        """Wait for each owed job in turn. Return the first job that is not done in time, or None if all are done."""
         while job := self.owed_job():
             if not self._wait_until_done(job):
                 return job
@@ -134,7 +136,7 @@ class Run:
         return None
 
     def last_output(self, process: psutil.Popen) -> str:
-        """Return the last error that this process has logged, or else its last line."""
+        """Return the last error in the log of this process, or else the last line of the log."""
         log = self.launcher.log_path(process).read_text(errors="replace").strip()
         errors: list[str] = ERROR_LINE.findall(log)
         return errors[-1] if errors else log.rpartition("\n")[2]
@@ -143,7 +145,7 @@ class Run:
         return self.deployment.wait(PATIENCE_S, lambda: self.deployment.times_done[job] > 0)
 
     def _is_settled(self) -> bool:
-        """Return whether the verdict is clear. If repeats are forbidden, only a repeat makes it clear early."""
+        """Return whether waiting longer cannot change the verdict. A forbidden repeat can come at any time."""
         if self.promise.forbids_repeats:
             return self.repeated_job() is not None
         return self.undone_job() is None and self.leftover() is None
@@ -175,6 +177,5 @@ def _add_standby_worker(run: Run) -> None:
     """Start a worker that imports the check file on an empty storage, and then stops until it is needed."""
     run.target.reset_storage()
     write_sitecustomize(run.launcher.directory, run.target.bootstrap_settings, standby=True)
-    worker = run.launcher.spawn_worker()
-    run.launcher.standby.append(worker)
+    worker = run.launcher.spawn_standby_worker()
     run.deployment.wait(PATIENCE_S, lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE))

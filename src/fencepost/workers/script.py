@@ -33,7 +33,7 @@ else:
         print('done:', ', '.join(f'{{job}} {{deployment.times_done[job]}} x' for job in jobs))"""
 STEP_INDENT = " " * 8
 SITECUSTOMIZE_EXPORTS = "did, put_jobs, run_worker"
-"""What other processes import from the script, so that it must be pasted although ``MAIN`` does not use it."""
+"""The names that other processes import from the script. They must be pasted in although ``MAIN`` does not use them."""
 
 
 def standalone_script(target: WorkerTarget, jobs: Sequence[str], steps: Sequence[str]) -> list[str]:
@@ -75,7 +75,7 @@ def event_steps(
 
 
 def together_steps(workers: int) -> list[str]:
-    """Return the steps of a script in which so many workers run concurrently."""
+    """Return the steps of a script in which this many workers run concurrently."""
     return [
         f"workers = [deployment.launcher.start_worker() for _ in range({workers})]",
         "deployment.settle()",

@@ -17,11 +17,11 @@ from fencepost.workers.config import prefer_this_python, read_config
 from fencepost.workers.pending import Rows
 
 OPTIONAL_DRIVERS = ("asyncpg",)
-"""Drivers that a storage supports, but does not need itself."""
+"""Drivers that the code under test may use, but that Fencepost does not need. They may not be installed."""
 
 
 class WorkerTarget:
-    """The worker that a check file describes. It has no model: it is judged by what its jobs have done.
+    """The worker that a check file describes. It has no model: it is judged by how often each job is done.
 
     ``module`` is the check file, just imported under its bare name. ``home`` is the working directory of the workers,
     and identifies their data in ``storage``. The constructor raises ``ConfigError`` if an option is not valid.
@@ -39,7 +39,7 @@ class WorkerTarget:
             check_file=str(self.path),
             package=module.__package__,
             import_path=tuple(str(entry) for entry in sys.path),
-            home=str(home),
+            working_directory=str(home),
             drivers=tuple(name for name in storage.drivers if name not in lazy_drivers),
             lazy_drivers=lazy_drivers,
             storage_url=guard.storage.text if self.has_server and guard.storage else "",
@@ -57,7 +57,7 @@ class WorkerTarget:
         self.storage.restore(self.home, None)
 
     def rows(self) -> Rows:
-        """Return what is committed in the storage, without getting in the way of the workers."""
+        """Return what is committed in the storage, without blocking the workers."""
         return self.storage.committed_rows(self.home)
 
     def environment(self) -> dict[str, str]:
@@ -66,7 +66,8 @@ class WorkerTarget:
         prepend_path(environment, "PYTHONPATH", IMPORT_ROOT)
         if self.config.command:
             prefer_this_python(environment)
-        # Many containers forbid bytecode, and each start would take seconds. Cache it where it leaves no trace.
+        # Many containers turn off the bytecode cache, and each worker would then take seconds to start. So turn the
+        # cache on, but keep it beside the working directory instead of among the user's files.
         if environment.pop("PYTHONDONTWRITEBYTECODE", ""):
             environment["PYTHONPYCACHEPREFIX"] = str(self.home.with_name("compiled"))
         return environment

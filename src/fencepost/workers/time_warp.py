@@ -1,7 +1,7 @@
-"""Skips the time in which all threads of all workers only wait: their clocks jump to the end of the first wait.
+"""The time warp: when all threads of all workers are waiting, their clocks *jump* toward the end of the earliest wait.
 
-A waiting thread announces in shared memory when its wait will end, and the deployment moves the clocks. A thread that
-waits in a way that ``warped_waits`` does not know announces nothing, so it counts as busy and time passes as usual.
+A waiting thread announces in shared memory when its wait will end, and the deployment moves the clocks. Only the waits
+that ``warped_waits`` patches are announced. A thread in any other wait counts as busy, and time passes as usual.
 """
 
 import ctypes
@@ -27,7 +27,7 @@ SERVER_REACTION_NS = 15_000_000  # the time that a server needs to notice a jump
 FOREVER_S = 1e9  # a wait without a timeout, in a form that fits into 64 bits of nanoseconds
 THREAD_ID_LIMIT = 2**22  # PID_MAX_LIMIT of Linux; the file is sparse, so unused ids cost nothing
 BUSY = 0
-"""In place of the end of a wait: the thread may be working. It is in the past, so it forbids any jump."""
+"""Stands in for the end of a wait if the thread may be working. This time is in the past, so it forbids any jump."""
 GREENLET_LIBRARIES = ("gevent", "eventlet")
 
 
@@ -77,7 +77,7 @@ class TimeWarp:
                 return 0
         except OSError:  # a process has just exited, or its threads cannot be listed
             return 0
-        for thread in threads:  # it may have woken up in the meantime, so it must announce its wait again
+        for thread in threads:  # a thread may have woken up in the meantime, so each must announce its wait again
             self.announce_wait(thread, BUSY)
         self._shared.skipped_ns += distance_ns
         self._shared.last_jump_ns = self._real_clock_ns()
@@ -122,6 +122,6 @@ def _threads_of(pids: Iterable[int]) -> list[int]:
 
 
 def _has_unwarped_timers() -> bool:
-    """Return whether this process may have a timer that would not follow a jump: an alarm, or that of a greenlet."""
+    """Return whether this process may have a timer that would not follow a jump: an alarm, or a greenlet's timer."""
     seconds_until_alarm, _interval = signal.getitimer(signal.ITIMER_REAL)
     return seconds_until_alarm > 0 or any(library in sys.modules for library in GREENLET_LIBRARIES)

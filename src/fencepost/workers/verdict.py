@@ -31,7 +31,7 @@ CONCURRENT_JOBS = JOB_NAMES
 def check_event(
     target: WorkerTarget, baseline: Baseline, directory: Path, event: Event, part: str
 ) -> WorkerFinding | None:
-    """Make the event happen to a worker at the failpoint named ``part``, and judge what becomes of the jobs.
+    """Make the event happen to a worker at the failpoint named ``part``, and judge how often each job is done.
 
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
     """
@@ -53,7 +53,7 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
     """
     with start_run(target, directory, CONCURRENT_JOBS, target.config.promises[TOGETHER], baseline.traits) as run:
         workers = [run.launcher.start_worker() for _ in range(CONCURRENT_WORKERS)]
-        # Do not end this wait early: one worker may do all jobs before the others have started, and failed.
+        # One worker may do all jobs before the others start and crash, so do not end this wait early.
         run.deployment.wait(baseline.traits.usual_s + QUIET_S)
 
         problems: list[Problem] = []
@@ -62,14 +62,14 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
         if repeated := run.repeated_job():
             problems.append(repeated)
         errors = [run.last_output(worker) for worker in workers if worker.poll() not in (None, 0)]
-        # A lock timeout is to be expected under contention, and a supervisor would restart the worker.
+        # A lock timeout is to be expected under contention, and a supervisor would restart the worker, so ignore it.
         problems.extend(WorkerCrashed(error) for error in errors if not is_busy_message(error))
         remarks = [messages.concurrent_workers(CONCURRENT_WORKERS)]
         return _worst_finding(run, problems, remarks, script.together_steps(CONCURRENT_WORKERS))
 
 
 class _EventCheck:
-    """Makes an event happen to a paused worker, and gives its successors every fair chance to do the jobs."""
+    """Makes an event happen to a paused worker, and then gives its successors time to do the jobs."""
 
     def __init__(self, run: Run, event: Event, worker: PausedWorker) -> None:
         self._run = run
@@ -116,10 +116,14 @@ class _EventCheck:
             self._delay = JobNotReleased(job)
 
     def _allow_second_lease(self) -> None:
-        """Start one more worker a lease later, as some packages recover a job in two steps. Then it counts as lost."""
+        """Start one more worker a lease later, because some libraries recover a job in two steps.
+
+        A job that is still not done counts as lost, unless killing the first worker releases it.
+        """
         run = self._run
         run.deployment.start_successor(self._config.lease_s)
-        job = run.owed_job() if self._delay else run.wait_for_owed_jobs()  # with a problem in hand, do not wait long
+        # If the check has already found a problem, save the time of a long wait.
+        job = run.owed_job() if self._delay else run.wait_for_owed_jobs()
         self._needs_second_lease = bool(job or run.repeated_job())
         if job is None:
             return

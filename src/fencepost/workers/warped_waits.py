@@ -34,7 +34,7 @@ def follow_time_warp(warp: TimeWarp) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _warped_clocks(warp: TimeWarp) -> Iterator[None]:
-    """Replace the monotonic clocks, also in modules that have imported them by name, as ``threading`` has."""
+    """Replace the monotonic clocks, also in modules that imported them by name, as ``threading`` does."""
     replacements = {
         time.monotonic: _disguised_as(time.monotonic, warp.monotonic),
         time.perf_counter: _disguised_as(time.perf_counter, warp.monotonic),
@@ -95,7 +95,7 @@ def _warped_conditions(warp: TimeWarp) -> AbstractContextManager[None]:
 
     def allocate_lock() -> object:
         # The type of locks is written in C and cannot be patched, but ``Condition.wait`` allocates a new lock for each
-        # wait. Only the name of the caller tells that from other allocations, which need real locks.
+        # wait, so return a substitute there. Other callers need real locks, and only their name tells them apart.
         caller = sys._getframe(1).f_code.co_name  # noqa: SLF001 - documented despite its name
         return _WarpedWaiter(warp) if caller == "wait" else threading.Lock()
 
@@ -157,7 +157,7 @@ def _descriptor_follows_warp(descriptor: Any) -> bool:
 
 
 def _peer_follows_warp(connection: socket.socket) -> bool:
-    """Return whether the socket leads to the worker itself or to its Redis. No other server's timers follow a jump."""
+    """Return whether the peer is the worker itself or its Redis. The timers of other servers do not follow a jump."""
     try:
         peer = connection.getpeername()
     except OSError:  # not connected
