@@ -1,4 +1,4 @@
-"""How many tests run at the same time, that Ctrl-C works in them, and that a seed always draws the same."""
+"""Configuration that ``tests`` and ``stateful_tests`` share."""
 
 import os
 import signal
@@ -8,20 +8,38 @@ from unittest import mock
 import pytest
 from hypothesis.internal.conjecture import providers
 
-# Hypothesis also draws constants from our imported files. Without this, a seed depends on which tests are run.
-vars(providers)["is_local_module_file"] = lambda _: False
 
-if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as a shell does for whatever it starts with ``&``
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+def pytest_configure(config: pytest.Config) -> None:
+    _make_seeds_repeatable(config)
+    _enable_ctrl_c()
+
+
+def _make_seeds_repeatable(config: pytest.Config) -> None:
+    """Stop Hypothesis from drawing constants that it finds in the imported modules of this project.
+
+    Otherwise, the examples for a seed would depend on which tests are selected.
+    """
+    patch = pytest.MonkeyPatch()
+    patch.setattr(providers, "is_local_module_file", lambda _path: False, raising=False)  # not a public API
+    config.add_cleanup(patch.undo)
+
+
+def _enable_ctrl_c() -> None:
+    """Restore the default handler of SIGINT, which some tests send.
+
+    A shell ignores SIGINT in a command that it starts with ``&``, and the processes of the tests would inherit that.
+    """
+    if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:  # noqa: ARG001 - pytest passes it by name
-    """Two more than there are processors: many tests wait for a server, or for a lock."""
+    """Use two more workers than there are processors, because many tests wait for a server or a lock."""
     return (os.cpu_count() or 1) + 2
 
 
 @pytest.fixture(autouse=True)
 def _restore_environment() -> Iterator[None]:
-    """Loading a check file points ``DATABASE_URL`` and the like at its storage. The next test must not inherit that."""
+    """Restore ``os.environ``, since loading a check file points ``DATABASE_URL`` and the like at its storage."""
     with mock.patch.dict(os.environ):
         yield

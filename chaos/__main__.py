@@ -89,10 +89,10 @@ def selected_targets(options: argparse.Namespace) -> list[Target]:
 
 
 def experiments(target: Target, seed: int, rounds: int) -> Iterator[Experiment]:
-    """Yield an experiment for every fault hook and, for a worker, the two scenarios."""
+    """Yield an experiment for every fault hook and, for a worker, the two experiments with two processes."""
     for operation, hooks in target.model.HOOKS.items():
         for hook in hooks:
-            random = Random(f"{seed} {operation} {hook}")  # one each, so that a failed row does not change the others
+            random = Random(f"{seed} {operation} {hook}")  # one per row, so that a failure cannot affect other rows
             run = partial(kill_at_hook, target, operation, hook, rounds, random)
             yield Experiment(f"SIGKILL {operation} at {hook}", run)
     if isinstance(target, Worker):

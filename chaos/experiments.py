@@ -16,22 +16,25 @@ from chaos.trial import Trial, new_trial
 
 MAX_WARM_UP_CALLS = 12
 
-# The job and the lease of the two scenarios. The job outlives the lease by far, and has attempts to spare.
+# For ``claim_at_once`` and ``die_after_sending``. The job outlives the lease by far, and has attempts to spare.
 JOB_ID = "snack"
 JOB_QTY = 7
-ENQUEUE = Call("enqueue", JOB_ID, JOB_QTY, 0, 60_000, 3)
+START_MS = 0
+TTL_MS = 60_000
+MAX_ATTEMPTS = 3
+ENQUEUE = Call("enqueue", JOB_ID, JOB_QTY, START_MS, TTL_MS, MAX_ATTEMPTS)
 LEASE_MS = 1000
 JITTER = 1
 ACCEPTED = True  # what send returns
-ALICE_CLAIMS = Call("claim", "alice", 0, LEASE_MS)
-BOB_CLAIMS = Call("claim", "bob", 0, LEASE_MS)
+ALICE_CLAIMS = Call("claim", "alice", START_MS, LEASE_MS)
+BOB_CLAIMS = Call("claim", "bob", START_MS, LEASE_MS)
 
 
 # --- A SIGKILL at a fault hook ----------------------------------------------------------------------------------------
 
 
 def kill_at_hook(target: Target, operation: str, hook: str, rounds: int, random: Random) -> str:
-    """Kill a process at a hook. Its change must be there completely or not at all, and another process must go on."""
+    """Kill a process at a hook. Its call must be atomic, and another process must be able to continue."""
     is_committed = target.model.HOOKS[operation][hook]
     for _ in range(rounds):
         *setup, fatal_call = _random_calls_ending_in(operation, target, random)
@@ -151,14 +154,15 @@ def die_after_sending(target: Target) -> str:
         deliver = partial(_run_file, trial.database, receiver.port)
         trial.check_call(alice, ENQUEUE)
 
-        trial.log("run_file as alice at 0 ms, to be killed after sending")
-        alice.begin(partial(deliver, "alice", 0))
+        trial.log(f"run_file as alice at {START_MS} ms, to be killed after sending")
+        alice.begin(partial(deliver, "alice", START_MS))
         alice.run_to_hook("after-send")
         alice.kill()
         trial.apply_to_model(ALICE_CLAIMS)
         trial.check_rows()
 
-        for now_ms in (LEASE_MS - 1, LEASE_MS):  # Bob must wait until the dead worker's lease has expired
+        lease_end_ms = START_MS + LEASE_MS
+        for now_ms in (lease_end_ms - 1, lease_end_ms):  # Bob must wait until the dead worker's lease has expired
             trial.log(f"run_file as bob at {now_ms} ms")
             result = bob.call(partial(deliver, "bob", now_ms))
             trial.check_result(Call("run_once", "bob", now_ms, ACCEPTED, now_ms, JITTER, LEASE_MS), result)

@@ -14,9 +14,10 @@ from model import client as client_model
 from model import worker as worker_model
 
 State = Any
-"""The ``State`` of either model."""
+"""A ``model.worker.State`` or a ``model.client.State``. It is ``Any``, as each ``Target`` accepts only its own."""
 
 Fault = Callable[[str], object]
+"""The ``fault`` argument of an operation. The code under test calls it with the name of each hook that it reaches."""
 
 
 class Call:
@@ -82,7 +83,7 @@ class Worker(Target):
                 return getattr(module, call.operation)(con, *call.arguments, fault=fault)
 
     def read(self, database: Path) -> State:
-        # The rows are numbered from 1, because an implementation may leave gaps in an AUTOINCREMENT column.
+        # An implementation may leave gaps in an AUTOINCREMENT column, so renumber the rows from 1.
         jobs = enumerate(_query(database, "SELECT * FROM jobs ORDER BY seq"), start=1)
         audits = enumerate(_query(database, "SELECT * FROM redrives ORDER BY seq"), start=1)
         return worker_model.State(
@@ -109,7 +110,8 @@ class Worker(Target):
         return random.choice(calls)
 
     def next_write(self, state: State) -> Call:
-        return Call("enqueue", f"job{len(state.jobs) + 1}", 1, 0, 1, 1)
+        qty, now_ms, ttl_ms, max_attempts = 1, 0, 1, 1
+        return Call("enqueue", f"job{len(state.jobs) + 1}", qty, now_ms, ttl_ms, max_attempts)
 
 
 class Client(Target):

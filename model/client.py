@@ -1,6 +1,7 @@
 """The reference model of the event receiver in ``client.py``.
 
-It is written from the contract (``docs/contracts/client.md``), not from an implementation.
+A publisher sends numbered events, and the receiver must apply each exactly once and in order. The model is written
+from the contract (``docs/contracts/client.md``), not from an implementation.
 """
 
 import re
@@ -76,7 +77,7 @@ def consume_line(state: State, line: bytes) -> tuple[State, bytes | Error]:
 
 
 def receive(state: State, sent: bytes) -> tuple[State, bytes]:
-    """Run a session with a publisher that sends these bytes and closes. Return all that the publisher gets back."""
+    """Run a session with a publisher that sends these bytes and closes. Return everything that it gets back."""
     messages = []
     final = state
     for after, message in session(state, sent):

@@ -182,6 +182,7 @@ def retry_delay(attempt: int, base_ms: int, cap_ms: int, jitter: float) -> int:
 
 
 def _quarantine(state: State, now_ms: int) -> State:
+    """Mark each job as dead that nobody holds, and that is out of time or attempts."""
     for job in state.jobs:
         is_free = job.status == "pending" or _lease_has_expired(job, now_ms)
         is_late = job.deadline <= now_ms

@@ -58,11 +58,11 @@ def read_rows(path):
 
 
 async def run_session(client, path, sent):
-    """Connect ``run_client`` to a publisher that sends these bytes. Return all that the publisher gets back."""
+    """Connect ``run_client`` to a publisher that sends these bytes. Return everything that it gets back."""
     received = asyncio.get_running_loop().create_future()
 
     async def publish(reader, writer):
-        # One write: a client that closes with unread data resets the connection, which can discard its ACKs.
+        # Closing with unread data resets the connection and can discard the ACKs, so send everything at once.
         writer.write(sent)
         writer.write_eof()
         with closing(writer):

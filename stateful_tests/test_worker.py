@@ -69,7 +69,7 @@ class LeaseQueueMachine(RuleBasedStateMachine):
     def count_jobs(self, *statuses):
         return len([job for job in self.state.jobs if job.status in statuses])
 
-    # --- Rules. The preconditions keep the few steps of a sequence for calls that can have an effect. -----------------
+    # --- Rules. A sequence is short, so preconditions rule out most calls that would have no effect. ------------------
 
     @precondition(lambda self: self.count_jobs("pending", "leased") < 2)
     @rule(

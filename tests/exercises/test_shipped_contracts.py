@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from fencepost.exercises.client_model import STORE
+from fencepost.exercises.client_model import RECEIVER
 from fencepost.exercises.contract import TOPICS_MARKER, read_contract
 from fencepost.exercises.worker_model import QUEUE
 from fencepost.runner import Runner
@@ -15,7 +15,7 @@ from fencepost.violations import Force
 from tests.cli.helpers import ROOT
 
 CONTRACTS = ROOT / "docs" / "contracts"
-MODELS = {"client": STORE, "worker": QUEUE}
+MODELS = {"client": RECEIVER, "worker": QUEUE}
 TABLE_HEADING = "\n## Every sentence of the exercise\n"
 TABLE_ROW = re.compile(r"^\| (.+) \| (.*)\|$", re.MULTILINE)
 

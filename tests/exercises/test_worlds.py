@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.exercises.client_model import STORE
+from fencepost.exercises.client_model import RECEIVER
 from fencepost.exercises.model.worker import retry_delay
 from fencepost.exercises.worker_model import QUEUE
 from fencepost.model.explore import StateSpace
@@ -14,7 +14,7 @@ from fencepost.model.lease_queue import LeaseQueue
     ("model", "states", "transitions"),
     [
         pytest.param(QUEUE, 7143, 116_327, id="queue"),
-        pytest.param(STORE, 371, 17_671, id="stream"),
+        pytest.param(RECEIVER, 371, 17_671, id="receiver"),
         pytest.param(LeaseQueue(), 155, 1112, id="lease queue"),
     ],
 )

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.exercises.client_model import STORE
+from fencepost.exercises.client_model import RECEIVER
 from fencepost.exercises.model import client, worker
 from fencepost.exercises.worker_model import JOB_IDS, NOTE, QTY, QUEUE, Queue
 from fencepost.model.base import Raised
@@ -67,7 +67,7 @@ class QueueSpecification:
 
 
 class StreamSpecification:
-    """``Stream.tla`` with the bounds of a ``Stream`` model."""
+    """``Stream.tla`` with the bounds of a ``Receiver`` model."""
 
     module = "Stream"
     config = ("SPECIFICATION Spec",)
@@ -89,7 +89,7 @@ SPECIFICATIONS = [
     QueueSpecification(
         Queue(jobs=3, budgets=(1,), ttls=(2,), leases=(1,), redrives=0)
     ),  # more than the engine explores
-    StreamSpecification(STORE),
+    StreamSpecification(RECEIVER),
 ]
 
 

@@ -1,1 +1,5 @@
-"""How the shipped ``worker.py`` and ``client.py``, and every solution of the same exercise, are called."""
+"""Checks solutions of the two exercises: a lease queue (``worker.py``) and an event receiver (``client.py``).
+
+A *solution* is a file that defines the functions of an exercise. It needs no check file, because this package has an
+*adapter* for each exercise that plays that role, as well as a model and a contract.
+"""

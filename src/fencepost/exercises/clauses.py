@@ -1,4 +1,4 @@
-"""Runs each program of an exercise's contract once. Its clause says whether a failure counts, or is only a warning."""
+"""Runs the example programs in an exercise's contract, which ``fencepost.exercises.contract`` describes."""
 
 import contextlib
 from collections.abc import Sequence
@@ -16,7 +16,10 @@ PROGRAMS = Stat("programs of the contract")
 
 
 class Clauses(Technique):
-    """A part has the name of its clause, and a number if the clause has several programs."""
+    """Runs each program once. The program's clause decides whether a failure counts or is only a warning.
+
+    Each program is one part, named after its clause. The programs are numbered if the clause has several.
+    """
 
     name = "clauses"
     summary = "Each program of the system's contract is run once; its clause says whether it must hold, or is advice."

@@ -1,4 +1,7 @@
-"""The adapter for a ``client.py``: a function for each operation of the model. Reproducers show their bodies."""
+"""The adapter for the event receiver exercise: the check file for any solution that is written like ``client.py``.
+
+It has a function for each operation of the model in ``client_model``. Reproducers show the source of these functions.
+"""
 
 import asyncio
 import contextlib
@@ -6,19 +9,19 @@ import socket
 import sqlite3
 from typing import Any
 
-from fencepost.exercises.client_model import STORE
+from fencepost.exercises.client_model import RECEIVER
 from fencepost.exercises.model.client import Checkpoint, Entry, State
 from fencepost.exercises.tables import Tables
 from fencepost.failpoints import reach
 
-MODEL = STORE
-MODEL_ON_A_SERVER = STORE
+MODEL = RECEIVER
+MODEL_ON_A_SERVER = RECEIVER
 TABLES = Tables(State, {"checkpoint": Checkpoint, "ledger": Entry})
 
 client: Any = None
-"""The solution, once ``Exercise.import_code`` has imported it."""
+"""The module of the solution. It is None until ``Exercise.import_code`` sets it."""
 last_port = [0]
-"""The port on which this process has listened last."""
+"""The port on which this process last listened, in a list so that ``listen`` can change it."""
 
 
 def open(path: str) -> sqlite3.Connection:

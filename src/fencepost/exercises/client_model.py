@@ -1,7 +1,12 @@
-"""The reference model of ``client.py`` as a ``Model`` that the engine can explore.
+"""The model of the event receiver, the exercise whose solution is called ``client.py``.
 
-``model/client.py`` defines what each operation does. This module adds what to call in each state, and what else is
-correct under concurrency.
+A publisher sends the receiver numbered events, as lines ``EVENT <seq> <delta>``. The receiver must add each event to
+its ledger exactly once and in order. A *session* is one connection to a publisher: the receiver sends ``RESUME <last>``
+with the last seq that it has applied, and then ``ACK <seq>`` for each line. The name of the file refers to this network
+role. In the comments below, as everywhere in the engine, a client is one of several concurrent users of the storage.
+
+The reference model, ``fencepost.exercises.model.client``, defines what each operation does. This module wraps it in a
+``Model``, and adds which calls to try in each state and which further outcomes are correct under concurrency.
 """
 
 from collections.abc import Iterator, Sequence
@@ -10,8 +15,15 @@ from functools import cache, cached_property
 from itertools import product
 
 from fencepost.exercises.model import client as reference
-from fencepost.exercises.model.client import Error, State, format_line
+from fencepost.exercises.model.client import MAX_DELTA, Checkpoint, Error, State, format_line
+from fencepost.exercises.reference_errors import as_step
 from fencepost.model.base import Call, Invariant, Model, Raised, Step
+
+DELTA = 7
+"""An arbitrary valid delta."""
+
+NO_SEQ = Checkpoint().last
+"""The seq that RESUME reports before the first event."""
 
 HUGE_SEQ = 10**50
 """A seq that fits into a line, but not into an SQLite integer."""
@@ -34,26 +46,25 @@ MALFORMED_LINES = (
     b"event 0 0\n",
 )
 
-_RAISED = {error: Raised(error.value) for error in Error}
-
 
 @dataclass(frozen=True)
-class Stream(Model):
+class Receiver(Model):
     """A finite part of the event receiver's state space. The fields bound the calls that are made."""
 
     events: int = 5
-    """The number of events that are applied."""
-    deltas: tuple[int, ...] = (7, 0, -1000)
+    """The maximum number of events in the ledger."""
+    deltas: tuple[int, ...] = (DELTA, 0, -MAX_DELTA)
+    """The deltas to try for each event."""
     sessions: bool = False
-    """Whether ``receive`` is called."""
+    """Whether to call ``receive``, which runs a whole session."""
     smaller: Sequence[Model] = field(default=(), repr=False)
 
     empty = State()
 
     @cached_property
     def large(self) -> Model:
-        """The bounds for random call sequences."""
-        return Stream(events=40, deltas=(7, 0, -1000, 1000, 1), sessions=True)
+        """The same model with wider bounds, for random call sequences."""
+        return Receiver(events=40, deltas=(DELTA, 0, -MAX_DELTA, MAX_DELTA, 1), sessions=True)
 
     @property
     def hooks(self) -> dict[str, dict[str, bool]]:
@@ -70,18 +81,18 @@ class Stream(Model):
     # --- Operations ---------------------------------------------------------------------------------------------------
 
     def apply_event(self, state: State, seq: int, delta: int) -> Step:
-        return _as_step(*reference.apply_event(state, seq, delta))
+        return as_step(*reference.apply_event(state, seq, delta))
 
     def consume_line(self, state: State, line: bytes) -> Step:
-        return _as_step(*reference.consume_line(state, line))
+        return as_step(*reference.consume_line(state, line))
 
     def receive(self, state: State, sent: bytes) -> Step:
         return reference.receive(state, sent)
 
-    # --- Concurrency --------------------------------------------------------------------------------------------------
+    # --- Concurrency: see ``Model.between`` and ``Model.beside`` ------------------------------------------------------
 
     def between(self, state: State, call: Call) -> Sequence[State]:
-        """Return the states that a session passes through, as it commits one event at a time."""
+        """Return the intermediate states of a session, which commits one event at a time."""
         if call.function != "receive":
             return ()
         (sent,) = call.arguments
@@ -93,36 +104,30 @@ class Stream(Model):
             if result is Error.GAP:
                 # The last state need not be final: the session continues if another client fills the gap.
                 return states
-        return states[:-1]
+        return states[:-1]  # the last state is the final one, not an intermediate one
 
     def beside(self, state: State, call: Call) -> Iterator[Step]:
-        """Yield the steps of a session that sent RESUME before other clients applied more events."""
+        """Yield the outcomes of a session whose RESUME is out of date, because other clients applied events since."""
         if call.function != "receive":
             return
         (sent,) = call.arguments
         after, messages = reference.receive(state, sent)
         _resume, _newline, acknowledgements = messages.partition(b"\n")
-        for last in range(-1, state.checkpoint[0].last):
-            yield after, b"RESUME %d\n" % last + acknowledgements
+        (checkpoint,) = state.checkpoint
+        for earlier_seq in range(NO_SEQ, checkpoint.last):
+            yield after, b"RESUME %d\n" % earlier_seq + acknowledgements
 
     # --- Exploration --------------------------------------------------------------------------------------------------
 
     def actions(self, state: State) -> Iterator[Call]:
-        """Yield every known event and the next one with every delta, two gaps, malformed lines, and sessions."""
+        """Yield calls for duplicates, conflicts, the next event, gaps, malformed lines and sessions."""
         next_seq = len(state.ledger)
         seqs = range(min(next_seq + 1, self.events))
-        gaps = ((next_seq + 1, 7), (HUGE_SEQ, 0))
+        gaps = ((next_seq + 1, DELTA), (HUGE_SEQ, 0))
         yield from _calls((*product(seqs, self.deltas), *gaps))
         if self.sessions and next_seq + 2 <= self.events:  # a session applies up to two events
             for sent in _sessions(next_seq):
                 yield Call("receive", (sent,))
-
-
-def _as_step(state: State, result: object) -> Step:
-    """Translate an error of the reference model into the engine's ``Raised``."""
-    if isinstance(result, Error):
-        return state, _RAISED[result]
-    return state, result
 
 
 @cache
@@ -136,11 +141,11 @@ def _calls(events: tuple[tuple[int, int], ...]) -> list[Call]:
 
 def _sessions(next_seq: int) -> list[bytes]:
     """Return what a publisher sends: three valid sessions, and one for each error that ends a session early."""
-    first = format_line(next_seq, 7)
+    first = format_line(next_seq, DELTA)
     second = format_line(next_seq + 1, 0)
-    malformed = b"EVENT 0  7\n"
-    conflict = format_line(next_seq, 8)
-    gap = format_line(next_seq + 2, 7)
+    malformed = b"EVENT 0  7\n"  # two spaces
+    conflict = format_line(next_seq, DELTA + 1)  # the same seq as ``first``, with another delta
+    gap = format_line(next_seq + 2, DELTA)
     return [
         b"",
         first,
@@ -148,7 +153,7 @@ def _sessions(next_seq: int) -> list[bytes]:
         first + malformed + second,
         first + conflict + second,
         first + gap + second,
-        first + second.removesuffix(b"\n"),
+        first + second.removesuffix(b"\n"),  # the connection ends in the middle of a line
     ]
 
 
@@ -156,6 +161,7 @@ def _sessions(next_seq: int) -> list[bytes]:
 
 
 def _total_is_sum_of_ledger(before: State, _call: Call, after: State, _result: object) -> bool:
+    # Most transitions change nothing, so ``after is before`` saves computing the sum again.
     return after is before or reference.checkpoint_matches_ledger(after)
 
 
@@ -170,5 +176,5 @@ def _acknowledged_event_is_stored(_before: State, call: Call, after: State, resu
     return reference.is_in_ledger(after, line)
 
 
-STORE = Stream(smaller=(Stream(events=3, deltas=(7,), sessions=True),))
-"""Five events with three deltas. The smaller state space adds whole sessions."""
+RECEIVER = Receiver(smaller=(Receiver(events=3, deltas=(DELTA,), sessions=True),))
+"""Up to five events, each with one of three deltas. The smaller state space adds whole sessions."""

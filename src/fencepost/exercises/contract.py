@@ -11,7 +11,7 @@ A clause looks like this::
     worker.enqueue(con, {"id": "a", "qty": 5}, 0, 50000)  # True
     ```
 
-Programs before the first clause define helpers for all others. ``contract_program`` says how a program is run.
+Programs before the first clause define helpers for the rest. ``contract_program`` says how a program is run.
 """
 
 import ast
@@ -31,12 +31,15 @@ TOPICS_MARKER = "Also tried by:"
 
 @dataclass(frozen=True)
 class Contract:
+    """A parsed contract."""
+
     helpers: Sequence[ast.stmt]
+    """The statements before the first clause. They are run before each program."""
     compiled_helpers: CodeType
     clauses: Sequence[Clause]
 
     def clauses_on(self, topic: str) -> list[Clause]:
-        """Return the clauses that name a technique or an operation after "Also tried by:"."""
+        """Return the clauses that list this technique or operation after "Also tried by:"."""
         return [clause for clause in self.clauses if f"`{topic}`" in clause.source.partition(TOPICS_MARKER)[2]]
 
 

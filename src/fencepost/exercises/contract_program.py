@@ -1,13 +1,14 @@
-"""Runs a program of a contract statement by statement, and compares each with what the contract expects.
+"""Runs a program of a contract statement by statement, and compares each result with what the contract expects.
 
-The comment after a statement is the value that it must return, or ``raises NAME``. A statement without one must not
-raise. A loop that contains such comments or assertions is unrolled, so that a failure shows only the turn that failed.
+The comment after a statement is its *expectation*: the value that it must return, or ``raises NAME``. A statement
+without a comment must not raise. A loop that contains expectations or assertions is unrolled, so that the reproducer
+shows only the iteration that failed.
 """
 
 import ast
 import copy
 import tokenize
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from io import StringIO
 from typing import Any
 
@@ -20,13 +21,13 @@ from fencepost.violations import Listing, Violation
 
 RAISES = "raises "
 LAST_VALUE = "_"
-"""The variable that holds a value that has been computed already, so that no expression is evaluated twice."""
+"""The variable of the program in which a computed value is kept, so that its expression is not evaluated twice."""
 
 
 class ContractProgram:
-    """One program. ``modules`` are the modules that it uses without importing them, by name."""
+    """One program of a contract. It can use the ``modules`` by their names without importing them."""
 
-    def __init__(self, text: str, contract: Contract, modules: dict[str, Any]) -> None:
+    def __init__(self, text: str, contract: Contract, modules: Mapping[str, object]) -> None:
         self._contract = contract
         self._statements = ast.parse(text).body
         self._expectations = _trailing_comments(text)
@@ -60,7 +61,7 @@ class ContractProgram:
     def _unroll(self, loop: ast.For) -> None:
         executed_before = len(self._executed)
         for item in self._items(loop.iter):
-            del self._executed[executed_before:]  # the previous turn has passed
+            del self._executed[executed_before:]  # the previous iteration passed, so leave it out of the reproducer
             pairs = [(loop.target, item)]
             if isinstance(loop.target, ast.Tuple) and isinstance(item, ast.Tuple):
                 pairs = list(zip(loop.target.elts, item.elts, strict=True))
@@ -68,13 +69,13 @@ class ContractProgram:
             self._run_statements(map(substitution.visit, copy.deepcopy(loop.body)))
 
     def _items(self, iterable: ast.expr) -> list[ast.expr]:
-        """Return the items of a loop as expressions: as they are written, if the loop lists them."""
+        """Return the items of a loop as expressions. The items of a literal tuple or list keep their source form."""
         if isinstance(iterable, ast.Tuple | ast.List):
             return iterable.elts
         return [ast.parse(repr(value), mode="eval").body for value in self._evaluate(iterable)]
 
     def _execute(self, statement: ast.stmt) -> StatementProblem | None:
-        """Run a statement, and return how it differs from what it must do."""
+        """Run a statement. Return the problem if it does not do what the contract expects."""
         try:
             match statement:
                 case ast.Expr() | ast.Assign():
@@ -86,16 +87,16 @@ class ContractProgram:
                 case _:
                     self._run_node(statement)
                     return None
-        except BaseException as error:  # noqa: BLE001 - even SystemExit is just something that the solution has done
+        except BaseException as error:  # noqa: BLE001 - whatever the solution raises is a result, even SystemExit
             return UnexpectedError(_one_line(statement), type(error).__name__, str(error))
 
     def _execute_with_expectation(self, statement: ast.Expr | ast.Assign) -> StatementProblem | None:
         comment = self._expectations.get(statement.end_lineno or statement.lineno, "")
-        expected_error = comment.removeprefix(RAISES) if comment.startswith(RAISES) else ""
-        expected_value = "" if expected_error else comment
+        expected_error = comment.removeprefix(RAISES) if comment.startswith(RAISES) else None
+        expected_value = comment if comment and not expected_error else None
         try:
             value = self._evaluate(statement.value)
-        except BaseException as error:  # noqa: BLE001 - even SystemExit is just something that the solution has done
+        except BaseException as error:  # noqa: BLE001 - whatever the solution raises is a result, even SystemExit
             if any(cls.__name__ == expected_error for cls in type(error).__mro__):
                 return None
             error_type = type(error).__name__
@@ -113,11 +114,12 @@ class ContractProgram:
         self._namespace[LAST_VALUE] = left
         if self._evaluate(ast.Compare(ast.Name(LAST_VALUE, ast.Load()), comparison.ops, comparison.comparators)):
             return None
-        is_membership = isinstance(comparison.ops[0], ast.In | ast.NotIn)  # then the container is the unknown
+        # In ``item in container``, the container comes from the solution, so show that instead of the left side.
+        is_membership = isinstance(comparison.ops[0], ast.In | ast.NotIn)
         actual = self._evaluate(comparison.comparators[0]) if is_membership else left
         return AssertionFailed(_one_line(statement), repr(actual))
 
-    def _evaluate_text(self, text: str) -> Any:
+    def _evaluate_text(self, text: str) -> object:
         return self._evaluate(ast.parse(text, mode="eval").body)
 
     def _evaluate(self, expression: ast.expr) -> Any:

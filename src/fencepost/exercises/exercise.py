@@ -1,4 +1,4 @@
-"""A solution of one of the two exercises as a target: the adapter in this package calls it."""
+"""Recognizes a solution of one of the two exercises, and makes a ``Target`` of it."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ REQUIRED_FUNCTIONS = {
     "client": {"open_store", "apply_event", "consume_line", "run_client"},
     "worker": {"open_queue", "enqueue", "claim", "finish"},
 }
-"""By the name of each exercise, the functions by which a solution is recognized."""
+"""For each exercise, the functions that a file must define to be recognized as a solution."""
 
 EXERCISE_TRAITS = Traits(
     has_plain_calls=True,
@@ -31,15 +31,19 @@ EXERCISE_TRAITS = Traits(
 
 @dataclass(eq=False, kw_only=True)
 class Exercise(Target):
-    """``module`` is the adapter. Its global of the name ``name`` is the solution, once that has been imported."""
+    """A solution of an exercise, as a target.
+
+    ``name`` is "worker" or "client", and ``module`` is the adapter of that name in this package. The adapter calls the
+    solution through a global variable, also of that name, which ``import_code`` sets.
+    """
 
     solution: Path
     table_state: TableState
     contract: Contract | None
-    """None for a solution that keeps its state on a server: the contract speaks of a file."""
+    """None if the solution keeps its state on a server, because the contract assumes an SQLite file."""
 
     def import_code(self) -> None:
-        """Import the solution. That happens in each check, so that one runner can check many solutions."""
+        """Import the solution. Each check does this itself, so that one runner can check many solutions."""
         if getattr(self.module, self.name) is None:
             setattr(self.module, self.name, module_at(self.solution, self.name))
 
@@ -62,7 +66,8 @@ def exercise_solved_by(source: Source) -> str:
 
 def load_exercise(name: str, solution: Path, environment: Environment) -> Exercise:
     """Return the target for a solution, without importing it."""
-    adapter = module_at(HERE / f"{name}.py", f"{name} as a system")  # a private copy, since it will hold the solution
+    # The adapter will hold the solution in a global variable, so import a private copy of it.
+    adapter = module_at(HERE / f"{name}.py", f"{name} as a system")
     storage = environment.storage
     storage.keep_imported(environment.import_directory)
     table_state = TableState(adapter.TABLES, storage)

@@ -1,4 +1,4 @@
-"""Reads and writes the rows of an exercise's tables in PostgreSQL, behind the back of the solution."""
+"""Reads and writes the rows of an exercise's tables in PostgreSQL, without calling the solution."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -6,23 +6,23 @@ from typing import Any
 
 import psycopg
 
-from fencepost.exercises.rows import Row, RowsUnavailable
+from fencepost.exercises.rows import Row, Rows, RowsUnavailable
 from fencepost.storage.postgres import Postgres
 from fencepost.storage.postgres.server import AdminConnection
 
 # ruff: noqa: S608 - the names of tables and columns come from the exercise
 
 
-class PostgresRows:
-    """Implements ``Rows``, with one round trip for each state.
+class PostgresRows(Rows):
+    """Reads or replaces the rows of all tables in a single round trip to the server.
 
-    ``columns`` has the names of the columns of each table. The first is a serial primary key.
+    ``columns`` maps each table to the names of its columns. The first column must be a serial primary key.
     """
 
     def __init__(self, storage: Postgres, url: str, columns: Mapping[str, Sequence[str]]) -> None:
         self._storage = storage
         self._columns = columns
-        # Only with parameters that are bound by the client can one message hold several statements.
+        # A query with server-side parameters cannot hold several statements, so let psycopg bind them.
         self._connection = AdminConnection.connect(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
         self._select_all = "SELECT " + ", ".join(_rows_as_json(table, names) for table, names in columns.items())
 
@@ -35,7 +35,7 @@ class PostgresRows:
         return [[tuple(row) for row in rows] for rows in tables]
 
     def write(self, tables: Sequence[Sequence[Row]]) -> None:
-        """Replace the rows of each table, and let its sequence continue after the last of them."""
+        """Replace the rows of each table, and make its sequence continue after the highest key."""
         self._storage.databases.require_ours(self._connection, self._connection.info.dbname)
         statements = ["BEGIN"]
         parameters = []
@@ -60,7 +60,7 @@ def _rows_as_json(table: str, names: Sequence[str]) -> str:
 
 
 def _replace_rows(table: str, names: Sequence[str]) -> list[str]:
-    """Return the statements that replace the rows of a table with those in one parameter, a JSON array of objects."""
+    """Return statements that replace the rows of a table. Their one parameter is the new rows, as a JSON array."""
     columns = ", ".join(names)
     key = names[0]
     last_key = f"(SELECT coalesce(max({key}), 0) FROM {table})"

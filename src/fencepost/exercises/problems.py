@@ -1,11 +1,11 @@
-"""The problems that only the checks of an exercise find, with their wording. Each is a ``CustomProblem``."""
+"""The problems that are specific to the exercises. Each is a ``CustomProblem``, so it writes its own headline."""
 
 from dataclasses import dataclass
 
 from fencepost.problems import WrongState
 from fencepost.report.headlines import Describe, state_clause
 
-# Programs of the contract. An expectation is an exception's name or the source of a value, and empty if there is none.
+# Found by ``clauses``. ``expected_error`` is the name of an exception, and ``expected_value`` is source code.
 
 
 @dataclass(frozen=True)
@@ -13,8 +13,8 @@ class UnexpectedError:
     statement: str
     error_type: str
     message: str
-    expected_error: str = ""
-    expected_value: str = ""
+    expected_error: str | None = None
+    expected_value: str | None = None
 
     def headline(self, _describe: Describe, /) -> str:
         expectation = _expectation(self.expected_error, self.expected_value)
@@ -25,8 +25,8 @@ class UnexpectedError:
 class UnexpectedValue:
     statement: str
     value: str
-    expected_error: str
-    expected_value: str
+    expected_error: str | None
+    expected_value: str | None
 
     def headline(self, _describe: Describe, /) -> str:
         return f"{self.statement} returns {self.value}, {_expectation(self.expected_error, self.expected_value)}"
@@ -35,7 +35,7 @@ class UnexpectedValue:
 @dataclass(frozen=True)
 class AssertionFailed:
     statement: str
-    actual: str = ""
+    actual: str | None = None
 
     def headline(self, _describe: Describe, /) -> str:
         detail = f": it is {self.actual}" if self.actual else ""
@@ -45,13 +45,13 @@ class AssertionFailed:
 StatementProblem = UnexpectedError | UnexpectedValue | AssertionFailed
 
 
-def _expectation(error: str, value: str) -> str:
+def _expectation(error: str | None, value: str | None) -> str:
     if error:
         return f"must raise {error}"
     return f"must return {value}" if value else "must not"
 
 
-# Replay
+# Found by ``table_replay``.
 
 
 @dataclass(frozen=True)
@@ -87,13 +87,13 @@ class PartialCommit:
         return f"it commits a part of its change by itself: {state_clause(self.difference)}"
 
 
-# Tidy
+# Found by ``tidy``.
 
 
 @dataclass(frozen=True)
 class SideEffect:
     code: str
-    """The line that has had the effect."""
+    """The line that caused the effect."""
     effect: str
 
     def headline(self, _describe: Describe, /) -> str:

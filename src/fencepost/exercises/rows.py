@@ -1,4 +1,4 @@
-"""The interface for reading and writing the tables of an exercise, behind the back of the solution."""
+"""The interface for reading and writing the tables of an exercise without calling the solution."""
 
 from collections.abc import Sequence
 from typing import Protocol
@@ -11,12 +11,12 @@ class RowsUnavailable(Exception):
 
 
 class Rows(Protocol):
-    """A connection that stays open, to read and write many states quickly. Both raise ``RowsUnavailable``."""
+    """A connection that stays open for many states. ``read`` and ``write`` may raise ``RowsUnavailable``."""
 
     def read(self) -> Sequence[Sequence[Row]]:
-        """Return the rows of each table, ordered by the primary key. If unchanged, it may be the same object."""
+        """Return the rows of each table, ordered by the primary key. Unchanged rows may be the same object."""
 
     def write(self, tables: Sequence[Sequence[Row]]) -> None:
-        """Replace the rows of each table, and let new keys continue after the last of them."""
+        """Replace the rows of each table, and make generated keys continue after the highest key in them."""
 
     def close(self) -> None: ...

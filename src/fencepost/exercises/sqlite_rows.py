@@ -1,11 +1,11 @@
-"""Reads and writes the rows of an exercise's tables in SQLite. A replay does each a hundred thousand times."""
+"""Reads and writes the rows of an exercise's tables in SQLite, without calling the solution."""
 
 import os
 import sqlite3
 from collections.abc import Mapping, Sequence
 
 from fencepost.drivers.sqlite import connect_unwatched
-from fencepost.exercises.rows import Row, RowsUnavailable
+from fencepost.exercises.rows import Row, Rows, RowsUnavailable
 from fencepost.storage.sqlite_files import (
     CHANGE_COUNTER,
     FORMAT_VERSIONS,
@@ -17,14 +17,18 @@ from fencepost.storage.sqlite_files import (
 # ruff: noqa: S608 - the names of tables and columns come from the exercise
 
 
-class SqliteRows:
-    """Implements ``Rows``. ``columns`` has the names of the columns of each table."""
+class SqliteRows(Rows):
+    """Reads or replaces the rows of all tables. ``columns`` maps each table to the names of its columns.
+
+    A replay does this about a hundred thousand times, so there are two shortcuts. ``read`` selects the rows only if the
+    database changed. ``write`` restores a copy of the file if it gets the same rows as last time.
+    """
 
     def __init__(self, path: str, columns: Mapping[str, Sequence[str]]) -> None:
         self._path = path
         self._columns = columns
         self._connection = connect_unwatched(path, isolation_level=None, timeout=0)
-        # Opened by the first write, and kept open: closing any descriptor releases all our locks on the file.
+        # The first write opens it. Closing any descriptor releases all our locks on the file, so it stays open.
         self._descriptor: int | None = None
         self._version: object = None
         self._tables: Sequence[Sequence[Row]] = ()  # as of that version
@@ -49,7 +53,7 @@ class SqliteRows:
     def write(self, tables: Sequence[Sequence[Row]]) -> None:
         try:
             if self._descriptor is None:
-                # A path in bytes is not noticed by the interceptors, which would take this for a write of the target.
+                # The interceptors would take this for a write by the target. They ignore paths in bytes, so use one.
                 self._descriptor = os.open(os.fsencode(self._path), os.O_RDWR)
                 disable_durability(self._connection)
             if tables is self._last_written and _has_rollback_journal(self._last_written_file):
@@ -67,7 +71,7 @@ class SqliteRows:
         """Return a value that changes when another connection commits."""
         if self._descriptor is not None:
             header = os.pread(self._descriptor, CHANGE_COUNTER.stop, 0)
-            if _has_rollback_journal(header):  # then the header tells, which is faster than a statement
+            if _has_rollback_journal(header):  # a commit changes the header, and reading it is faster than a query
                 return header
         return self._connection.execute("PRAGMA data_version").fetchone()
 
@@ -87,5 +91,5 @@ class SqliteRows:
 
 
 def _has_rollback_journal(header: bytes) -> bool:
-    """Return whether the file holds the whole database, which is not so with a write-ahead log."""
+    """Return whether the database uses a rollback journal, so that all committed data is in the main file."""
     return header[FORMAT_VERSIONS] == ROLLBACK_JOURNAL_VERSIONS

@@ -1,4 +1,4 @@
-"""Notices what code has changed in its process, or left behind in it."""
+"""Detects side effects on the process: changed settings, replaced functions, output, and leaked resources."""
 
 import contextlib
 import decimal
@@ -23,7 +23,7 @@ import psutil
 from fencepost.engine.fork import STDERR, STDOUT
 from fencepost.target.environment import STORAGE_DIRECTORY
 
-SETTLE_S = 1.0  # a thread or a process that has been told to end may take this long
+SETTLE_S = 1.0  # how long to wait for a thread or a process that is about to end
 SETTLE_POLL_S = 0.01
 OUTPUT_BYTES = 100  # how much of any output the headline shows
 
@@ -57,7 +57,7 @@ class Change:
 
     description: str
     may_settle: bool = False
-    """Whether it may go away by itself, as a thread does that is about to end."""
+    """Whether the change may go away by itself, like a thread that is about to end."""
     can_deceive_checks: bool = False
     """Whether other checks rely on what was changed. Such a change is more than a warning."""
 
@@ -65,7 +65,8 @@ class Change:
 class Surroundings:
     """Records the state of this process and of its scratch directory, to compare with later.
 
-    It also prepares the process so that changes show, and does not undo that: the process must be that of one check.
+    To make changes visible, it also redirects output, sets ``HOME`` and disables the garbage collector. None of that is
+    undone, so use it only in the fork of a single check.
     """
 
     def __init__(self, scratch: Path) -> None:
@@ -82,7 +83,7 @@ class Surroundings:
         self._measurements = self._measure()
 
     def find_change(self) -> Change | None:
-        """Return the first difference to the recorded state."""
+        """Return the first difference from the recorded state."""
         if replaced := self._find_replaced():
             return Change(f"replaces {replaced}", can_deceive_checks=True)
         deadline = time.monotonic() + SETTLE_S
@@ -113,7 +114,7 @@ class Surroundings:
         return None
 
     def _measure(self) -> dict[Change, object]:
-        """Return, for each possible change, a value that differs once it has happened."""
+        """Map each possible change to a measurement that differs once the change has happened."""
         sys.stdout.flush()
         sys.stderr.flush()
         values: dict[Change, object] = {}
@@ -157,7 +158,7 @@ def _public_callables(module_name: str) -> dict[str, object]:
 
 
 def _interpreter_hooks() -> dict[str, object]:
-    """Return what the interpreter calls or uses on behalf of all code, by a name for the report."""
+    """Return the signal handlers, tracers, streams and modules that all code shares, by their names in the report."""
     hooks: dict[str, object] = {f"the handler of {number.name}": signal.getsignal(number) for number in signal.Signals}
     hooks["the function that traces"] = sys.gettrace()
     hooks["the function that profiles"] = sys.getprofile()

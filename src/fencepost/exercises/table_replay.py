@@ -1,7 +1,8 @@
-"""The ``replay`` of an exercise, which has a hundred thousand transitions.
+"""A faster ``replay`` for the exercises, whose models have up to a hundred thousand transitions.
 
-Another connection writes each state into the tables, so no handle is opened or closed. One transition of each kind is
-also made with an exception in each of its fault hooks.
+Instead of making the calls that lead to a state, it writes the state into the tables through a second connection, so
+one handle serves all transitions. One transition of each kind (``Scenario.kind``) is also repeated with an exception
+raised in each of its fault hooks (``Model.hooks``).
 """
 
 import contextlib
@@ -31,17 +32,18 @@ HOOK_ERRORS = Stat("errors in hooks")
 
 
 class Planted(Exception):
-    """Raised in a fault hook. It must reach the caller."""
+    """The exception that is raised in a fault hook. The solution must let it propagate."""
 
 
 @dataclass(frozen=True)
 class _Step:
-    """A transition to make."""
+    """A transition to make, and what the model expects of it."""
 
     scenario: Scenario
     hooks: Mapping[str, bool]
-    """The hooks that it must call, in order, and whether the change is committed at each."""
+    """The hooks that the call must reach, in order, and whether its change is committed at each."""
     failing_hook: str | None = None
+    """The hook that raises ``Planted``, if any."""
 
     @property
     def expected_result(self) -> object:
@@ -61,11 +63,13 @@ class _Step:
 
 
 class TableReplay(Replay):
+    """Makes every transition of the model from a state that was written directly into the tables."""
+
     def __init__(self, table_state: TableState) -> None:
         self._table_state = table_state
 
     def replay_states(self, context: CheckContext, space: StateSpace, indices: Sequence[int]) -> None:
-        # Computing all steps in one go is faster than computing each between the system calls of the others.
+        # Compute all steps first: that is faster than alternating between the model and system calls.
         steps = _steps_from(context, space, indices)
         session = context.session
         lock_in_memory()
@@ -121,7 +125,7 @@ class _Stepper:
             self._state = str(error)  # the report shows it in place of the state
         if problem := self._find_problem(step, operation):
             raise self._violation(step, problem, operation)
-        self._state = step.expected_state  # equal, but ``_prepare`` compares by identity
+        self._state = step.expected_state  # the two are equal, but ``_prepare`` compares by identity
 
     def _prepare(self, step: _Step) -> None:
         scenario = step.scenario
@@ -136,7 +140,7 @@ class _Stepper:
         self._visible_states = []
         self._changes_before = self._total_changes()
         if isinstance(self._handle, sqlite3.Connection):
-            # This replaces the interceptor's callback, which is slower. A call that changes nothing needs none.
+            # Replace the interceptor's trace callback, which is slower. A call that must change nothing needs none.
             self._handle.set_trace_callback(None if scenario.after is scenario.before else self._note_visible_state)
 
     def at_failpoint(self, failpoint: Failpoint) -> None:
@@ -147,7 +151,7 @@ class _Stepper:
                 raise Planted
 
     def _note_visible_state(self, _statement: str = "") -> None:
-        """Record the state if the call has committed something: a crash at this point would leave it."""
+        """If the call has committed something, record the state that a crash at this point would leave behind."""
         if not self._is_in_transaction() and self._total_changes() != self._changes_before:
             self._visible_states.append(self._tables.read())
 
@@ -174,9 +178,10 @@ class _Stepper:
         return None
 
     def _violation(self, step: _Step, problem: Problem, operation: Operation | None) -> Violation:
-        """Return a violation with real calls that lead to the state, shrunk if the problem shows that way too.
+        """Return the violation for a failed step, with a reproducer that reaches the state through real calls.
 
-        ``operation`` is None if the step has failed before its call. The reproducer then only opens a handle.
+        The calls are shrunk if they also reproduce the problem. ``operation`` is None if the step failed before its
+        call, in which case the reproducer only opens a handle.
         """
         session = self._context.session
         deadline = self._context.deadline

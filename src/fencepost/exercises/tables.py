@@ -1,4 +1,4 @@
-"""Reads and writes the state of an exercise directly, since its model describes the rows of the solution's tables."""
+"""The direct state of an exercise. A state of its model consists of rows, so it maps straight to the tables."""
 
 import contextlib
 import os
@@ -10,6 +10,7 @@ from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.exercises.rows import Row, Rows, RowsUnavailable
 from fencepost.exercises.sqlite_rows import SqliteRows
 from fencepost.storage.base import Storage
+from fencepost.target.direct_state import DirectState, StateReader
 
 if TYPE_CHECKING:
     from fencepost.storage.postgres import Postgres
@@ -41,8 +42,8 @@ class Tables:
         return tuple(map(row_type._make, rows))
 
 
-class StateConnection:
-    """An open connection that reads and writes whole states. Both raise ``RowsUnavailable``."""
+class StateConnection(StateReader):
+    """An open connection that reads and writes whole states. Its methods may raise ``RowsUnavailable``."""
 
     def __init__(self, tables: Tables, rows: Rows) -> None:
         self._tables = tables
@@ -52,7 +53,7 @@ class StateConnection:
 
     def read(self) -> object:
         rows = self._rows.read()
-        if rows is not self._last_rows:  # most transitions of a replay change nothing
+        if rows is not self._last_rows:  # most transitions change nothing, so reuse the last state
             self._last_rows = rows
             self._last_state = self._tables.state_of(rows)
         return self._last_state
@@ -66,15 +67,15 @@ class StateConnection:
         self._rows.close()
 
 
-class TableState:
-    """Implements ``target.direct_state.DirectState`` for SQLite and PostgreSQL."""
+class TableState(DirectState):
+    """Reads and writes the states of a model in the tables of an SQLite or PostgreSQL database."""
 
     def __init__(self, tables: Tables, storage: Storage[Any]) -> None:
         self._tables = tables
         self._storage = storage
 
     def open_reader(self, address: str) -> StateConnection:
-        if self._storage.kind is None:
+        if self._storage.kind is None:  # no server, so the address is the path of an SQLite file
             return StateConnection(self._tables, SqliteRows(address, self._tables.columns))
         from fencepost.exercises.postgres_rows import PostgresRows  # noqa: PLC0415 - psycopg is optional
 

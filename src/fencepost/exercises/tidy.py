@@ -18,13 +18,15 @@ from fencepost.techniques.base import Profile, Technique
 from fencepost.violations import Listing, Violation
 
 IMPORT = "import"
-"""The part for the import and the first ``open``."""
-CALLS_PER_OUTCOME = 12  # a side effect rarely depends on the state, and looking for one is slow
+"""The part that checks the import and the first ``open``. Every other part checks calls."""
+CALLS_PER_OUTCOME = 12  # a side effect rarely depends on the state, and looking is slow, so try few calls
 
 CALLS = Stat("calls")
 
 
 class Tidy(Technique):
+    """Makes calls without faults, and looks for a change in the surroundings after each."""
+
     name = "tidy"
     summary = "A call changes its handle and its storage."
     profile = Profile(injects_faults=False)
@@ -38,7 +40,7 @@ class Tidy(Technique):
             context.import_code()
             _check_import(context, surroundings)
         else:
-            context.import_code()  # first, so that its side effects are not reported for each operation again
+            context.import_code()  # import first, so that only the IMPORT part reports the import's side effects
             surroundings = Surroundings(context.scratch)
 
         with context.session as session:

@@ -1,4 +1,7 @@
-"""The adapter for a ``worker.py``: a function for each operation of the model. Reproducers show their bodies."""
+"""The adapter for the lease queue exercise: the check file for any solution that is written like ``worker.py``.
+
+It has a function for each operation of the model in ``worker_model``. Reproducers show the source of these functions.
+"""
 
 import sqlite3
 from collections.abc import Callable
@@ -16,7 +19,7 @@ MODEL_ON_A_SERVER = replace(QUEUE, skips=True)  # there, a claim may skip rows t
 TABLES = Tables(State, {"jobs": Job, "redrives": Audit}, renumbered=("jobs", "redrives"))
 
 worker: Any = None
-"""The solution, once ``Exercise.import_code`` has imported it."""
+"""The module of the solution. It is None until ``Exercise.import_code`` sets it."""
 
 
 def open(path: str) -> sqlite3.Connection:

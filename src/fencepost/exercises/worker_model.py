@@ -1,7 +1,12 @@
-"""The reference model of ``worker.py`` as a ``Model`` that the engine can explore.
+"""The model of the lease queue, the exercise whose solution is called ``worker.py``.
 
-``model/worker.py`` defines what each operation does. This module adds what to call in each state, which states are
-equivalent, and what else is correct under concurrency.
+An *owner* claims a job and gets a lease on it: a ticket with which it can finish the job until the lease expires. A job
+that runs out of attempts or passes its deadline is *dead*, until a *redrive* makes it pending again. ``run_once``
+claims a job, passes it to a ``send`` callback, and finishes it. The caller passes the time to every operation.
+
+The reference model, ``fencepost.exercises.model.worker``, defines what each operation does. This module wraps it in a
+``Model``, and adds which calls to try in each state, which states are equivalent, and which further outcomes are
+correct under concurrency.
 """
 
 from collections.abc import Iterator, Sequence
@@ -10,13 +15,24 @@ from functools import cached_property, lru_cache
 from itertools import combinations, product
 
 from fencepost.exercises.model import worker as reference
-from fencepost.exercises.model.worker import Error, Job, Lease, State
-from fencepost.model.base import Call, Invariant, Model, Raised, Step
+from fencepost.exercises.model.worker import Job, Lease, State
+from fencepost.exercises.reference_errors import as_step
+from fencepost.model.base import Call, Invariant, Model, Step
 
 JOB_IDS = "abcdefgh"
+
 QTY = 5
+"""The payload of a job: an arbitrary quantity."""
+
 NOTE = "why"
+"""The note that a redrive writes into its audit row."""
+
 OUTCOMES = ("ok", "retry", "permanent")
+NO_DELAY_MS = 0
+
+UNUSUAL_TTL_MS = 9
+UNUSUAL_MAX_ATTEMPTS = 16
+"""The arguments with which a known job is enqueued again. They reveal a solution that overwrites the job's row."""
 
 START_MS = 1000
 """The time of the first call. It is above zero so that earlier times are valid, too."""
@@ -35,11 +51,9 @@ RESPONSES_AND_JITTERS = (
 )
 """What ``send`` returns or raises in ``run_once``. The jitter matters only for a retry."""
 
-# Exploration meets the same few rows and calls in thousands of states.
+# Exploration meets the same few rows and calls in thousands of states, so they are built once and shared.
 _memoize = lru_cache(maxsize=1 << 16)
 _shared_call = _memoize(Call)
-
-_RAISED = {error: Raised(error.value) for error in Error}
 
 
 @dataclass(frozen=True)
@@ -47,7 +61,7 @@ class Queue(Model):
     """A finite part of the lease queue's state space. The fields bound the calls that are made."""
 
     jobs: int = 1
-    """The number of jobs that are enqueued."""
+    """The maximum number of jobs in the queue."""
     budgets: tuple[int, ...] = (1, 2)
     """The values of ``max_attempts``."""
     ttls: tuple[int, ...] = (3,)
@@ -55,10 +69,10 @@ class Queue(Model):
     leases: tuple[int, ...] = (2,)
     """The values of ``lease_ms``."""
     redrives: int = 2
-    """The number of redrives that succeed."""
+    """The maximum number of successful redrives."""
     owners: tuple[str, ...] = ("v", "w")
     runs: bool = False
-    """Whether ``run_once`` is called."""
+    """Whether to call ``run_once``."""
     skips: bool = False
     """Whether a claim may skip jobs that another client is changing, as with ``SKIP LOCKED``."""
     smaller: Sequence[Model] = field(default=(), repr=False)
@@ -67,7 +81,7 @@ class Queue(Model):
 
     @cached_property
     def large(self) -> Model:
-        """The bounds for random call sequences."""
+        """The same model with wider bounds, for random call sequences."""
         return Queue(
             jobs=3, budgets=(1, 3, 16), ttls=(9, 60_000), leases=(5, 1000), redrives=9, runs=True, skips=self.skips
         )
@@ -88,7 +102,7 @@ class Queue(Model):
     # --- Operations ---------------------------------------------------------------------------------------------------
 
     def enqueue(self, state: State, job_id: str, qty: int, now_ms: int, ttl_ms: int, max_attempts: int) -> Step:
-        return _as_step(*reference.enqueue(state, job_id, qty, now_ms, ttl_ms, max_attempts))
+        return as_step(*reference.enqueue(state, job_id, qty, now_ms, ttl_ms, max_attempts))
 
     def claim(self, state: State, owner: str, now_ms: int, lease_ms: int) -> Step:
         return reference.claim(state, owner, now_ms, lease_ms)
@@ -97,14 +111,14 @@ class Queue(Model):
         return reference.finish(state, ticket, outcome, now_ms, delay_ms)
 
     def redrive(self, state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> Step:
-        return _as_step(*reference.redrive(state, job_id, now_ms, ttl_ms, note))
+        return as_step(*reference.redrive(state, job_id, now_ms, ttl_ms, note))
 
     def run_once(
         self, state: State, owner: str, claim_ms: int, response: object, finish_ms: int, jitter: float, lease_ms: int
     ) -> Step:
-        return _as_step(*reference.run_once(state, owner, claim_ms, response, finish_ms, jitter, lease_ms))
+        return as_step(*reference.run_once(state, owner, claim_ms, response, finish_ms, jitter, lease_ms))
 
-    # --- Concurrency --------------------------------------------------------------------------------------------------
+    # --- Concurrency: see ``Model.between`` and ``Model.beside`` ------------------------------------------------------
 
     def between(self, state: State, call: Call) -> Sequence[State]:
         """Return the state after the claim of ``run_once``, which is committed before the finish."""
@@ -115,7 +129,7 @@ class Queue(Model):
         return (claimed,)
 
     def beside(self, state: State, call: Call) -> Iterator[Step]:
-        """Yield the steps of a claim that sees only some of the jobs."""
+        """Yield the outcomes of a claim that sees only some of the jobs, because other clients locked the rest."""
         if not self.skips or call.function not in ("claim", "run_once"):
             return
         operation = getattr(self, call.function)
@@ -167,21 +181,14 @@ class Queue(Model):
         if len(known_ids) < self.jobs:
             new_id = next(job_id for job_id in JOB_IDS if job_id not in known_ids)
             yield from _calls("enqueue", (new_id,), (QTY,), times, self.ttls, self.budgets)
-        # A duplicate and a conflict. Their ttl_ms and max_attempts are unusual, so that an overwritten row shows.
-        yield from _calls("enqueue", known_ids, (QTY, QTY + 1), times[-1:], (9,), (16,))
+        quantities = (QTY, QTY + 1)  # a duplicate and a conflict
+        yield from _calls("enqueue", known_ids, quantities, times[-1:], (UNUSUAL_TTL_MS,), (UNUSUAL_MAX_ATTEMPTS,))
 
     def _distinct_owners(self, state: State) -> tuple[str, ...]:
-        """Return the owners that hold a job, and the first that does not: the rest would behave like that one."""
+        """Return the owners that hold a job, and one idle owner, since all idle owners are interchangeable."""
         holders = {job.owner for job in state.jobs}
         idle = [owner for owner in self.owners if owner not in holders]
         return tuple([owner for owner in self.owners if owner not in idle[1:]])
-
-
-def _as_step(state: State, result: object) -> Step:
-    """Translate an error of the reference model into the engine's ``Raised``."""
-    if isinstance(result, Error):
-        return state, _RAISED[result]
-    return state, result
 
 
 @_memoize
@@ -198,7 +205,7 @@ def _shifted(job: Job, shift_ms: int, owner: str | None) -> Job:
 
 
 def _boundary_times(state: State) -> tuple[int, ...]:
-    """Return the times around each moment at which an open job becomes due or runs out of time."""
+    """Return the times around each point at which an unfinished job becomes due or runs out of time."""
     boundaries = set()
     for job in state.jobs:
         if job.status in ("pending", "leased"):
@@ -230,17 +237,17 @@ def _runs(claim_ms: int, leases: tuple[int, ...]) -> tuple[Call, ...]:
 @_memoize
 def _finishes(job: Job, times: tuple[int, ...], owners: tuple[str, ...]) -> tuple[Call, ...]:
     """Return the calls of ``finish`` for one job, with valid, stale and forged tickets."""
-    if job.lease_until is None or job.owner is None:
+    if job.lease_until is None or job.owner is None:  # the job is not leased, so every ticket is stale
         stale = Lease(job.id, job.qty, owners[0], max(job.token, 1), max(job.attempts, 1), job.deadline)
-        return (Call("finish", (stale, "ok", job.deadline - 1, 0)),)
+        return (Call("finish", (stale, "ok", job.deadline - 1, NO_DELAY_MS)),)
 
     ticket = Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
     last_valid_ms = job.lease_until - 1
     delays_around_deadline = [job.deadline - last_valid_ms + offset for offset in AROUND]
     return (
-        *_calls("finish", (ticket,), OUTCOMES, times, (0,)),
+        *_calls("finish", (ticket,), OUTCOMES, times, (NO_DELAY_MS,)),
         *(Call("finish", (ticket, "retry", last_valid_ms, delay_ms)) for delay_ms in delays_around_deadline),
-        *(Call("finish", (forged, "ok", last_valid_ms, 0)) for forged in _forgeries(ticket, owners)),
+        *(Call("finish", (forged, "ok", last_valid_ms, NO_DELAY_MS)) for forged in _forgeries(ticket, owners)),
     )
 
 
@@ -256,7 +263,7 @@ def _forgeries(ticket: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:
 
 
 # --- The reference model's invariants, in the form that the engine calls ----------------------------------------------
-# Most transitions change nothing, and ``after is before`` skips those cheaply.
+# Most transitions return the same state object, so ``after is before`` is a shortcut that saves comparing the rows.
 
 
 def _token_is_issued_once(before: State, _call: Call, after: State, result: object) -> bool:
@@ -290,4 +297,4 @@ QUEUE = Queue(
         Queue(jobs=2, budgets=(2,), ttls=(2,), leases=(1,), redrives=0),
     ),
 )
-"""One job that is redriven twice. The smaller state spaces add ``run_once``, and two jobs with one or two attempts."""
+"""One job with up to two redrives. The smaller state spaces add ``run_once``, and a second job."""

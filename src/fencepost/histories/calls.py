@@ -31,7 +31,7 @@ def calls_by_part(model: Model, events: Sequence[Event]) -> dict[Hashable, list[
     parts: dict[Hashable, list[Operation]] = {}
     for invocation, completion in _pairs(_with_times(events)):
         if completion and completion.type is EventType.FAIL and completion.has_error and _is_built_in(model):
-            continue  # it had no effect, and unlike a plain failure of cas, it says nothing about the value
+            continue  # the call had no effect and, unlike a cas that fails without an error, reveals nothing
         operation = _operation(model, invocation, completion)
         part = invocation.key if isinstance(model, Register) else model.part(operation.call)
         parts.setdefault(part, []).append(operation)
@@ -122,7 +122,7 @@ def _operation(model: Model, invocation: Event, completion: Event | None) -> Ope
 
 
 def _built_in_call(model: Model, invocation: Event) -> Call:
-    """Return the call for a built-in model. A value is one argument even if it is a list, except that of ``cas``."""
+    """Return the call for a built-in model. A list is a single argument, except for the pair of ``cas``."""
     arguments: list[Hashable] = []
     if isinstance(model, Store):
         if invocation.key is None:
@@ -142,7 +142,7 @@ def _built_in_result(invocation: Event, completion: Event) -> Hashable:
         return frozen(completion.value)
     if invocation.function == "cas" and completion.value is False:
         raise ValueError(f"line {completion.line}: a cas that did not swap must have the type fail, not ok")
-    return frozen(invocation.value)  # the model echoes what was written, but a client need not
+    return frozen(invocation.value)  # the model echoes its arguments, so ignore what the client recorded
 
 
 def _custom_call(invocation: Event) -> Call:
@@ -156,5 +156,5 @@ def _custom_call(invocation: Event) -> Call:
 
 
 def _custom_result(completion: Event) -> object:
-    """Return the result for a user's model, which returns several values as a tuple where the history has a list."""
+    """Return the result for a user's model. A list becomes a tuple, which is how a model returns several values."""
     return tuple(completion.value) if isinstance(completion.value, list) else completion.value

@@ -25,7 +25,7 @@ _EDN_MAP = re.compile(r"(?:#[A-Za-z][\w./-]*\s*)?\{")
 _LOG_LINE = re.compile(r"(?:^|\s)(?P<process>:?\w\S*)\s+:(?P<type>(?!nemesis)\w+)\s+:(?P<f>\S+)(?P<rest>.*)")
 """An event in a log, such as ``INFO jepsen.util - 3 :invoke :write 4``. An error may follow the value."""
 _PART_OF_AN_EVENT = re.compile(r"""[{}]\s*$|["':]process\b|(?<!\S):(invoke|ok|fail|info)\b""")
-"""A sign that a line which cannot be read was meant to be an event."""
+"""A sign that an unreadable line was meant to be an event."""
 
 
 class EventType(StrEnum):
@@ -57,7 +57,7 @@ class Events:
 
     of_clients: list[Event] = field(default_factory=list)
     of_nemesis: int = 0
-    """The number of events of Jepsen's fault injector, which makes no calls."""
+    """The number of events of the nemesis, Jepsen's fault injector, which makes no calls."""
     skipped_lines: list[int] = field(default_factory=list)
     """The numbers of the lines that hold no event."""
 
@@ -117,7 +117,7 @@ class _Scanner:
             fields, end = json.JSONDecoder().raw_decode(self.text, self.position)
         except RecursionError:
             raise edn.TooDeep from None
-        edn.frozen(fields)  # applies the limit on nesting
+        edn.frozen(fields)  # called only because it raises TooDeep
         self._add(fields, end)
 
     def _read_line(self) -> None:
@@ -128,7 +128,7 @@ class _Scanner:
         logged = _LOG_LINE.search(line)
         if logged and "{" not in line[: logged.start("type")]:  # after a brace, the keywords belong to a map
             self._add(_logged_fields(logged), end)
-        elif _PART_OF_AN_EVENT.search(line):  # skipping it could change the verdict
+        elif _PART_OF_AN_EVENT.search(line):  # skipping an event could change the verdict, so refuse the file
             raise ValueError(f"cannot read this event: {shorten(line, MAX_QUOTED_WIDTH)}")
         else:
             self.events.skipped_lines.append(self.line)

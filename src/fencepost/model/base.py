@@ -67,12 +67,12 @@ Invariant = Callable[[Any, Call, Any, object], bool]
 
 @dataclass(frozen=True)
 class ExplorationLimits:
-    """Where the exploration of a model stops, if the model is infinite or each of its steps is expensive."""
+    """Limits for exploring a model that is infinite or slow. To *expand* a state is to try every call in it."""
 
     transitions: float = math.inf
     """No further state is expanded once this many transitions are known."""
     depth: float = math.inf
-    """No state is expanded that takes more than this many calls to reach."""
+    """A state is not expanded if it takes more than this many calls to reach."""
 
 
 class Model:
@@ -152,7 +152,7 @@ class Model:
 
     @property
     def variants(self) -> Sequence[Model]:
-        """Slightly different models, such as with one option changed. A failure names those under which it passes."""
+        """Slightly different models, such as with one option changed. A failure names any variant that fits."""
         return ()
 
     # Crashes
@@ -192,7 +192,7 @@ class Model:
     def excused(self, _call: Call, reply: object) -> bool:
         """Return whether this result may mean that the call gave up because another client was active.
 
-        By default, lock errors are excused. Override this if the library has errors for locks of its own. When no
+        By default, lock errors are excused. Override this if the library raises its own errors for locks. When no
         other client is active, nothing is excused.
         """
         if not isinstance(reply, Raised):

@@ -27,7 +27,7 @@ def same_result(actual: Any, expected: Any) -> bool:
 
     A named tuple matches a plain tuple, the order of a dict does not matter, and ``expected`` may contain wildcards.
     """
-    # Even an identical object is compared, because a NaN is not equal to itself.
+    # A NaN is not equal to itself, so even identical objects are compared with ``==``.
     if actual is expected or isinstance(expected, Wildcard):
         return bool(expected == actual)
     if type(actual) is not type(expected) and not (isinstance(actual, tuple) and isinstance(expected, tuple)):

@@ -13,19 +13,19 @@ MAX_STATES = 50_000
 """A model with more states is taken to be infinite."""
 
 MAX_DEPTH = 500
-"""A model with a state that takes more calls to reach is taken to be infinite."""
+"""A model is taken to be infinite if one of its states takes more than this many calls to reach."""
 
 MAX_STATE_WIDTH = 200
 """How many characters of a state an error message shows."""
 
 SHAPE_CACHE_SIZE = 2048
-"""Neighboring states share most of their parts, so a small cache answers most requests for a shape."""
+"""Neighboring states share most of their parts, so a small cache answers most calls of ``_shape``."""
 
 _SYMBOLIC_RESULTS = (str, bool, Raised, type(None))
 """Results of these types usually name a case, such as "stale" or False. Results of other types usually carry data."""
 
 
-# The names of these two exceptions appear in messages to the user.
+# The names of these two exceptions appear in messages to the user, so renaming them changes the output.
 class Broken(Exception):
     """A transition of the model violates one of the model's own invariants."""
 
@@ -61,14 +61,14 @@ class Scenario(NamedTuple):
 
     @property
     def outcome(self) -> tuple[str, object]:
-        """A coarse class of scenarios: the operation, and its result or, if that carries data, the result's type."""
+        """A coarse class of scenarios: the operation and its result. A result that carries data counts by its type."""
         if isinstance(self.result, _SYMBOLIC_RESULTS):
             return self.call.function, self.result
         return self.call.function, type(self.result)
 
     @property
     def kind(self) -> tuple[object, ...]:
-        """A fine class of scenarios: the outcome, and the states before and after with only the signs of integers."""
+        """A fine class of scenarios: the outcome and both states, with each integer in them reduced to its sign."""
         return *self.outcome, _shape(self.before), _shape(self.after)
 
 
@@ -103,14 +103,14 @@ class StateSpace:
         self.states = [ReachedState(model.empty, ())]
         """All states that were found, nearest first. Of states with the same ``Model.key``, only the first is kept."""
         self.expanded = 0
-        """How many of ``states``, from the first on, had their transitions followed."""
+        """The transitions of ``states[:expanded]`` have been followed."""
         self.transitions: Counter[str] = Counter()
         """The number of transitions of each operation."""
         self.kinds: dict[tuple[object, ...], Scenario] = {}
         """The first scenario of each kind. Waiting is left out, since no fault can be injected into it."""
         self._index_by_key = {model.key(model.empty): 0}
         self._last_prefixes: dict[int, tuple[Call, ...]] = {0: ()}
-        """For the index of each state, the last of its shortest prefixes that the search found."""
+        """For each index in ``states``, the last shortest prefix found. ``states`` itself holds the first."""
         self._invariants = model.invariants
         self._search(max_expanded)
 
@@ -120,7 +120,7 @@ class StateSpace:
         return scenarios_from(self.model, state, prefix)
 
     def scenarios_by_detour(self, index: int) -> Iterator[Scenario]:
-        """Yield every scenario that starts in ``states[index]`` with a different prefix, if there is one.
+        """Yield the scenarios of ``states[index]`` again with a different prefix, if one exists.
 
         A target may remember more than its model does. To expose that, the prefix takes another way to the state, and
         then makes every call that should change nothing.
@@ -128,7 +128,7 @@ class StateSpace:
         state, prefix = self.states[index]
         other_prefix = self._last_prefixes[index]
         if history_between(self.model, self.model.empty, other_prefix, state) is None:
-            other_prefix = prefix  # the other one leads to a state that only has the same key
+            other_prefix = prefix  # the other prefix leads to a symmetric state, not to this one
         no_ops = dict.fromkeys(
             scenario.call
             for scenario in self.scenarios(index)
@@ -157,9 +157,9 @@ class StateSpace:
                     if not holds(before, call, after, result):
                         raise Broken(f"{name}: not after {', '.join(map(str, (*prefix, call)))}")
                 self.transitions[call.function] += 1
-                if after is not before:  # a shortcut, since keys can be expensive
+                if after is not before:  # ``Model.key`` can be slow, so skip it if nothing changed
                     self._reach(after, index, call)
-                # Consecutive calls often differ only in arguments that do not matter, and kinds are expensive too.
+                # ``Scenario.kind`` is slow too, so skip a call that has the same effect as the previous one.
                 effect = (call.function, after, result)
                 if call.function != WAIT and effect != previous_effect:
                     previous_effect = effect

@@ -60,8 +60,8 @@ def overlapping(operations: Sequence[Operation], start: float = 0) -> list[Opera
     """Assign logical times from ``start`` on, so that the operations overlap. If there are several, all are contended.
 
     The exception is a run of consecutive operations of one client other than ``SHARED_CLIENT``: each of them precedes
-    the next. Raises ``ValueError`` if there are two such runs, because no intervals can put both in order without also
-    ordering an operation of one run before an operation of the other.
+    the next. Raises ``ValueError`` if there are two such runs. Intervals cannot express that: putting each run in order
+    would also put an operation of one run before an operation of the other.
     """
     if len(operations) <= 1:
         return in_sequence(operations, start)
@@ -95,5 +95,5 @@ def _sequential_run(operations: Sequence[Operation]) -> range:
 
 def next_time(history: Sequence[Operation]) -> float:
     """Return the first logical time after a history that was built with ``in_sequence`` and ``overlapping``."""
-    # Both functions let the last operation end last, so there is no need to look at the others.
+    # With both functions, no operation ends later than the last one, so there is no need to look at the others.
     return history[-1].end + 1 if history else 0

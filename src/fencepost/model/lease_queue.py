@@ -101,9 +101,9 @@ class LeaseQueue(Model):
     acks: bool = True
     """Whether there are ``ack`` and ``nack``. Without them, a job is done as soon as it is claimed."""
     jobs: int = 2
-    """The number of jobs up to which the model is explored."""
+    """The maximum number of jobs that are put during exploration."""
     claims: int = 3
-    """The number of successful claims up to which the model is explored."""
+    """The maximum number of successful claims during exploration."""
 
     empty = Queue()
 
@@ -230,7 +230,7 @@ class LeaseQueue(Model):
 
     @property
     def _full_lease_s(self) -> int:
-        """The seconds left to a new lease. A lease that never expires does not count down."""
+        """The seconds that a new lease has left. It is 0 if leases never expire, so that waiting changes nothing."""
         return self.lease_s or 0
 
     def _has_expired(self, job: Job) -> bool:

@@ -1,4 +1,4 @@
-"""The linearizability checker, by which every technique and ``fencepost judge`` check results against a model.
+"""The linearizability checker. Every technique, and ``fencepost judge``, uses it to check results against a model.
 
 A history is linearizable if its operations can be put in an order in which the model returns the recorded results, and
 in which no operation comes before one that ended before it started. The search is that of Wing and Gong, with the
@@ -23,10 +23,10 @@ ANYTHING: Final = object()
 """Stands for a state that the model cannot determine. No later result or observation can contradict it."""
 
 BUDGET_INTERVAL = 1000
-"""The number of configurations between two calls of the budget, which may be as slow as reading a clock."""
+"""A ``Budget`` may be as slow as reading a clock, so it is called only once per this many configurations."""
 
 Budget = Callable[[int], None]
-"""Receives the number of configurations visited so far, and raises ``Undecided`` to end the search."""
+"""Receives the number of configurations (search nodes) visited so far, and raises ``Undecided`` to end the search."""
 
 
 class Undecided(Exception):
@@ -163,7 +163,7 @@ class _Configuration(NamedTuple):
     open_mask: int = 0
     """The open operations that have taken effect."""
     unfinished: _Unfinished | None = None
-    """An operation that is between two commits. There is at most one: a commit of a second leads to ``ANYTHING``."""
+    """The operation that is between two commits. There is only one: if a second commits, the state is ``ANYTHING``."""
 
 
 class _Search:
@@ -180,7 +180,7 @@ class _Search:
         self._budget = budget
         self._closed: list[Operation] = []
         self._open: list[Operation] = []
-        self._positions: list[int] = []  # of each closed operation in the history
+        self._positions: list[int] = []  # the index in the history of each closed operation
         for position in sorted(range(len(history)), key=lambda position: history[position].start):
             if _is_open(history[position]):
                 self._open.append(history[position])
@@ -219,7 +219,7 @@ class _Search:
                     stack.append(self._after_closed_operation(configuration))
 
     def _visit(self, configuration: _Configuration) -> bool:
-        """Record the configuration, and return whether it can lead anywhere that earlier ones cannot."""
+        """Mark the configuration as visited. Return False if an earlier one makes it redundant."""
         state, first_pending, closed_mask, open_mask, unfinished = configuration
         masks_seen = self._open_masks_seen.setdefault((state, first_pending, closed_mask, unfinished), [])
         for mask in masks_seen:

@@ -34,7 +34,7 @@ class _AllowedCalls:
     """The cache of ``allowed_calls`` for one model."""
 
     model_id: int
-    """Reveals a cache that was copied along with its model: the copy may have been given other options."""
+    """The ``id`` of the model. A copy of the model inherits the cache but may have other options, so it starts anew."""
     by_state: dict[Any, dict[str, list[Call]]] = field(default_factory=dict)
 
 
@@ -68,6 +68,6 @@ def allowed_in_any_order(model: Model, state: Any, sequences: Sequence[Sequence[
 
 def first_by_repr(values: Collection[T]) -> T:
     """Pick one of several states or views, independently of the order in which a set happens to hold them."""
-    if len(values) == 1:  # the usual case, and the repr of a state is expensive
+    if len(values) == 1:  # the repr of a state is expensive, so avoid it in the usual case
         return next(iter(values))
     return min(values, key=repr)

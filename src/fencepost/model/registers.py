@@ -9,7 +9,7 @@ FAILED = Raised("failed")
 
 
 class Register(Model):
-    """A single value. ``read`` returns the value; ``write`` and ``cas`` echo their arguments, as Jepsen records it."""
+    """A single value. ``read`` returns the value; ``write`` and ``cas`` echo their arguments, as in Jepsen's logs."""
 
     empty = None
 

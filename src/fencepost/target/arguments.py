@@ -17,7 +17,7 @@ from fencepost.target.functions import CheckFunction, Example
 from fencepost.target.operations import operation_error, operations
 from fencepost.target.syntax import is_type_checking, module_level, syntax_tree
 
-NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)  # in the future of the frozen clock
+NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)  # later than the time on the frozen clock
 EXAMPLES_BY_TYPE: Mapping[type, Sequence[object]] = {
     str: ("a", "b"),
     int: (1, 2),
@@ -31,13 +31,13 @@ EXAMPLES_BY_TYPE: Mapping[type, Sequence[object]] = {
     Path: (Path("a"), Path("b")),
 }
 """Examples that are easy to read. Hypothesis builds examples of other types out of these."""
-GENERATED_EXAMPLES = 3  # per type: each further one multiplies the number of calls to explore
-MAX_ATTEMPTS = 300  # of Hypothesis, to find one more example
+GENERATED_EXAMPLES = 3  # per type; few, because examples multiply the number of calls to explore
+MAX_ATTEMPTS = 300  # how many values Hypothesis may try to find one more example
 
 
 @dataclass(frozen=True)
 class ResultOf:
-    """A parameter that receives what an earlier call of this operation has returned."""
+    """The domain of a parameter that receives the result of an earlier call of ``operation``."""
 
     operation: str
 
@@ -88,12 +88,12 @@ def _domain(
     else:
         remedies = f"a type ({name}: str), an example ({name}='a'), or the name of the function that returns it"
         raise operation_error(function, f"{name} needs {remedies}", separator=": ")
-    # Calls are keys of dicts.
+    # Calls are used as dict keys, so wrap the values that are not hashable.
     return [value if _is_hashable(value) else Example(repr(value), value) for value in values]
 
 
 def _resolve_annotation(module: ModuleType, annotation: object) -> object:
-    """Return the type that an annotation names. Imports under ``TYPE_CHECKING`` are run only if it needs them."""
+    """Return the type that an annotation names. Imports under ``TYPE_CHECKING`` are run only if needed."""
     holder = SimpleNamespace(__annotations__={"type": annotation})  # get_type_hints needs an annotated object
     namespace = dict(vars(module))
     with contextlib.suppress(NameError):
@@ -111,7 +111,7 @@ def _type_checking_imports(module: ModuleType) -> list[ast.stmt]:
 
 
 def _is_hashable(value: object) -> bool:
-    """Try it: ``isinstance(value, Hashable)`` is also true of a tuple that holds a list."""
+    """Return whether ``hash`` works. ``isinstance(value, Hashable)`` would accept a tuple that holds a list."""
     try:
         hash(value)
     except TypeError:
@@ -120,7 +120,7 @@ def _is_hashable(value: object) -> bool:
 
 
 def examples_of(annotation: typing.Any) -> list[object]:
-    """Return examples of a type, simplest first. The list is empty if Hypothesis does not know the type either."""
+    """Return examples of a type, simplest first. The list is empty if even Hypothesis cannot build one."""
     if _is_hashable(annotation) and annotation in EXAMPLES_BY_TYPE:
         return list(EXAMPLES_BY_TYPE[annotation])
     if annotation in (typing.Any, object):
@@ -132,13 +132,13 @@ def _generate_examples(annotation: typing.Any) -> list[object]:
     from hypothesis import errors, find, settings, strategies  # noqa: PLC0415 - slow to import, and rarely needed
 
     for simple_type, examples in EXAMPLES_BY_TYPE.items():
-        if simple_type not in (dict, list):  # the annotation of a container says what it holds
+        if simple_type not in (dict, list):  # build containers from the types of their items instead
             strategies.register_type_strategy(simple_type, strategies.sampled_from(examples))
     search = settings(database=None, derandomize=True, max_examples=MAX_ATTEMPTS)
     found: list[object] = []
     with contextlib.suppress(errors.HypothesisException, AttributeError, pickle.PicklingError):
         while len(found) < GENERATED_EXAMPLES:
             example = find(strategies.from_type(annotation), lambda value: value not in found, settings=search)
-            pickle.dumps(example)  # it must be able to reach other processes
+            pickle.dumps(example)  # examples are sent to other processes, so stop at one that cannot be pickled
             found.append(example)
     return found

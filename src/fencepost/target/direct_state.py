@@ -4,10 +4,10 @@ from typing import Protocol
 
 
 class StateReader(Protocol):
-    """An open connection that reads the state again and again."""
+    """A connection that stays open to read the state repeatedly."""
 
     def read(self) -> object:
-        """Return the committed state, in the form that the model has."""
+        """Return the committed state, as a state of the model."""
 
     def close(self) -> None: ...
 
@@ -26,4 +26,4 @@ class DirectState(Protocol):
     def open_reader(self, address: str) -> StateReader: ...
 
     def partial_schema(self, address: str) -> tuple[str, ...]:
-        """Return the tables that exist if some do and some do not; otherwise nothing."""
+        """If only some of the tables exist, return their names. If all or none exist, return an empty tuple."""

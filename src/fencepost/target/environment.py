@@ -21,18 +21,18 @@ STORAGE_DIRECTORY = "storage"
 """The name of the directory, within a scratch directory, that belongs to the code under test."""
 
 _permanent_patches: list[contextlib.ExitStack] = []
-"""Never read. Without a reference, the garbage collector would finalize their generators, and so undo them."""
+"""Keeps the patches alive. Otherwise the garbage collector would finalize their context managers and undo them."""
 
 
 @dataclass(frozen=True)
 class Environment:
-    """What surrounds the code under test from its import on."""
+    """The storage and the instruments that are in place before the code under test is imported."""
 
     instruments: Instruments
     resources: Resources
     storage: Storage[Any]
     import_directory: Path
-    """The directory of the storage that the import sees. Each check has one of its own."""
+    """The directory of the storage during the import. Each check later gets its own directory."""
 
     def hide_other_servers(self) -> None:
         """Point ``DATABASE_URL`` and the like at our storage, and away from the user's own servers."""
@@ -47,8 +47,9 @@ def prepared_environment(source: Source, database: str, *, undo_patches: bool = 
 
     ``database`` is the URL given by ``--database``, or empty. The guard must be installed already.
 
-    The interceptors stay until the process exits, unless ``undo_patches`` is set. The threads and ``atexit`` handlers
-    of the code under test outlive the context. They may still import modules, or use a database that was borrowed.
+    The interceptors stay until the process exits, unless ``undo_patches`` is set. That is because the threads and
+    ``atexit`` handlers of the code under test outlive the context, and may still import modules or use a borrowed
+    database.
     """
     patches = contextlib.ExitStack()
     if not undo_patches:
@@ -71,7 +72,7 @@ def prepared_environment(source: Source, database: str, *, undo_patches: bool = 
 
 
 def _create_import_storage(storage: Storage[Any], resources: Resources) -> Path:
-    """Create an empty storage and return its directory. Applications often connect while they are imported."""
+    """Create an empty storage and return its directory. Applications often connect to it at import time."""
     directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
     directory.mkdir()
     if storage.kind:

@@ -15,11 +15,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from fencepost.target.syntax import (
-    Definition,
-    bindings,
-    contains,
-)
+from fencepost.target.syntax import Definition, bindings, contains
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
@@ -73,7 +69,7 @@ class CheckFunction:
 
     @property
     def is_plain(self) -> bool:
-        """Whether the body of the ``def`` shows everything that a call does."""
+        """Whether this is a ``def`` without decorators, ``*args`` or ``**kwargs``, so its body is all that runs."""
         return self.definition is not None and not self.definition.decorator_list and not self.variadic
 
     @property
@@ -85,7 +81,7 @@ class CheckFunction:
 
     @property
     def may_await(self) -> bool:
-        """Whether the body contains an ``await``, or is unknown."""
+        """Whether the body might contain an ``await``: either it does, or its source is unknown."""
         return self.definition is None or contains(self.definition, ast.Await)
 
     def __call__(self, *values: object) -> Any:
@@ -180,5 +176,5 @@ def _define_without_decorators(module: ModuleType, definition: Definition) -> An
     flags = __future__.annotations.compiler_flag
     code = compile(ast.Module([bare], type_ignores=[]), str(module.__file__), "exec", flags)
     namespace = dict(vars(module))
-    exec(code, namespace)  # noqa: S102 - one def from a file that has been imported already
+    exec(code, namespace)  # noqa: S102 - one def from a file that is already imported
     return namespace[definition.name]

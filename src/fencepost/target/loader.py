@@ -40,7 +40,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     If the file has no ``MODEL``, the target has an empty one until ``engine.inferred.with_inferred_model`` replaces it.
     """
     name = source.path.stem
-    # With the suffix, a check file called diskcache.py does not take the place of the package that it imports.
+    # A check file called diskcache.py must not shadow the package that it imports, so add a suffix to its name.
     module = import_check_file(source, f"{name} as a system")
     environment.hide_other_servers()  # again, because the import may have loaded a .env file
     environment.storage.keep_imported(environment.import_directory)

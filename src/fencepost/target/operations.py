@@ -16,9 +16,9 @@ RESERVED_NAMES = {"open", "close", "observe", "wait", "forked"}
 
 
 def operations(module: ModuleType) -> list[CheckFunction]:
-    """Return the public functions of a check file, except for its effects, its tests and its helpers."""
+    """Return the public functions of a check file, except for its ``EFFECTS``, its tests and its helpers."""
     candidates = [function_of(module, name) for name in list(vars(module)) if _is_candidate(module, name)]
-    # What the file calls its handle is the best hint for the doubtful cases.
+    # The file's own functions show what it calls its handle. A doubtful function with such a first parameter counts.
     handle_names = {
         _handle_name(function)
         for function in candidates
@@ -51,6 +51,7 @@ def operation_error(function: CheckFunction, reason: str, *, separator: str = " 
 
 
 def _is_candidate(module: ModuleType, name: str) -> bool:
+    """Return whether the file defines a public function of this name that is not reserved, an effect or a fixture."""
     value = getattr(module, name)
     if name.startswith("_") or name in RESERVED_NAMES or inspect.isclass(value) or not callable(value):
         return False
@@ -73,5 +74,6 @@ def _is_test(function: CheckFunction) -> bool:
     return function.name.startswith("test_")
 
 
-def _handle_name(function: CheckFunction) -> str:
-    return function.parameters[0].name if function.parameters else ""
+def _handle_name(function: CheckFunction) -> str | None:
+    """Return the name of the first parameter, which receives the handle."""
+    return function.parameters[0].name if function.parameters else None

@@ -28,9 +28,9 @@ class PowerCut(StrEnum):
 
     NOTHING = "nothing"
     ATOMIC = "atomic"
-    """Each call has happened completely, or not at all."""
+    """Each call takes effect completely or not at all."""
     DURABLE = "durable"
-    """In addition, each call that had returned has happened."""
+    """In addition, no call that returned before the power loss is lost."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,18 +38,21 @@ class Options:
     """The validated options of a check file whose functions Fencepost calls."""
 
     alone: bool = False
-    """Nothing is guaranteed if more than one client uses the storage at a time."""
+    """``ALONE``: only one program may use the storage at a time.
+
+    All clients then share one handle, and the techniques ``interleave`` and ``crowd`` are skipped.
+    """
     threads: bool = False
-    """Several threads may use one handle."""
+    """``THREADS``: several threads may use one handle."""
     forks: bool = False
-    """A fork may use a handle that its parent has opened."""
+    """``FORKS``: a forked process may use a handle that its parent opened."""
     shared: bool = True
-    """Several tasks may use one handle, if the operations are coroutines."""
+    """``SHARED``: several tasks may use one handle, if the operations are coroutines."""
     power_cut: PowerCut = PowerCut.ATOMIC
     versions: Sequence[str] = ()
-    """Directories with versions of the code under test. An empty name stands for what is installed."""
+    """``VERSIONS``: directories with versions of the code under test. An empty name means the installed version."""
     wait_s: float | None = None
-    """For a file without a model, how much time may pass between two calls."""
+    """``WAIT``: for a file without a model, how much time may pass between two calls."""
 
 
 @dataclass(frozen=True)
@@ -92,7 +95,7 @@ class OptionReader:
     def check_storage(self, source: Source) -> None:
         """Refuse a ``STORAGE`` that differs from what the source text said before the import."""
         value = getattr(self.module, "STORAGE", None)
-        if not isinstance(value, str):  # the name is the user's own, and means something else
+        if not isinstance(value, str):  # it is unset, or the file uses the name for something else
             return
         if storage_named(value, self._path.name) is not source.storage:
             raise ConfigError(f"{self._path.name}: STORAGE must be a string literal, as it is read before the import")
@@ -129,7 +132,7 @@ def _can_be_stubbed(effect: object) -> bool:
 
 
 def warn_of_ignored_options(source: Source, supported: Collection[str]) -> None:
-    """Warn of each constant that looks like an option, but that neither the file nor Fencepost reads."""
+    """Warn about constants that look like options, but are read by neither the file nor Fencepost."""
     for name, line in source.unread_constants.items():
         if name in supported:
             continue

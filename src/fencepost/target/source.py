@@ -1,4 +1,4 @@
-"""What the text of a check file says before it is imported, and how it is imported."""
+"""Reads what must be known about a check file before it is imported, such as its storage, and imports it."""
 
 import ast
 import importlib.util
@@ -35,7 +35,7 @@ class Source:
             content = path.read_bytes()
             _compiled(path, content)
             text = importlib.util.decode_source(content)  # as an import does: by its BOM or its coding line
-            with warnings.catch_warnings(action="ignore"):  # compiling has shown them already
+            with warnings.catch_warnings(action="ignore"):  # compiling already showed any warnings
                 self.tree = ast.parse(text)
                 symbols = symtable(text, str(path), "exec").get_symbols()
         except OSError as error:
@@ -59,7 +59,8 @@ class Source:
         unconditional = _storages_matching(statement for statement in self.tree.body if isinstance(statement, Import))
         if unconditional:
             return unconditional[0]
-        # Next to an import of SQLite, a server's driver in a ``try`` or in a function is an optional backend.
+        # The remaining imports are in a ``try``, a function or the like. If they include SQLite, a server's driver
+        # among them is only an optional backend, so use files.
         anywhere = _storages_matching(_runtime_imports(self.tree))
         if anywhere and FILES not in anywhere:
             return anywhere[0]
@@ -78,7 +79,7 @@ class Source:
 
     @cached_property
     def _package_directories(self) -> list[Path]:
-        """The packages that the file's relative imports need, innermost first."""
+        """The directories of the packages that the file's relative imports need, innermost first."""
         levels = [node.level for node in ast.walk(self.tree) if isinstance(node, ast.ImportFrom)]
         depth = max(levels, default=0)
         if depth == 0:

@@ -40,7 +40,7 @@ def _bound_names(statement: ast.stmt) -> list[str]:
 
 
 def _may_be_in_effect(module: ModuleType, statement: ast.stmt) -> bool:
-    """Return False for a ``def`` that is not the source of the module's function, as in a branch that did not run."""
+    """Return whether the statement may have bound its name last. A ``def`` in a branch that did not run has not."""
     if not isinstance(statement, Definition) or statement.decorator_list:
         return True  # only an undecorated function reveals where it was defined
     code = getattr(getattr(module, statement.name, None), "__code__", None)

@@ -26,9 +26,9 @@ class Traits:
     may_wrap_lock_errors: bool = True
     """An error that was raised while a lock error was being handled counts as a lock error, whatever its type."""
     may_have_mistakes: bool = True
-    """The user has written the module that calls the code under test, so an error in it may be a typo, not a bug."""
+    """The user wrote the module that calls the code under test, so an error in it may be a typo, not a bug."""
     must_finish_checks: bool = False
-    """A check that runs out of time is an error. So no time is spent on looking for simpler reproducers, either."""
+    """A check must not stop early for lack of time, and so spends none on looking for simpler reproducers."""
 
 
 @dataclass(eq=False, kw_only=True)
@@ -42,7 +42,7 @@ class Target:
     instruments: Instruments
     options: Options = field(default_factory=Options)
     is_inferred: bool = False
-    """Whether the file has no model. Results are then normalized, and a result as a whole is the ticket."""
+    """Whether the file has no ``MODEL``. Its results are then normalized, and a ticket stands for a whole result."""
     traits: Traits = field(default_factory=Traits)
     direct_state: DirectState | None = None
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""
@@ -50,7 +50,7 @@ class Target:
     """How the last handle was closed, for the reproducer of a file without a ``close`` function."""
 
     def import_code(self) -> None:
-        """Import whatever code under test is not imported along with the module. Each check's process calls this."""
+        """Import any code under test that ``module`` did not import itself. Each check calls this in its process."""
 
     def clauses_on(self, topic: str) -> Sequence[Clause]:  # noqa: ARG002 - for subclasses
         """Return what the target's contract says about a technique or an operation."""
@@ -78,7 +78,7 @@ class Target:
         return getattr(self.module, "observe", None)
 
     def close(self, handle: Any) -> object:
-        """Close a handle. The caller must await the result if it is awaitable."""
+        """Close a handle, and record how in ``close_style``. The caller must await the result if it is awaitable."""
         if self.defines("close"):
             return self.module.close(handle)
         if not hasattr(handle, "close"):
