@@ -65,6 +65,13 @@ def test_a_server_of_the_code_under_test_may_send_a_reply_that_looks_like_a_comm
         assert client.recv(100) == REDIS_DELETE
 
 
+def test_a_free_port_that_the_code_under_test_has_found_belongs_to_it():
+    with installed(Policy(block_network=True)), socket.socket() as probe:
+        probe.bind(ANY_LOOPBACK_PORT)  # it stays bound, so that no other server can take the port
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection(probe.getsockname())
+
+
 def test_a_datagram_server_of_the_code_under_test_is_not_blocked():
     with (
         installed(Policy(block_network=True)),

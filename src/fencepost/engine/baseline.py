@@ -88,7 +88,8 @@ class Baseline:
 
     def _start(self) -> None:
         self._processes = [Fork(partial(serve, self._target, offset_s)) for offset_s in CLOCK_OFFSETS_S]
-        self._resources.services.update(process.pid for process in self._processes)
+        for process in self._processes:
+            self._resources.keep_between_checks(process.pid)
 
     def _ask(self, query: Query) -> list[Any]:
         """Return the answer of each process. Raise ``ConfigError`` if a call hangs or ends its process."""

@@ -19,6 +19,10 @@ class Progress:
     is_complete: bool = True
     """Whether repeating the steps reproduces the state. It does not if the state was written directly."""
 
+    def note_state_written_directly(self) -> None:
+        """Record that the steps no longer lead to the state, so that they are not offered as a reproducer."""
+        self.is_reproducible = False
+
     def has_tickets_for(self, call: Call) -> bool:
         """Return whether earlier calls returned all the objects that this call needs."""
         return all(argument in self.tickets for argument in call.arguments if isinstance(argument, Ticket))

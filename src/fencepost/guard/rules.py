@@ -121,6 +121,11 @@ class Guard:
         if self._installation:
             self._installation.listeners.add(endpoint)
 
+    def remove_listener(self, endpoint: Endpoint) -> None:
+        """Take back ``add_listener``, if it was called for this endpoint."""
+        if self._installation:
+            self._installation.listeners.discard(endpoint)
+
     def is_listener(self, endpoint: Endpoint) -> bool:
         """Return whether the code under test started a server at this endpoint."""
         if not self._installation:

@@ -60,8 +60,7 @@ def guarded() -> Iterator[None]:
         # Audit events do not tell the result of a lookup, the port that a server gets, or the data that is sent.
         # The functions that know these are wrapped instead.
         _wrapped(socket, "getaddrinfo", _checking_lookup),
-        _wrapped(socket.socket, "listen", _recording_stream_server),
-        _wrapped(socket.socket, "bind", _recording_datagram_server),
+        _wrapped(socket.socket, "bind", _recording_listener),
         _wrapped(socket.socket, "send", _checking_packet),
         _wrapped(socket.socket, "sendall", _checking_packet),
         _wrapped(socket.socket, "sendmsg", _checking_buffers),
@@ -83,7 +82,9 @@ def _wrapped(owner: object, name: str, wrap: Callable[[Function], Function]) -> 
 def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in _EVENTS_WITH_ADDRESS or not guard.is_watching:
         return
-    _, address = arguments
+    sender, address = arguments
+    if event == "socket.connect" and sender.fileno() >= 0 and (source := _bound_endpoint(sender)):
+        guard.remove_listener(source)  # it is a client, and was bound only to choose its source address
     if endpoint := _endpoint(address):
         _check_connection(endpoint)
 
@@ -120,32 +121,21 @@ def _checking_lookup(getaddrinfo: Function) -> Function:
     return checked
 
 
-def _recording_stream_server(listen: Function) -> Function:
-    def recorded(self: socket.socket, /, *arguments: int) -> None:
-        listen(self, *arguments)
-        _record_listener(self)
-
-    return recorded
-
-
-def _recording_datagram_server(bind: Function) -> Function:
+def _recording_listener(bind: Function) -> Function:
+    # Not `listen`: code often binds only to find a free port for a server in a subprocess, and uvloop listens in C.
     def recorded(self: socket.socket, address: object, /) -> None:
         bind(self, address)
-        # A datagram server never calls `listen`, so record it now. A stream socket that binds may still be a client
-        # that chooses its source address.
-        if self.type == socket.SOCK_DGRAM:
-            _record_listener(self)
+        if guard.is_watching and (endpoint := _bound_endpoint(self)):
+            guard.add_listener(endpoint)
 
     return recorded
 
 
-def _record_listener(server: socket.socket) -> None:
-    endpoint = _endpoint(server.getsockname())
-    if endpoint is None or not guard.is_watching:
-        return
-    if endpoint.host in _WILDCARD_HOSTS:
-        endpoint = Endpoint("localhost", endpoint.port)
-    guard.add_listener(endpoint)
+def _bound_endpoint(bound: socket.socket) -> Endpoint | None:
+    endpoint = _endpoint(bound.getsockname())
+    if endpoint is not None and endpoint.host in _WILDCARD_HOSTS:
+        return Endpoint("localhost", endpoint.port)
+    return endpoint
 
 
 def _checking_packet(send: Function) -> Function:
