@@ -1,7 +1,7 @@
 """Failpoints: the points within a call at which a fault can be injected or another client can run.
 
 Interceptors ``announce`` each failpoint just before it happens. Techniques listen with ``on_failpoint`` or
-``at_failpoint``. Their action runs in the thread of the call, which stays paused until the action returns.
+``at_failpoint``. The listener's action runs in the thread of the call, so the call is paused until the action returns.
 """
 
 import itertools
@@ -27,7 +27,7 @@ class FailpointKind(Enum):
     REQUEST = auto()
     """Send a statement or a command to a server."""
     HOOK = auto()
-    """Continue after a fault hook that it has called by name."""
+    """Return from a fault hook: a callback that the code under test calls with the name of a point in its work."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class Listener:
 
 
 # This state is global because the code under test reaches failpoints through the standard library, which passes no
-# context along. A `threading.local` would not do for the default: all threads without a listener share one.
+# context along. It is not a `threading.local`, because all threads without a listener of their own share the default.
 _default_listener = Listener()
 _listener_by_thread: dict[int, Listener] = {}
 
@@ -63,7 +63,7 @@ def current_listener() -> Listener:
 
 
 def bind_listener(listener: Listener | None = None) -> None:
-    """Send the failpoints of the calling thread to ``listener``, by default a new one, for as long as it runs."""
+    """From now on, send the failpoints of the calling thread to ``listener``, or to a new listener if that is None."""
     _listener_by_thread[get_ident()] = listener or Listener()
 
 

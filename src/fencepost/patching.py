@@ -27,7 +27,7 @@ class patched:  # noqa: N801 - named like a function, as `contextlib.suppress` i
     def __enter__(self) -> None:
         namespace = getattr(self._owner, "__dict__", {})
         was_own = self._name in namespace
-        # `getattr` would unwrap a `staticmethod` or a `classmethod`, which must be put back as it is.
+        # `getattr` would unwrap a `staticmethod` or a `classmethod`, so read the namespace itself where possible.
         self._original = namespace[self._name] if was_own else getattr(self._owner, self._name)
         setattr(self._owner, self._name, self._value)
         self._shadows = not was_own and self._name in namespace
@@ -42,8 +42,8 @@ class patched:  # noqa: N801 - named like a function, as `contextlib.suppress` i
 def like_builtin(replacement: FunctionT) -> FunctionT:
     """Prepare a Python function to replace one that is written in C.
 
-    A builtin that is stored in a class, as in ``class Backoff: sleep = time.sleep``, does not receive ``self``. Its
-    replacement must not either.
+    A builtin that is stored in a class, as in ``class Backoff: sleep = time.sleep``, does not receive ``self``. A
+    Python function would, so make the replacement a static method.
     """
     return cast("FunctionT", staticmethod(replacement))
 

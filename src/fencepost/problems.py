@@ -1,11 +1,11 @@
 """The ways in which a target can be wrong, as data. ``fencepost.report.headlines`` puts them into words.
 
-Problems travel between processes, so those about a state hold its text rather than the objects of the code under test.
+Problems travel between processes, so a problem describes a state as text, not with objects of the code under test.
 """
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Protocol, Self
 
 from fencepost.model.history import Operation
 from fencepost.timeline import Leak
@@ -36,7 +36,7 @@ class WrongState:
     expected: str
 
     @classmethod
-    def between(cls, actual: object, expected: object, path: str = "") -> "WrongState":
+    def between(cls, actual: object, expected: object, path: str = "") -> Self:
         """Find the first difference between two states, descending into tuples of the same length."""
         if isinstance(actual, tuple) and isinstance(expected, tuple) and len(actual) == len(expected):
             fields = getattr(actual, "_fields", None)
@@ -95,7 +95,7 @@ class ResourceLeaked:
 
 @dataclass(frozen=True)
 class ForkBlocked:
-    """A call in a fork cannot proceed although its parent is idle: it has inherited a lock that is held."""
+    """A call in a fork cannot proceed although its parent is idle: the fork inherited a lock that was held."""
 
     gives_up: bool
     """Whether the call returns a lock error. Otherwise it hangs."""
@@ -103,7 +103,7 @@ class ForkBlocked:
 
 @dataclass(frozen=True)
 class AfterPowerLoss:
-    """A disk that a power loss can leave has this problem."""
+    """After a power loss, the storage can have this problem."""
 
     problem: "Problem"
 
@@ -117,13 +117,13 @@ class AcknowledgedWriteLost:
 
 @dataclass(frozen=True)
 class BaselineChanged:
-    """The results of a target without a model differ from those that ``--keep`` has saved in this file."""
+    """The results of a target without a model differ from the results that ``--keep`` saved in this file."""
 
     file_name: str
 
 
 class CustomProblem(Protocol):
-    """A problem that the reporting layer does not know, and that therefore words itself."""
+    """A problem that ``fencepost.report`` does not know. It provides its own headline."""
 
     def headline(self, describe: Callable[[Operation], str], /) -> str:
         """Return one line for the user. ``describe`` turns an operation into a line of code with its result."""

@@ -28,7 +28,7 @@ from fencepost.techniques.with_cancellation import WithCancellation
 
 
 def techniques_for(target: Target) -> list[Technique]:
-    """Return the techniques that can be asked about a target. Those that need only one process come first."""
+    """Return the techniques that may apply to a target. The techniques that need only one process come first."""
     techniques: list[Technique] = [
         Answers(),
         WithCancellation(Blocked()),
@@ -56,7 +56,8 @@ def techniques_for(target: Target) -> list[Technique]:
 def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Check]:
     """Return all checks, in the order that finds a bug soonest.
 
-    Those that need no exploration come first. Then the techniques take turns, because each finds different bugs.
+    Checks that need no exploration of the model come first. After that, the techniques take turns with one part each,
+    because each technique finds different bugs.
     """
     ranks = {}
     for technique in techniques:

@@ -12,7 +12,7 @@ from fencepost.model.base import Call, Raised
 from fencepost.model.history import Operation
 
 ERROR_PREFIX = "raises"
-"""The word with which ``format_result`` begins an error."""
+"""The word that ``format_result`` puts in front of an error."""
 
 
 class Fault(Protocol):
@@ -37,7 +37,7 @@ class FaultEvent:
     fault: Fault
     operation: Operation
     rivals: tuple[Operation, ...] = ()
-    """The operations that were made in the middle of ``operation``."""
+    """The operations that ran in the middle of ``operation``."""
 
     @property
     def operations(self) -> tuple[Operation, ...]:
@@ -54,7 +54,7 @@ class Remark:
 
 @dataclass(frozen=True)
 class ProbesBegin:
-    """Marks that the operations after it are the model's probes, made on a new handle to read the final state."""
+    """Marks the start of the model's probes: the calls that read the final state, on a new handle."""
 
     @property
     def text(self) -> str:
@@ -81,7 +81,7 @@ class Cancellation:
     """When to cancel the task that makes a call."""
 
     moments: tuple[int, ...]
-    """As ``fencepost.program.tasks`` numbers them: 1 is the start of the first wait, 2 is its end, and so on."""
+    """1 is the start of the call's first wait, 2 is its end, and so on; see ``fencepost.program.tasks``."""
     patience_s: float = 0.0
     """How long the cancelled task gets to clean up."""
 

@@ -1,4 +1,7 @@
-"""The exception by which a check reports a bug, with all the evidence for it."""
+"""The exception by which a check reports a bug, with all the evidence for it.
+
+A *contract* is a list of written requirements, its *clauses*. A violation can name the clauses that it breaks.
+"""
 
 import time
 from collections.abc import Mapping, Sequence
@@ -49,7 +52,7 @@ class AcrossVersions:
 
 @dataclass(frozen=True)
 class FirstOpens:
-    """In the reproducer, two processes open a new storage at the same time, and each makes one call."""
+    """In the reproducer, two threads open a new storage at the same time, and each makes one call."""
 
     first: Operation
     second: Operation
@@ -63,12 +66,12 @@ class Listing:
 
 
 Layout = OpenOnly | AcrossVersions | FirstOpens | Listing
-"""How to write a reproducer that is more, or less, than the steps in one process."""
+"""The form of a reproducer that does not simply run the steps in one process."""
 
 
 @dataclass(frozen=True)
 class RecordedResult:
-    """An object that a call has returned, and its ``repr`` at the time of the violation."""
+    """An object that a call returned, and its ``repr`` at the time of the violation."""
 
     result: object
     text: str
@@ -76,32 +79,32 @@ class RecordedResult:
 
 @dataclass(eq=False)
 class Violation(Exception):
-    """The target has violated a guarantee. It can be pickled, so a fork can raise it in its parent."""
+    """The target violated a guarantee. The exception can be pickled, so a fork can pass it to its parent."""
 
     problem: Problem
     _: KW_ONLY
     steps: Sequence[Step] = ()
-    """What happened, from a new storage on."""
+    """Everything that happened, starting with a new storage."""
     recorded_results: Sequence[RecordedResult] = ()
-    """The results in ``steps``, which may have changed by the time that they are reported."""
+    """How the results in ``steps`` looked at the time. A mutable result may change before it is reported."""
     layout: Layout | None = None
     history: Sequence[Operation] | None = None
-    """The operations with their times, to try variants of the model on. None if no model could explain the problem."""
+    """The operations with their times, for checking against variants of the model. None if no variant can help."""
     observation: str = ""
-    """The ``repr`` of what ``observe`` has returned, if the reproducer should end by showing it."""
+    """The ``repr`` of what ``observe`` returned, if the reproducer should end by showing it."""
     state: Sequence[StateRow] = ()
     files: Mapping[str, bytes] = field(default_factory=dict)
     """The contents of the storage, if they are the evidence."""
     clauses: Sequence[Clause] = ()
     """The violated clauses. If there are none, the contract is searched for the technique, and then for ``topic``."""
     topic: str = ""
-    """The operation that is at fault, if that is known."""
+    """The name of the operation that has the bug, if it is known."""
     is_mandatory: bool = False
     """Whether this is a failure even if all its clauses are only advice."""
     raised_at: float = field(default_factory=time.monotonic)
 
     def __reduce__(self) -> tuple[object, ...]:
-        # An exception is pickled by its ``args``, which lack whatever was passed by keyword.
+        # An exception is pickled by its ``args``, which lack the keyword arguments, so add all attributes.
         return type(self), (self.problem,), vars(self)
 
     @property

@@ -1,6 +1,5 @@
 """Write single calls of a check file, and the opening and closing of its handles."""
 
-import sys
 from collections.abc import Iterable, Sequence
 from types import ModuleType
 
@@ -11,12 +10,13 @@ from fencepost.reproducer.inliner import Expression, call_expression, inline
 from fencepost.reproducer.lines import COMMENT_SEPARATOR, awaits, define_function, indented, suppressing_errors
 from fencepost.reproducer.literals import ValueWriter, is_literal
 from fencepost.storage.base import Dialect
+from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.functions import CloseStyle, function_of
 from fencepost.target.syntax import bindings
 from fencepost.timeline import CancelledCall, format_result
 
 ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
-"""Code that uses AnyIO shields its cleanup from cancel scopes, but cannot shield it from ``Task.cancel``."""
+"""The argument that makes the tool ``cancelled`` use a cancel scope of AnyIO instead of ``Task.cancel``."""
 
 
 def handle_name(client: int) -> str:
@@ -24,13 +24,11 @@ def handle_name(client: int) -> str:
     return "q" if client == 0 else f"q{client + 1}"
 
 
-def uses_anyio() -> bool:
-    """Return whether the code under test has imported AnyIO, and is therefore cancelled through a cancel scope."""
-    return "anyio" in sys.modules
-
-
 class CallWriter:
-    """Writes the calls of one check file on one storage. See ``ReproducerWriter`` for the arguments."""
+    """Writes the calls of one check file on one storage. See ``ReproducerWriter`` for the arguments.
+
+    The methods run nothing: each returns the lines of source code that do what its docstring says.
+    """
 
     def __init__(self, module: ModuleType, dialect: Dialect, *, inferred: bool, close_style: CloseStyle) -> None:
         self.module = module
@@ -65,22 +63,23 @@ class CallWriter:
     def discard(self) -> list[str]:
         """Prepare for replacing the first handle.
 
-        An asynchronous handle must be closed, since it may keep the program from exiting. Any other is left to the
-        garbage collector, for brevity.
+        An asynchronous handle must be closed, since it may keep the program from exiting. A synchronous handle is
+        left to the garbage collector, which keeps the program short.
         """
         return self.close() if awaits(self.open()) else []
 
     def reopen(self) -> list[str]:
         """Replace the first handle by a new one.
 
-        A trial injects its fault into a call on a new handle. A used one may send fewer statements, or wait less often.
+        A trial injects its fault into a call on a new handle, so the reproducer must do the same: a used handle may
+        send fewer statements, or wait less often.
         """
         return [*self.discard(), *self.open()]
 
     def closing_afterwards(self, opening: Sequence[str], body: Sequence[str], clients: Iterable[int]) -> list[str]:
         """Join the lines that open handles and the lines that use them.
 
-        Asynchronous code also closes the handles, since some connections keep the program from exiting.
+        If the lines are asynchronous, also close the handles, since some connections keep the program from exiting.
         """
         closing = [line for client in clients for line in self.close(client)]
         if body and closing and awaits([*opening, *body]):
@@ -113,7 +112,7 @@ class CallWriter:
         return lines
 
     def call(self, call: Call, result: object, client: int = 0, *, is_last: bool = False) -> list[str]:
-        """Make a call, with its result in a comment. ``is_last`` says that this result is the point of the program."""
+        """Make a call, with its result in a comment. ``is_last`` says that the program ends with this result."""
         if isinstance(call, CancelledCall) and result is INDETERMINATE:
             return self._cancelled_call(call, client)
         if call.function == "close":
@@ -124,7 +123,7 @@ class CallWriter:
         function = function_of(self.module, call.function)
         values = [Expression(handle_name(client)), *map(self._argument, call.arguments)]
         if result is None and function.returns_nothing:
-            if is_last:  # not inlined, because the last line of the body may well have a value
+            if is_last:  # the last line of the body may have a value other than None, so do not inline it
                 return [f"{call_expression(function, values)}{COMMENT_SEPARATOR}None"]
             return inline(function, values)
 
@@ -156,5 +155,5 @@ class CallWriter:
         if result == LOCKED:
             result = Raised(self.dialect.busy_error)
         text = format_result(result)
-        # A line that assigns a ticket does not evaluate to the result.
+        # A line that assigns a ticket does not evaluate to the result, so its comment says "got".
         return text if call.ticket is None else f"got {text}"

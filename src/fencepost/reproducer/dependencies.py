@@ -1,4 +1,4 @@
-"""Select the imports and definitions that the lines of a program need from the source that they were taken from."""
+"""Select the imports and definitions that some lines of code need, from the module in which those lines originate."""
 
 import ast
 import copy
@@ -40,8 +40,8 @@ def needed_from_check_file(module: ModuleType, lines: Iterable[str], extra_impor
     tree = copy.deepcopy(syntax_tree(module))
     _make_imports_absolute(tree, module.__package__)
 
-    # The adapter of an exercise only declares its solution ("worker: ModuleType"), and the loader fills in the module.
-    # A reproducer imports it instead.
+    # The check file of an exercise only declares the solution ("worker: ModuleType"), and the loader supplies that
+    # module. A reproducer has no loader, so replace the declaration with an import.
     module_names = {name for name, value in vars(module).items() if isinstance(value, ModuleType)}
     statements = [statement for statement in tree.body if not _declares_any(statement, module_names)]
     defined = {name for statement in statements for name in _defined_names(statement)}

@@ -21,8 +21,8 @@ SHARE_FIRST_HANDLE = f"global {handle_name(0)}"
 class FaultWriter:
     """Helps to write one fault event, and notes what the resulting lines need from the rest of the program.
 
-    ``is_last`` says that the outcome of this event is the point of the program. ``used_tickets`` are the tickets that
-    other steps pass to their calls.
+    ``is_last`` says that the program ends with the outcome of this event. ``used_tickets`` are the tickets that other
+    steps pass to their calls.
     """
 
     def __init__(
@@ -39,7 +39,7 @@ class FaultWriter:
         self.may_block = bool(event.rivals)
         """Whether a call may have to wait for a lock. A fault that takes a lock itself sets this."""
         self._event = event
-        # A ticket is assigned within ``call`` or ``other``, and must outlive that function.
+        # A ticket is assigned within ``call`` or ``other``, so declare it global if another step uses it.
         tickets = [operation.call.ticket for operation in event.operations]
         self._declarations = [f"global {ticket!r}" for ticket in tickets if ticket in used_tickets]
 
@@ -51,22 +51,22 @@ class FaultWriter:
 
     @property
     def must_suppress_error(self) -> bool:
-        """Whether the operation raised an error, after which the program has to continue."""
+        """Whether the operation raises an error although more steps follow it."""
         return isinstance(self._event.operation.result, Raised) and not self.is_last
 
     # Tools
 
     def storage_tool(self, name: str) -> Tool:
-        """Return the current storage's version of a tool that each storage defines for itself."""
+        """Return the tool with this name for the current storage. Each storage has its own module of tools."""
         tool: Tool = getattr(self.calls.dialect.tools, name)
         return tool
 
     def has_storage_tool(self, name: str) -> bool:
-        """Return whether the current storage has this tool. Without it, the fault has no effect there."""
+        """Return whether the current storage has this tool. If not, the fault has no effect on that storage."""
         return getattr(self.calls.dialect.tools, name, None) is not None
 
     def use(self, tool: Tool) -> str:
-        """Have the program import a tool, and return its name."""
+        """Add a tool to the imports of the program, and return its name."""
         self.tools.append(tool)
         return tool.__name__
 
@@ -75,7 +75,10 @@ class FaultWriter:
         return self._continuing(f"{self.use(tool)}({_argument_list(arguments)})")
 
     def invoke_in_current_loop(self, tool: Tool, statement: int, prelude: Sequence[str] = ()) -> list[str]:
-        """Write ``tool(call, statement)`` for a ``call`` from ``define_call(prelude)``, which may be a coroutine."""
+        """Write ``tool(call, statement)``, or its awaited form if ``call`` is a coroutine function.
+
+        Pass the same ``prelude`` as to ``define_call``.
+        """
         if not awaits([*prelude, *self.call_lines]):
             return self.invoke(tool, statement)
         return self._continuing(f"await awaited({self.use(tool)}, {_argument_list([statement])})")
@@ -83,7 +86,7 @@ class FaultWriter:
     def _continuing(self, line: str) -> list[str]:
         return suppressing_errors([line]) if self.must_suppress_error else [line]
 
-    # The functions that tools are given
+    # The functions that are passed to tools
 
     def define(self, name: str, body: Sequence[str]) -> list[str]:
         """Define a function that uses the handles of the program. An empty body defines nothing."""
@@ -94,7 +97,10 @@ class FaultWriter:
         return self.calls.function_with_own_handle(name, body, client, self._declarations)
 
     def define_call(self, prelude: Sequence[str] = ()) -> list[str]:
-        """Define ``call``, which runs ``prelude`` and the operation, and prints its result if that matters."""
+        """Define ``call``, which runs ``prelude`` and the operation, and may print the result.
+
+        The result is printed if this is the last step, or if there are rivals.
+        """
         body = [*prelude, *self.call_lines]
         if self.is_last or self._event.rivals:
             body = printing_result(body)

@@ -1,6 +1,7 @@
-"""The faults that the built-in techniques inject. Each one implements ``fencepost.timeline.Fault``.
+"""The faults that the built-in techniques inject. Each is a ``timeline.Fault``, and writes its own reproducer lines.
 
-Statements are counted from 1. Faults that reopen the handle within ``call`` count the statements of ``open``, too.
+Statements are counted from 1. If a fault's reproducer opens the handle within its function ``call``, the statements of
+``open`` count, too.
 """
 
 from collections.abc import Sequence
@@ -30,7 +31,7 @@ class FunctionReturn:
 
 @dataclass(frozen=True)
 class Killed:
-    """The process is killed before a statement, or with None just after the call has returned."""
+    """The process is killed before a statement. If ``statement`` is None, it is killed after the call returns."""
 
     statement: int | None
 
@@ -68,7 +69,7 @@ class Interleaved:
     statement: int
 
     def render(self, writer: FaultWriter) -> list[str]:
-        if awaits(writer.rival_lines):  # they get their own event loop, and a handle belongs to one loop
+        if awaits(writer.rival_lines):  # the rivals run in their own event loop, so they need their own handle
             other = writer.define_with_own_handle("other", writer.rival_lines, client=1)
         else:
             other = writer.define_other()
@@ -100,7 +101,7 @@ class ReadLockHeld:
     """Another connection holds a read lock during the whole call."""
 
     def render(self, writer: FaultWriter) -> list[str]:
-        if not writer.has_storage_tool("while_read"):  # readers block nothing there
+        if not writer.has_storage_tool("while_read"):  # on this storage, a reader blocks nobody
             return writer.without_fault()
         writer.may_block = True
         contexts = [f"{writer.use(writer.storage_tool('while_read'))}()"]
@@ -121,7 +122,8 @@ class WriteLockHeld:
 
     def render(self, writer: FaultWriter) -> list[str]:
         writer.may_block = True
-        # The tool sees only connections that are opened within the call, but later steps must use that same handle.
+        # The tool sees only connections that are opened within ``call``, so open the handle there. Later steps must use
+        # the same handle, so make it global.
         opening = [SHARE_FIRST_HANDLE, *writer.calls.open()]
         return [
             *writer.calls.discard(),
@@ -169,7 +171,7 @@ class ThreadPreempted:
 
     at: FunctionReturn
     rival_at: FunctionReturn | None = None
-    """Where the second thread pauses until the call is over, if it does."""
+    """Where the second thread pauses until the call is over. None if it does not pause."""
 
     def render(self, writer: FaultWriter) -> list[str]:
         arguments = [self.at.number, "other", repr(self.at.function)]

@@ -12,7 +12,7 @@ from fencepost.target.functions import CheckFunction
 from fencepost.target.syntax import Definition, contains, names_in
 
 HOOK_FUNCTION = "reach"
-"""The function that an adapter passes to the code under test to observe its hooks. A reproducer does not have it."""
+"""The name of ``failpoints.reach``, which a check file can pass to the code under test. A reproducer leaves it out."""
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,7 @@ def _local_names(statements: Sequence[ast.stmt]) -> set[str]:
 
 
 class _Body:
-    """A copy of a function's body on its way to becoming part of a reproducer."""
+    """A copy of a function's body, which is rewritten for use in a reproducer."""
 
     def __init__(self, definition: Definition, arguments: Mapping[str, object]) -> None:
         self._statements = copy.deepcopy(_without_docstring(definition))
@@ -140,7 +140,7 @@ class _Body:
         return isinstance(value, ast.Call) and not names_in(value) & self._locals
 
     def _last_statement_produces(self, value: ast.expr) -> bool:
-        """Return whether the last statement assigns a local variable that the expression reads, if it reads any."""
+        """Return whether the expression reads a variable that the last statement assigns, or reads no locals at all."""
         locals_read = names_in(value) & self._locals
         if not locals_read:
             return True

@@ -44,10 +44,10 @@ def printing_errors(lines: Iterable[str]) -> list[str]:
 
 
 def printing_result(lines: Sequence[str]) -> list[str]:
-    """Make the lines print the result of the last one.
+    """Return the lines, changed so that they print the result of the last line.
 
-    That line must be an assignment, or an expression with its result in a comment. Any other lines are left unchanged,
-    as is a call that raises.
+    This works if the last line is an assignment, or an expression with its result in a comment. Otherwise, or if the
+    comment says that the call raises, the lines are returned unchanged.
     """
     if not lines:
         return []

@@ -82,7 +82,7 @@ class ValueWriter:
             return name
         if repr(value).startswith(f"{value_type.__name__}("):
             return self._reference(value_type) + repr(value).removeprefix(value_type.__name__)
-        loads = self._reference(pickle.loads, module_name="pickle")  # it reports the private module _pickle
+        loads = self._reference(pickle.loads, module_name="pickle")  # its ``__module__`` is the private _pickle
         return f"{loads}({pickle.dumps(value)!r})"
 
     def _construction(self, cls: type, arguments: Iterable[object], options: Mapping[str, object] | None = None) -> str:

@@ -36,9 +36,9 @@ def standalone(lines: Sequence[str]) -> list[str]:
 
 
 def runtime_source(modules: Iterable[ModuleType], lines: Iterable[str]) -> list[str]:
-    """Return the source that these lines need from these modules of the runtime, and from the ones they import.
+    """Return the source that the lines need from these runtime modules, and from the runtime modules that they import.
 
-    If two modules define the same name, the later one wins; a module comes after those that it imports.
+    Each module comes after the modules that it imports. If two modules define the same name, the later one wins.
     """
     bodies: dict[str, list[ast.stmt]] = {}
     for module in modules:

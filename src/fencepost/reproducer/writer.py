@@ -12,11 +12,12 @@ from fencepost.program.effects import stub_effects
 from fencepost.program.event_loops import awaited, in_own_loop
 from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once
-from fencepost.reproducer.calls import CallWriter, uses_anyio
+from fencepost.reproducer.calls import CallWriter
 from fencepost.reproducer.fault_writer import SHARE_FIRST_HANDLE, FaultWriter, Tool
 from fencepost.reproducer.faults import TaskCancelled
 from fencepost.reproducer.lines import COMMENT_SEPARATOR, awaits, define_function, parse, printing_result
 from fencepost.storage.base import Dialect
+from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.functions import CloseStyle
 from fencepost.target.syntax import names_in
 from fencepost.text import shorten
@@ -32,15 +33,15 @@ from fencepost.timeline import (
 )
 
 NO_CLIENT = -1
-"""The lane of the steps that make no call."""
+"""Takes the place of the client in ``ReproducerWriter.lanes``, for a step that makes no call."""
 
 MAX_REMARK_WIDTH = 100
 
 VERSION_NAMES = ("old", "new")
-"""By client, the variable for the interpreter that runs its version of the library."""
+"""For clients 0 and 1, the variable that holds the interpreter with that client's version of the library."""
 
 _COMMON_TOOLS = (stub_effects, in_own_loop, awaited, cancelled)
-"""The tools that lines may use without a fault asking for them."""
+"""The tools that a program may use even if no fault registers them with ``FaultWriter.use``."""
 
 _POSTGRES_LOCK_TIMEOUT = (
     "psycopg.connect({!r}, autocommit=True).execute('ALTER DATABASE queue SET lock_timeout = 1000')"
@@ -87,10 +88,10 @@ class ReproducerWriter:
     def program(
         self, steps: Iterable[Step], *, clients: int = 1, epilogue: Sequence[str] = (), prints: bool = False
     ) -> list[str]:
-        """Return a program that opens a handle for each client, and for at least ``clients``, and takes the steps.
+        """Return a program that opens a handle for each client, and then runs the steps.
 
-        ``epilogue`` are final lines, which may call functions of the check file. With ``prints``, the program prints
-        the result of its last line.
+        ``clients`` is the minimum number of handles. The lines of ``epilogue`` end the program, and may call functions
+        of the check file. With ``prints``, the program prints the result of its last line.
 
         If writing fails, this reports an internal error and returns the steps as comments, so that no finding is lost.
         """
@@ -152,7 +153,7 @@ class ReproducerWriter:
             return f"{operation.call}{COMMENT_SEPARATOR}{format_result(operation.result)}"
 
     def lanes(self, steps: Iterable[Step]) -> list[tuple[int, str]]:
-        """Return a line for each operation with its client, and for each annotation with ``NO_CLIENT``."""
+        """Return ``(client, description)`` for each operation, and ``(NO_CLIENT, text)`` for each annotation."""
         rows = []
         for step in steps:
             if isinstance(step, Annotation):
@@ -232,7 +233,7 @@ def _expand(step: Step) -> Operation | FaultEvent | Annotation:
 
 
 def _tickets_used(steps: Iterable[Step]) -> set[Ticket]:
-    """Return the tickets that the operations without a fault pass as arguments."""
+    """Return the tickets that are passed as arguments. Operations within fault events are not considered."""
     tickets = set()
     for step in steps:
         if isinstance(step, Operation):
@@ -241,7 +242,7 @@ def _tickets_used(steps: Iterable[Step]) -> set[Ticket]:
 
 
 def _show_leak(steps: Sequence[Step]) -> list[str]:
-    """Print what has leaked, if the timeline ends with a leak, after giving it some time to end by itself."""
+    """If the timeline ends with a leak, return lines that wait briefly and then print what is still running."""
     if steps and isinstance(steps[-1], Leak):
         return ["await asyncio.sleep(0.5)", f"print({_LEAK_EVIDENCE[steps[-1]]})"]
     return []

@@ -1,4 +1,4 @@
-"""Shows what each operation of a file without a model returns, and compares that with what ``--keep`` has saved."""
+"""Shows what each operation of a file without a model returns, and compares that with what ``--keep`` saved."""
 
 import difflib
 from collections.abc import Sequence

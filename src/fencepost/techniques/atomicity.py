@@ -1,4 +1,7 @@
-"""What the techniques share that kill a call or make it fail: its change must be there completely, or not at all."""
+"""Shared code for the techniques that kill a call or make it fail.
+
+They all check that the call is atomic: afterwards, the storage must hold either all of its change or none of it.
+"""
 
 from collections.abc import Iterable
 
@@ -12,12 +15,16 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import CorruptDatabase, PartialSchema
 from fencepost.storage.sqlite_files import IntegrityChecker
 from fencepost.target.target import Target
+from fencepost.techniques.base import FIRST_CLIENT
 from fencepost.timeline import Fault, FaultEvent
 
 FIRST_OPEN = "open"
 """The part in which the storage has never been opened, so that the fault can hit the creation of its files."""
 CONTINUE_PROBABILITY = 0.5
-"""How often one more call follows the fault. That shows that nothing stays locked, but could also hide the damage."""
+"""The probability that one more call follows the fault.
+
+That call shows that nothing stays locked, but it could also hide the damage, so only some trials make it.
+"""
 
 
 def parts_with_first_open(target: Target) -> list[str]:
@@ -26,7 +33,7 @@ def parts_with_first_open(target: Target) -> list[str]:
 
 
 def scenarios_with_first_open(context: CheckContext, limit: int) -> Iterable[Scenario]:
-    """Return the scenarios for a part. For ``FIRST_OPEN``, that is one first call, which writes if possible."""
+    """Return the scenarios for a part. ``FIRST_OPEN`` has one: a call on a new storage, preferably a write."""
     if context.part != FIRST_OPEN:
         return context.scenarios(limit)
     first_calls = [scenario for scenario in context.exploration.scenarios if not scenario.prefix]
@@ -41,9 +48,9 @@ def start_trial(context: CheckContext, scenario: Scenario) -> Trial:
 def check_failed_call(
     trial: Trial, scenario: Scenario, operation: Operation, *, remark: str | None, fault: Fault | None = None
 ) -> None:
-    """Check a call during which the storage has failed, as the remark says. Without a remark, nothing has failed.
+    """Check a call during which the storage failed. ``remark`` describes the failure, or is None if there was none.
 
-    After an unexpected error, the call may or may not have happened. Any other result must be true.
+    If the call raised an unexpected error, it may or may not have taken effect. Any other result must match the model.
     """
     if remark:
         trial.remark(remark)
@@ -57,7 +64,7 @@ def check_failed_call(
 
 
 class CrashChecker:
-    """Checks what a killed process has left."""
+    """Checks the storage after a process was killed."""
 
     def __init__(self, context: CheckContext) -> None:
         self._context = context
@@ -69,13 +76,14 @@ class CrashChecker:
         session.storage.wait_until_idle(session.directory)
         is_first_open = self._context.part == FIRST_OPEN
         if self._context.random.random() < CONTINUE_PROBABILITY:
-            trial.check_recovery(clients=[0])
+            trial.check_recovery(clients=[FIRST_CLIENT])
             return
 
         self._check_integrity(trial)
         if is_first_open:
             _check_schema(trial)
-            trial.check_recovery(clients=[0])  # the tables may be missing, and cannot be observed before an ``open``
+            # The tables may be missing until the next ``open``, so make a call before observing them.
+            trial.check_recovery(clients=[FIRST_CLIENT])
         else:
             trial.check_final_state()
 

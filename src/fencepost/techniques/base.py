@@ -8,28 +8,33 @@ from fencepost.engine.context import CheckContext
 from fencepost.model.explore import Scenario
 from fencepost.target.target import Target
 
+FIRST_CLIENT = 0
+"""The client that makes the call of a scenario, and so suffers the fault."""
+SECOND_CLIENT = 1
+"""Another client of the same storage, with a handle of its own."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class Profile:
     """How the runner treats a technique. The defaults suit one that injects a fault into the calls of scenarios."""
 
     injects_faults: bool = True
-    """Each operation that writes must meet a fault of such a technique, or the verdict is ``unknown``."""
+    """The technique disturbs calls. If no such technique disturbs an operation that writes, the verdict is unknown."""
     needs_exploration: bool = True
-    """It uses the scenarios of the model, so the runner explores them once for all checks."""
+    """The technique uses scenarios, so the runner explores the model before the checks start."""
     checks_the_model: bool = False
-    """It makes one call at a time, to see whether the target follows its model at all.
+    """The technique makes one call at a time, to see whether the target follows its model at all.
 
-    Other techniques look for what goes wrong beyond that. If the target follows a variant of its model, they use it.
+    The other techniques look for further bugs. If the target follows a variant of its model, they use that variant.
     """
     runs_first: bool = False
-    """It is fast and gives the simplest reproducers, so each of its parts runs before those of other techniques."""
+    """The technique is fast and gives the simplest reproducers, so it goes first whenever the techniques take turns."""
     depends_on_timing: bool = False
-    """Its findings may not come back, so the runner tries to reproduce them with a fixed schedule."""
+    """A finding may not recur, so the runner tries to reproduce it with a fixed schedule."""
     runs_in_chaos: bool = False
-    """``fencepost chaos`` runs it again and again."""
+    """``fencepost chaos`` runs the technique repeatedly."""
     slow_imports: tuple[str, ...] = ()
-    """Modules that the runner imports once, instead of each check."""
+    """Modules that the runner imports once, so that the checks do not each have to import them."""
 
 
 class Technique(Protocol):
@@ -39,10 +44,10 @@ class Technique(Protocol):
 
     - It keeps no state between checks, and takes all randomness from ``context.random``.
     - It raises ``Violation`` only for behavior that the model forbids. ``Trial`` takes care of that.
-    - It counts in ``context.stats`` only what has really happened, such as a fault that a call has reached. A check
+    - It counts in ``context.stats`` only what really happened, such as a fault that a call reached. A check
       without any count is reported as not tried.
     - It raises ``Unsupported`` if it turns out that it cannot work on this target or this machine.
-    - It lets ``DeadlineExceeded`` pass, and can be killed at any moment without leaving anything outside of
+    - It lets ``DeadlineExceeded`` propagate, and can be killed at any time without leaving anything outside of
       ``context.scratch``.
     """
 
@@ -53,7 +58,7 @@ class Technique(Protocol):
     profile: Profile = Profile()
 
     def parts(self, target: Target) -> Sequence[str]:
-        """Return the names of its checks for this target: none if it does not apply. This must be fast."""
+        """Return the names of the parts for this target, or nothing if the technique does not apply. Must be fast."""
 
     def run(self, context: CheckContext) -> None:
         """Run the check for ``context.part``."""
@@ -66,4 +71,4 @@ class ScenarioTechnique(Technique, Protocol):
     """Whether its fault can make a coroutine wait more often than usual, as when it retries."""
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
-        """Inject faults into the call of the scenario. The session of the context has been entered."""
+        """Inject faults into the call of the scenario. The caller has already entered ``context.session``."""

@@ -1,8 +1,8 @@
 """Cancels the task of a call, as when a request times out. The program goes on, on the same handle and on another.
 
 The task is cancelled at the start and at the end of each wait; while a response is on its way; after another task has
-used the same handle; and once more during its cleanup. A call that returns nevertheless must have happened; any other
-may or may not have. No lock may stay behind, the next write on the handle must not be lost, and nothing may keep
+used the same handle; and once more during its cleanup. If the call still returns, it must have taken effect; otherwise
+it may or may not have. No lock may stay behind, the next write on the handle must not be lost, and nothing may keep
 running once all handles are closed.
 """
 
@@ -11,12 +11,12 @@ from dataclasses import dataclass
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
-from fencepost.engine.tasks import uses_anyio
 from fencepost.model.base import Ticket
 from fencepost.model.explore import Scenario
 from fencepost.model.queries import allowed_in_any_order
 from fencepost.stats import Stat
 from fencepost.storage.base import ServerStorage
+from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.target import Target
 from fencepost.techniques.base import Technique
 from fencepost.techniques.cancellation import CANCELLATIONS, Canceller
@@ -33,12 +33,12 @@ TWICE = Stat("twice")
 
 @dataclass(frozen=True)
 class _Cancelled:
-    """A cancellation that has passed, and is worth trying in harder ways."""
+    """A cancellation that the target handled correctly. It is repeated under harder conditions."""
 
     scenario: Scenario
     moment: int
     moment_count: int
-    """How many moments the call has had, including those of its cleanup."""
+    """How many moments the call had, including the moments of its cleanup."""
 
 
 class Cancel(Technique):
@@ -54,7 +54,7 @@ class Cancel(Technique):
     def run(self, context: CheckContext) -> None:
         target = context.target
         with context.session:
-            canceller = Canceller(context, is_main_subject=True)
+            canceller = Canceller(context, checks_cleanup=True)
             passed = _cancel_once(context, canceller)
             if isinstance(target.storage, ServerStorage):
                 _cancel_before_response(context, canceller, passed)
@@ -65,13 +65,13 @@ class Cancel(Technique):
 
 
 def _cancel_once(context: CheckContext, canceller: Canceller) -> list[_Cancelled]:
-    """Cancel each scenario at its moments. Return the cancellations of the first scenario of each outcome."""
+    """Cancel each scenario at its moments. Return the cancellations to repeat, from one scenario for each outcome."""
     passed = []
     seen_outcomes: set[Hashable] = set()
     for scenario in context.scenarios(MAX_SCENARIOS):
         if not context.target.is_coroutine(scenario.call.function):
             continue
-        moment_count = _count_moments(context, canceller, scenario)
+        moment_count = _dry_run(context, canceller, scenario)
         is_first = scenario.outcome not in seen_outcomes
         seen_outcomes.add(scenario.outcome)
         # The start and the end of a wait mostly behave alike, so similar scenarios get only the ends.
@@ -84,8 +84,11 @@ def _cancel_once(context: CheckContext, canceller: Canceller) -> list[_Cancelled
     return passed
 
 
-def _count_moments(context: CheckContext, canceller: Canceller, scenario: Scenario) -> int:
-    """Make the call without cancelling it. Whatever it leaves running then is not blamed on a cancellation."""
+def _dry_run(context: CheckContext, canceller: Canceller, scenario: Scenario) -> int:
+    """Make the call without cancelling it, and return how many moments it has.
+
+    Also record what the call leaves running by itself, so that later trials do not report that as a leak.
+    """
     moment_count = canceller.cancel(scenario, (NEVER,))
     clients = context.session.clients
     clients.close()  # this collects the leaks

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TypeVar
 
 from fencepost.engine.context import CheckContext
-from fencepost.engine.tasks import TaskPlan, uses_anyio
+from fencepost.engine.tasks import TaskPlan
 from fencepost.engine.trial import Trial
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario
@@ -20,6 +20,8 @@ from fencepost.program.network import cancelled_unanswered
 from fencepost.program.tasks import cancelled
 from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
 from fencepost.stats import Stat
+from fencepost.target.async_libraries import uses_anyio
+from fencepost.techniques.base import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.techniques.tally import tally
 from fencepost.timeline import Fault, FaultEvent, Leak
 from fencepost.violations import Violation
@@ -33,9 +35,10 @@ SWALLOWED = Stat("swallowed the cancellation")
 
 
 def retry_with_patience(attempt: Callable[[float], ResultT]) -> ResultT:
-    """Call ``attempt(patience_s)`` without any patience, which is fast. If that fails, only a patient attempt counts.
+    """Call ``attempt(patience_s)``, where the *patience* is how long a cancelled task gets to clean up.
 
-    Some libraries clean up a little after the cancellation, which is no bug.
+    The first attempt has no patience, which is fast. Some libraries finish their cleanup shortly after the
+    cancellation, which is not a bug. So after a violation, try again with patience, and let that attempt decide.
     """
     with contextlib.suppress(Violation):
         return attempt(0)
@@ -45,13 +48,13 @@ def retry_with_patience(attempt: Callable[[float], ResultT]) -> ResultT:
 class Canceller:
     """Runs trials in which a call is cancelled.
 
-    Leaks and swallowed cancellations are the business of ``cancel`` alone, which passes ``is_main_subject``.
+    With ``checks_cleanup``, it also reports leaks and counts swallowed cancellations. Only ``cancel`` asks for that.
     """
 
-    def __init__(self, context: CheckContext, *, is_main_subject: bool) -> None:
+    def __init__(self, context: CheckContext, *, checks_cleanup: bool) -> None:
         self._context = context
         self._session = context.session
-        self._is_main_subject = is_main_subject
+        self._checks_cleanup = checks_cleanup
 
     def cancel(
         self,
@@ -61,7 +64,7 @@ class Canceller:
         rivals: Sequence[Call] = (),
         delays_response: bool = False,
     ) -> int:
-        """Cancel the call at these moments, and check what follows. Return how many moments the call has had.
+        """Cancel the call at these moments, and check what follows. Return how many moments the call had.
 
         A second task makes the ``rivals`` on the same handle, just before the cancellation. With ``delays_response``,
         the server has done its work by then, but its response has not arrived.
@@ -79,17 +82,17 @@ class Canceller:
         session = self._session
         trial = Trial(session, scenario)
         session.clients.open_two()
-        session.clients.loops.leaks = set() if self._is_main_subject else None  # None: do not look for any
+        session.clients.loops.leaks = set() if self._checks_cleanup else None  # None turns off the search for leaks
         outcome = session.tasks.run(scenario.call, replace(plan, patience_s=patience_s), fault)
 
         if outcome.moment_count >= plan.moments[-1]:
             operation = outcome.operation
             if isinstance(operation.result, Raised):  # the cancellation may have caused the error
                 operation = replace(operation, result=INDETERMINATE)
-            was_swallowed = self._is_main_subject and operation.result is not INDETERMINATE
+            was_swallowed = self._checks_cleanup and operation.result is not INDETERMINATE
             tally(self._context.stats, SWALLOWED, happened=was_swallowed)
             trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
-            trial.check_recovery(clients=[1, 0])
+            trial.check_recovery(clients=[SECOND_CLIENT, FIRST_CLIENT])
         _check_for_leaks(trial)
         return outcome.moment_count
 

@@ -1,7 +1,8 @@
 """Lets several real processes use one storage in rounds. In each round, all of them make a call at the same time.
 
-They pause briefly at random failpoints, and now and then one is killed there. The calls of a round must be
-linearizable. Each round is checked at once, so a long history is no harder to check than a short one.
+The processes pause briefly at random failpoints, and now and then one is killed there. The calls of a round must be
+linearizable. A *history* is a sequence of rounds that starts with a new storage. Each round is checked as soon as it
+ends, so a long history is no harder to check than a short one.
 """
 
 import contextlib
@@ -30,8 +31,13 @@ PROCESSES = 3
 PAUSE_FAILPOINTS = 10  # a process pauses at one of its first failpoints; if it has fewer, it does not pause
 KILL_PROBABILITY = 0.1
 CANCEL_PROBABILITY = 0.5
-GAP_BETWEEN_ROUNDS_S = 0.002  # on the clock of the target; a call starts slightly after its round does
-MAX_POSSIBLE_STATES = 24  # with more, hardly any result is wrong, so the history ends
+GAP_BETWEEN_ROUNDS_S = 0.002  # on the target's clock; it covers the delay between the start of a round and its calls
+MAX_POSSIBLE_STATES = 24  # with more possible states, the model allows almost any result, so end the history
+
+# Labels for the progress display and the report.
+HISTORY_NOUN = "history"
+CLOSE_ACTIVITY = "close(q)"
+ROUND_REMARK = "at the same time:"
 
 CALLS = Stat("calls at the same time")
 KILLS = Stat("killed meanwhile")
@@ -47,19 +53,19 @@ class Crowd(ScenarioTechnique):
 
     def run(self, context: CheckContext) -> None:
         with context.session, contextlib.closing(_Processes(context)) as processes:
-            for number in context.tracked(range(round(HISTORIES * context.effort)), "history"):
+            for number in context.tracked(range(round(HISTORIES * context.effort)), HISTORY_NOUN):
                 # Short histories come first, because their failures are easier to read.
                 processes.run_history(rounds=1 + number % MAX_ROUNDS, never_opened=number % 2 == 1)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
-        """Run one history in which some calls of the scenario's operation are cancelled as its call is."""
+        """Run one history. If the scenario's call is cancelled, cancel some calls of that operation in the same way."""
         cancelled = scenario.call if isinstance(scenario.call, CancelledCall) else None
         with contextlib.closing(_Processes(context, cancelled)) as processes:
             processes.run_history(rounds=math.ceil(MAX_ROUNDS * min(1, context.effort)))
 
 
 class _Processes:
-    """The processes of a crowd. They are started on demand, and replaced when they have been killed."""
+    """The processes of a crowd. They are started on demand, and replaced after they are killed."""
 
     def __init__(self, context: CheckContext, cancelled: CancelledCall | None = None) -> None:
         self._context = context
@@ -86,22 +92,22 @@ class _Processes:
             if calls[0].function == WAIT:
                 trial.call_and_check(calls[0])
             else:
-                trial.remark("at the same time:")
+                trial.remark(ROUND_REMARK)
                 trial.check_overlapping(self._run_round(calls))
 
         self._close_handles()
         if never_opened:
             session.clients.open()  # every process may have been killed, or locked out, before it created the storage
         trial.check_final_state()
-        if rounds_left and not trial.states:  # the model cannot tell what is right, so the other rounds start afresh
+        if rounds_left and not trial.states:  # the model can no longer judge results, so continue in a new history
             self.run_history(rounds_left)
 
     def _close_handles(self) -> None:
-        """End a history. Processes that may remember something are killed, so that the next one is independent."""
+        """End a history. If the processes may keep any state, kill them, so that the next history is independent."""
         if self._cancelled is not None or not self._context.target.traits.has_stateless_handles:
             self.close()
             return
-        with self._session.activity.running("close(q)"):
+        with self._session.activity.running(CLOSE_ACTIVITY):
             for fork in self._forks:
                 fork.pipe.send(CloseHandle())
                 fork.receive()

@@ -16,7 +16,7 @@ from fencepost.timeline import CancelledCall
 from fencepost.violations import Violation
 
 PAUSE_S = 0.001  # long enough for another process to get in between
-LOCK_TIMEOUT_MS = 50  # the holder of a lock is running, so waiting is useful here
+LOCK_TIMEOUT_MS = 50  # the process that holds a lock keeps running, so it is worth waiting for the lock
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,12 +26,13 @@ class MakeCall:
     call: Call
     tickets: Tickets
     time: float
-    """The time on the target's clock when the round started. It runs during the round."""
+    """The time on the target's clock when the round started. That clock keeps running during the round."""
     started_ns: int
     """The real time when the round started."""
     storage_lag_s: float
+    """How far the storage's clock is behind the target's clock."""
     failpoint: int
-    """Where the process pauses, or is killed."""
+    """The number of the failpoint at which the process pauses, or is killed if ``is_killed``."""
     is_killed: bool
 
 
@@ -43,7 +44,8 @@ class CloseHandle:
 def serve(session: Session, pipe: Connection) -> None:
     """Carry out orders until this process is killed, or has a result that it cannot send."""
     session.activity.detach()
-    with session.target.instruments.watching(LOCK_TIMEOUT_MS, sql_follows_clock=session.target.depends_on_time):
+    target = session.target
+    with target.instruments.watching(lock_timeout_ms=LOCK_TIMEOUT_MS, sql_follows_clock=target.depends_on_time):
         while True:
             order: MakeCall | CloseHandle = pipe.recv()
             if isinstance(order, CloseHandle):
@@ -64,10 +66,10 @@ def _make_call(session: Session, order: MakeCall) -> object:
     session.clock.run_since(order.started_ns)
 
     call = order.call
-    if isinstance(call, CancelledCall):  # the cancellation is meant for the call, not for ``open``
+    if isinstance(call, CancelledCall):  # the cancellation must not hit ``open``, so open the handle first
         try:
             session.clients.open()
-        except Violation:  # another process holds a lock
+        except Violation:  # another process holds a lock, so make the call without the cancellation
             call = call.plain
 
     def pause_or_die(_failpoint: Failpoint) -> None:

@@ -1,7 +1,6 @@
 """Draws the calls that the processes of ``crowd`` make at the same time."""
 
 from collections.abc import Collection
-from typing import Any
 
 from fencepost.engine.context import CheckContext
 from fencepost.model.base import WAIT, Call, Ticket
@@ -21,11 +20,11 @@ class RoundDrawer:
         self._round_size = round_size
         self._tickets_drawn = 0
 
-    def draw_round(self, states: Collection[Any]) -> list[Call]:
+    def draw_round(self, states: Collection[object]) -> list[Call]:
         """Return calls that are allowed in any order, in each of these states. A wait has a round to itself."""
         same_operation = self._random.random() < SAME_OPERATION_PROBABILITY
         calls: list[Call] = []
-        states_after = states  # if the calls so far are made one after another
+        states_after = states  # the possible states after the calls drawn so far, if they run in this order
         for _ in range(MAX_DRAWS):
             preferred = calls[-1].function if calls and same_operation else None
             call = self._draw_call(states_after, preferred)
@@ -43,7 +42,7 @@ class RoundDrawer:
                 states_after = {after for state in states_after for after, _ in steps(self._model, state, call)}
         return calls
 
-    def _draw_call(self, states: Collection[Any], preferred_operation: str | None) -> Call | None:
+    def _draw_call(self, states: Collection[object], preferred_operation: str | None) -> Call | None:
         """Return a call that is allowed in each of these states, or None if none is found."""
         # Sorted, because the order of a set can differ between runs with the same seed.
         allowed, *allowed_elsewhere = (allowed_calls(self._model, state) for state in sorted(states, key=repr))

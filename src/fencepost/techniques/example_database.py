@@ -1,4 +1,4 @@
-"""Where Hypothesis keeps failing programs, to try them first next time: ``--examples``."""
+"""The database that ``--examples`` selects. Hypothesis saves failing programs there, and tries them first next time."""
 
 import os
 from collections.abc import Iterable
@@ -24,7 +24,7 @@ def example_database(location: str, target_name: str) -> ExampleDatabase | None:
 
 
 class _Trusted(ExampleDatabase):
-    """Lets Hypothesis reach its server, which the code under test must not."""
+    """Lets Hypothesis connect to its Redis server, which the guard keeps closed to the code under test."""
 
     def __init__(self, database: ExampleDatabase) -> None:
         super().__init__()

@@ -23,7 +23,7 @@ def send_result(session: Session, pipe: Connection, result: object) -> bool:
 
 
 def receive_result(session: Session, fork: Fork) -> object:
-    """In the parent: return the next result, and take over its tickets. ``INDETERMINATE`` if the fork has exited."""
+    """In the parent: return the next result, or ``INDETERMINATE`` if the fork exited. Copy the fork's tickets, too."""
     message = fork.receive()
     if message is None:
         return INDETERMINATE

@@ -1,9 +1,10 @@
 """Pauses a call at each of its failpoints, while a second client makes a few calls: the rivals.
 
 In every other round, the first rival pauses at a failpoint too, until the call has returned. If the call is a
-coroutine, rivals also run in another task on the same handle, each time that the call has waited.
+coroutine, rivals also run in another task on the same handle, at the end of each wait of the call.
 
-Some sequential order of all calls must explain their results and the final state. Each may also fail with a lock error.
+Some sequential order of all calls must explain their results and the final state. Any call may also fail with a lock
+error.
 """
 
 import contextlib
@@ -25,9 +26,9 @@ from fencepost.program.tasks import meanwhile
 from fencepost.reproducer.faults import BothPaused, Interleaved, TaskOvertaken
 from fencepost.stats import Stat
 from fencepost.target.target import Target
-from fencepost.techniques.base import ScenarioTechnique
+from fencepost.techniques.base import SECOND_CLIENT, ScenarioTechnique
 from fencepost.techniques.rivals import draw_rivals, run_and_shrink
-from fencepost.techniques.second_client import SECOND_CLIENT, SecondClient
+from fencepost.techniques.second_client import SecondClient
 from fencepost.timeline import Fault, FaultEvent
 
 MAX_SCENARIOS = 12
@@ -81,7 +82,7 @@ class _Subject:
 
     scenario: Scenario
     groups: list[list[int]]
-    """The numbers of its failpoints. Pausing anywhere within a group is equivalent, so a round picks one of each."""
+    """The numbers of the call's failpoints, in groups of equivalent ones. A round picks one from each group."""
     waits: int = MAX_WAITS
     """How often the call waits at most, if it is a coroutine."""
 
@@ -91,14 +92,14 @@ class _Subject:
 
 
 class _Search:
-    """Tries every scenario once in each round, so that all have had their turn even if the time runs out."""
+    """Tries every scenario once in each round, so that each gets a turn even if the time runs out."""
 
     def __init__(self, context: CheckContext) -> None:
         self._context = context
         self._session = context.session
         self._round_number = 0
         self._subjects: list[_Subject] = []
-        # By the outcome of a scenario: the points at which every rival was locked out, which need no second try.
+        # These map the outcome of a scenario to the points at which every rival was locked out. Later rounds skip them.
         self._locked_failpoints: defaultdict[Hashable, set[int]] = defaultdict(set)
         self._locked_waits: defaultdict[Hashable, set[int]] = defaultdict(set)
 
@@ -142,7 +143,7 @@ class _Search:
             if target.options.shared and target.is_coroutine(subject.scenario.call.function):
                 self._race_tasks(subject)
         if self._session.clients.loops.in_use:
-            self._session.clients.close()  # once tasks have shared a connection, its statements are not traced
+            self._session.clients.close()  # a connection that tasks have shared is no longer traced, so replace it
 
     def _race_tasks(self, subject: _Subject) -> None:
         """Run new rivals in a second task, after each wait of the call."""
@@ -151,7 +152,7 @@ class _Search:
         for number in sorted(set(range(subject.waits)) - locked):
             operations = self._run_race(_race_in_two_tasks, subject, number, rivals)
             if not operations:
-                if number > 0:  # at 0, the reason may be that these rivals are no coroutines
+                if number > 0:  # at 0, the reason may be that none of these rivals is a coroutine
                     subject.waits = number
                 break
             if _are_locked_out(operations):
@@ -160,7 +161,7 @@ class _Search:
     def _run_race(
         self, race: _Race, subject: _Subject, number: int, rivals: Sequence[Call], rival_pause: int | None = None
     ) -> Sequence[Operation]:
-        """Run and count a race at the point with this number. Return the rivals that have had their turn."""
+        """Run and count a race at the point with this number. Return the operations of the rivals that ran."""
         self._context.coverage.position = f"at place {number + 1} of {subject.failpoint_count} of a call"
         may_reuse = self._round_number >= ROUNDS_ON_NEW_HANDLES
 
@@ -179,9 +180,10 @@ def _are_locked_out(operations: Sequence[Operation]) -> bool:
 
 
 def _failpoint_groups(session: Session, scenario: Scenario) -> list[list[int]]:
-    """Group the failpoints of a call so that no row is read or written between those of one group.
+    """Group the failpoints of a call so that no row is read or written between the failpoints of one group.
 
-    Only if the rows are the whole state does that make them equivalent. Otherwise, each failpoint is a group.
+    These failpoints are equivalent only if the rows are the whole state. So unless the target has a direct state, each
+    failpoint is a group of its own.
     """
     groups: list[list[int]] = []
     group: list[int] = []
@@ -204,7 +206,10 @@ def _may_touch_rows(failpoint: Failpoint) -> bool:
 def _race_on_two_handles(
     session: Session, scenario: Scenario, number: int, rival_pause: int | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
-    """Run the rivals at the failpoint with this number, and return them. The first pauses at ``rival_pause``."""
+    """Run the rivals at the failpoint with this number, and return their operations.
+
+    Unless ``rival_pause`` is None, the first rival pauses at its own failpoint with that number.
+    """
     trial = Trial(session, scenario)
     second_client = SecondClient(session)
     opening_failpoints = session.clients.open_and_count_failpoints()
@@ -219,7 +224,7 @@ def _race_on_two_handles(
                     stack.enter_context(at_failpoint(rival_pause, lambda _: second_client.pause()))
                 rival_operations.append(session.invoker.call_in_this_thread(rival, SECOND_CLIENT))
             if rival_operations[-1].result == LOCKED:
-                break  # some libraries wait long for a lock, and the next call would find it too
+                break  # the next rival would meet the same lock, and some libraries wait a long time for it
 
     def switch_to_rivals(failpoint: Failpoint) -> None:
         trial.remark(f"before {failpoint.text.strip()}:")
@@ -228,7 +233,7 @@ def _race_on_two_handles(
     try:
         with at_failpoint(number, switch_to_rivals), on_blocked(second_client.resume):
             operation = trial.call(scenario.call)
-    finally:  # also if the deadline has interrupted the call
+    finally:  # even if the deadline interrupts the call
         second_client.finish()
     if not rival_operations:
         return []
@@ -247,7 +252,7 @@ def _race_on_two_handles(
 def _race_in_two_tasks(
     session: Session, scenario: Scenario, number: int, _rival_pause: int | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
-    """Run the rivals in another task on the same handle when the wait with this number is over, and return them."""
+    """Run the rivals in another task on the same handle after the wait with this number. Return their operations."""
     trial = Trial(session, scenario)
     session.clients.open()
     moment = 2 * (number + 1)  # a wait has two moments: its start and its end

@@ -1,4 +1,4 @@
-"""Kills a process in the middle of a call. Its change must be there completely or not at all, and others can go on.
+"""Kills a process in the middle of a call. The call must be atomic, and other processes must be able to continue.
 
 For each failpoint of the call, in turn:
 
@@ -6,7 +6,7 @@ For each failpoint of the call, in turn:
 2. psutil kills it there, with SIGKILL.
 3. Another process reads what is left, or continues with it.
 
-At a fault hook, the model says which of the two outcomes is the right one.
+A killed call may or may not have taken effect. At a fault hook, the model says which of the two is correct.
 """
 
 import signal
@@ -42,12 +42,12 @@ NO_FAILPOINT = "it has no place, so it was killed only after it had returned"
 
 @dataclass(frozen=True)
 class Pause:
-    """Where a process has paused, to be killed."""
+    """The point at which a process waits to be killed."""
 
     failpoint: Failpoint | None
     """None if the call has returned."""
     is_open: bool
-    """Whether the handle is open. The first failpoints are those of ``open``."""
+    """Whether the handle is open. The first failpoints belong to ``open``, not to the call."""
 
 
 class Kill(ScenarioTechnique):
@@ -92,12 +92,12 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
 
 
 def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
-    """Make the call in a new process, and kill that at a failpoint or, if there are fewer, after the call."""
+    """Make the call in a new process, and kill it at this failpoint, or after the call if it never gets there."""
 
     def make_call(pipe: Connection) -> None:
         def wait_for_kill(failpoint: Failpoint | None) -> NoReturn:
             pipe.send(Pause(failpoint, is_open=trial.session.clients.any_open))
-            while True:  # a signal that has a handler ends ``pause()``
+            while True:  # ``pause()`` returns after any signal that has a handler, so call it again
                 signal.pause()
 
         with at_failpoint(failpoint_number, wait_for_kill):
@@ -122,7 +122,7 @@ def _record_kill(
     passed: Sequence[Failpoint],
     hooks: Mapping[str, bool],
 ) -> None:
-    """Record the killed call. It may or may not have happened, unless it had returned or was at a hook."""
+    """Record the killed call. Its effect is uncertain, unless it had already returned or was at a hook."""
     operation = Operation(scenario.call, INDETERMINATE)
     if failpoint is None:
         trial.check(FaultEvent(Killed(statement=None), operation))
@@ -141,14 +141,15 @@ def _record_kill(
 
 
 def _require_effect(trial: Trial, scenario: Scenario) -> None:
-    """Allow only the states in which the call has happened."""
+    """Allow only the states in which the call took effect."""
     trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
 
 
 def _note_missing_failpoints(context: CheckContext) -> None:
-    """Accept, and say, that an operation on files may write without any failpoint, as with a single ``unlink``.
+    """Count an operation on files as disturbed even if it writes without any failpoint, and note that in the report.
 
-    On a server, that would mean that its statements went unseen, so there the operation stays undisturbed.
+    A single ``unlink`` is such a write. On a server, a write without a failpoint means that Fencepost missed the
+    statements, so there the operation still counts as undisturbed.
     """
     coverage = context.coverage
     killed_only_after_return = context.stats[KILLS] > 0 and not coverage.disturbed

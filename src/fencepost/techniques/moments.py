@@ -1,6 +1,6 @@
 """Finds the moments of a call at which Python can run a signal handler, or switch to another thread.
 
-Both happen when a function that is written in C returns. ``fencepost.program.moments`` acts at such a moment.
+Either can happen when a function written in C returns. ``fencepost.program.moments`` acts at such a moment.
 """
 
 import sys
@@ -35,7 +35,7 @@ class Moment:
 
     at: FunctionReturn
     location: CodeLocation | None
-    """Where the target's own code has called the function. None if the storage has just answered."""
+    """Where the target's own code called the function. None if the function is a driver's call to the storage."""
 
     def matcher(self) -> MomentMatcher:
         """Return a matcher for one call."""
@@ -48,7 +48,10 @@ class Moment:
 
 
 def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
-    """Make the call of a scenario, and return its moments: the storage's answers, and those in the target's code."""
+    """Make the call of a scenario, and return its moments.
+
+    Two kinds of return count: from a driver's call to the storage, and from a C function that the target's code called.
+    """
     moments = []
     returns: Counter[str] = Counter()
     own_packages = _own_packages(session.target)

@@ -55,7 +55,7 @@ def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
         pipe.send((operations, times))
 
     with session.fork(make_calls) as fork:
-        # The timestamps of what the fork writes are its own, and must not be set to the time of this process.
+        # The files that the fork writes must keep their timestamps, rather than get the time of this process.
         session.target.instruments.file_times.track(session.directory)
         recording = record(fork, session.directory)
         message = fork.receive()
@@ -67,11 +67,12 @@ def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
 
 
 def _require_correct_results(session: Session, operations: Sequence[Operation]) -> None:
-    """Raise if the calls have failed even without a power loss. Reporting that is the job of ``replay``."""
+    """Raise if the calls failed even without a power loss. Reporting that is the job of ``replay``."""
     model = session.target.model
     if final_states(model, in_sequence(operations)):
         return
-    # A violation lets the runner try again: with the variant that the target follows, or with patience for a cleanup.
+    # After a ``Violation``, the check is repeated with a variant of the model, or with more time for the cleanup of a
+    # cancelled call. So raise one if either could help.
     if model.variants or any(isinstance(operation.call, CancelledCall) for operation in operations):
         trial = Trial(session)
         for operation in operations:
@@ -88,7 +89,7 @@ class Outage:
     started: int
     """How many calls had started."""
     loss: Loss
-    """What had been written, but is missing."""
+    """What was written, but is missing."""
     files: DirectorySnapshot
     content_hash: int
 
@@ -96,8 +97,8 @@ class Outage:
 def possible_outages(run: RecordedRun, random: Random, *, first_call: int, samples: int) -> Iterator[Outage]:
     """Yield the disks that a power loss can leave, from the start of ``first_call`` on. Call 0 is ``open``.
 
-    It is enough to lose power just before each sync and each return: that can leave any disk that an earlier loss can.
-    At each of these points, ``samples`` disks are drawn at random, in addition to the extreme ones.
+    It is enough to lose power just before each sync and each return, because a loss at such a point can leave any disk
+    that a loss since the previous point can. At each point, this yields the extreme disks and ``samples`` random ones.
     """
     call_count = len(run.operations)
     disk = SimulatedDisk(run.recording.start_ns)
@@ -124,6 +125,6 @@ def possible_outages(run: RecordedRun, random: Random, *, first_call: int, sampl
 
 
 def _content_hash(files: DirectorySnapshot) -> int:
-    """Return a hash that is equal for disks that a program cannot tell apart. Of the times, only the order counts."""
+    """Return a hash that is equal for disks that a program cannot tell apart. Only the order of their mtimes counts."""
     oldest_first = sorted(files, key=lambda name: files[name].mtime_ns)
     return hash(tuple((name, files[name].mode, files[name].content) for name in oldest_first))

@@ -1,9 +1,9 @@
 """Simulates a power loss at each point of a sequence of calls.
 
 SIGKILL cannot show this, because the kernel still writes what a dead process has left in the page cache. So the calls
-are made once under strace, which records what they write and sync, and in which order. From that follow the disks that
-a power loss could leave. The target opens each of them: every call must be there completely or not at all, and a
-target that guarantees durability must not have lost a call that had returned.
+are made once under strace, which records what they write and sync, and in which order. A simulation then derives the
+*disks* that a power loss could leave: the possible contents of the storage directory. The target opens each disk. Every
+call must be there completely or not at all, and a target that guarantees durability must not lose a call that returned.
 """
 
 import itertools
@@ -46,7 +46,7 @@ RANDOM_DISKS = 20  # at each point, in addition to the extreme ones
 RANDOM_DISKS_PER_CANCELLATION = 2  # there are many cancellations to get through
 ERROR_WIDTH = 200
 PARTLY = 0.5
-"""The number of calls that a disk holds is 2.5 if the third call has made some of its commits, but not all."""
+"""The number of calls that a disk holds is 2.5 if it holds two calls, and only some commits of the third."""
 
 DISKS = Stat("disks after a power cut")
 BROKEN_DISKS = Stat("of them broken")
@@ -100,7 +100,7 @@ class _DiskChecker:
         self._observations: dict[tuple[int, int], object] = {}
 
     def check_all(self) -> None:
-        """Raise ``Violation`` for the first broken disk or, if calls must be durable, for the greatest loss."""
+        """Raise ``Violation`` for the first broken disk or, if calls must be durable, for the most lost calls."""
         context = self._context
         is_durable = self._guarantee is PowerCut.DURABLE
         is_main_check = self._first_call == 0
@@ -120,7 +120,7 @@ class _DiskChecker:
         if worst is None:
             return
 
-        # The report adds up the counts of all checks, which would make no sense for a maximum.
+        # The report adds up the counts of all checks. That makes no sense for a maximum, so only one check reports it.
         context.stats[LOST_CALLS] = most_lost if is_main_check else 0
         if is_durable:
             first_lost = self._run.operations[worst.returned - most_lost]
@@ -162,9 +162,9 @@ class _DiskChecker:
         return allowed
 
     def _observe(self, outage: Outage) -> object:
-        """Return what the target sees on a disk when the power is back. Many disks come up again and again."""
+        """Return what the target sees on a disk when the power is back. Disks recur often, so this is cached."""
         time = self._run.times[max(outage.returned, 0)]
-        key = (outage.content_hash, int(time))  # whole seconds: each call moves the clock a little
+        key = (outage.content_hash, int(time))  # in whole seconds, because each call moves the clock a little
         if key not in self._observations:
             self._session.snapshots.restore(Snapshot(outage.files, time))
             self._observations[key] = self._open_and_observe()

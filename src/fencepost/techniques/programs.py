@@ -18,7 +18,7 @@ class Programs(Technique):
     profile = Profile(injects_faults=False, checks_the_model=True, slow_imports=("hypothesis",))
 
     def parts(self, target: Target) -> Sequence[str]:
-        if target.is_inferred:  # its model is its own behavior, which ``repeat_baseline`` compares with itself
+        if target.is_inferred:  # there is no model to check; ``repeat_baseline`` compares the target with itself
             return []
         return PARTS
 

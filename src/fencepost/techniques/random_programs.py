@@ -29,10 +29,13 @@ MAX_PROGRAMS = 100
 PROGRAM_LENGTH = 30
 CLIENTS = 2
 MIX_SIZE = 12
-"""Each program has a mix of so many operations, drawn with repetition. So it calls some often, and others never."""
+"""Each program draws this many operations, with repetition, as its *mix*. So it calls some often, others never."""
 NUMBERS = struct.Struct(f"<{MIX_SIZE + PROGRAM_LENGTH}I")
-"""The mix, and a number for each call. They are drawn as bytes: of a list, Hypothesis would try many near copies."""
-THOROUGH_INTERVAL = 3  # if handles are stateless, only every third program gets new ones and all operations
+"""The numbers that define a program: first its mix, then one number for each call.
+
+They are drawn as bytes, because Hypothesis would try many near copies of a list.
+"""
+THOROUGH_INTERVAL = 3  # if handles are stateless, only one program in three gets new handles and the slow operations
 
 PROGRAMS = Stat("programs")
 CALLS = Stat("calls")
@@ -83,7 +86,7 @@ def run_random_programs(context: CheckContext, session: Session, effort: float) 
 def _without_local_constants() -> AbstractContextManager[None]:
     """Keep Hypothesis from parsing all imported files for constants to draw, which is slow and has no public switch."""
     providers = sys.modules.get("hypothesis.internal.conjecture.providers")
-    if not hasattr(providers, "is_local_module_file"):  # older versions do not do it
+    if not hasattr(providers, "is_local_module_file"):  # older versions do not look for constants
         return contextlib.nullcontext()
     return patched(providers, "is_local_module_file", lambda _path: False)
 
@@ -133,7 +136,7 @@ class _ProgramRunner:
                 context.stats[CALLS] += 1
                 trial.call_and_check(call, client)
         trial.check_final_state()
-        return True  # for ``HandleReuse``: there is no fault that the program could miss
+        return True  # tells ``HandleReuse`` not to repeat the trial: it has no fault that it could have missed
 
     def _choose_call(self, trial: Trial, operations: Sequence[str], choice: int) -> Call | None:
         """Return a call of the first of these operations that can be called now."""

@@ -54,7 +54,8 @@ class Replay(Technique):
 def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenario]], *, is_detour: bool) -> None:
     """Check a new storage, and then make these transitions.
 
-    A *detour* reaches a state by other calls than the shortest ones, which shows effects that the model does not have.
+    A *detour* reaches a state by a sequence of calls other than the shortest one. It reveals side effects of those
+    calls that the model does not have.
     """
     session = context.session
     Trial(session).check_final_state()
@@ -78,14 +79,14 @@ def _make_transition(session: Session, scenario: Scenario) -> bool:
     trial = Trial(session, scenario)
     trial.call_and_check(scenario.call)
     trial.check_final_state()
-    return True  # for ``HandleReuse``: there is no fault that the call could miss
+    return True  # tells ``HandleReuse`` not to repeat the trial: it has no fault that it could have missed
 
 
 def repeat_baseline(context: CheckContext) -> None:
-    """Compare a target without a model with itself: the same calls must do the same on a handle that stays open.
+    """Check that a target without a model repeats the results of its baseline, on a handle that stays open.
 
-    If they do not, nothing can say what is correct. The target may be random on purpose, its handle may remember what
-    is not stored, or it has a bug.
+    If it does not, Fencepost cannot tell which results are correct. The target may be random on purpose, its handle may
+    keep state outside of the storage, or it may have a bug.
     """
     with context.session as session:
         for scenario in context.exploration.scenarios:

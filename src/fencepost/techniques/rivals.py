@@ -19,7 +19,7 @@ FIRST_RIVAL_TICKET = 1000  # far above the tickets of any scenario
 
 
 def draw_rivals(random: Random, model: Model, scenario: Scenario) -> list[Call]:
-    """Return calls that the model allows before, around and after the scenario's call; none if none are found."""
+    """Return calls that the model allows before, around and after the scenario's call. The list may be empty."""
     for _ in range(MAX_ATTEMPTS):
         rivals = _draw_sequence(random, model, scenario)
         if allowed_in_any_order(model.large, scenario.before, [[scenario.call], rivals]):
@@ -31,7 +31,7 @@ def _draw_sequence(random: Random, model: Model, scenario: Scenario) -> list[Cal
     """Draw a few calls, of which all but the last one change the state."""
     state = random.choice([scenario.before, scenario.after])
     length = random.randint(1, MAX_RIVALS)
-    # Arguments come from the large world. Its additional operations, such as whole sessions, would be too slow.
+    # Only the arguments come from ``model.large``. Its extra operations, such as whole sessions, would be too slow.
     operations = sorted(allowed_calls(model, state).keys() - {WAIT})
     rivals: list[Call] = []
     while len(rivals) < length:
@@ -64,9 +64,10 @@ def _draw_call(
 def run_and_shrink(
     trial: Callable[[PauseT | None, Sequence[Call]], Sequence[Operation]], pause: PauseT | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
-    """Return ``trial(pause, rivals)``, where ``pause`` says where the rivals pause themselves, if they do.
+    """Return ``trial(pause, rivals)``. ``pause`` is the point at which the rivals pause, or None if they do not.
 
-    If the trial raises ``Violation``, raise the one with the fewest rivals, and without the pause if it is needless.
+    If the trial raises ``Violation``, repeat it without the pause and with fewer rivals, and raise the simplest
+    violation that occurs.
     """
     try:
         return trial(pause, rivals)

@@ -6,21 +6,22 @@ from threading import Event
 
 from fencepost.engine.session import Session
 from fencepost.failpoints import on_blocked
+from fencepost.techniques.base import SECOND_CLIENT
 
-SECOND_CLIENT = 1
-HANDOVER_TIMEOUT_S = 1.0  # a client may block on a lock that no interceptor sees; then the other one continues anyway
+HANDOVER_TIMEOUT_S = 1.0
+"""A client may block on a lock that no interceptor sees, so the other client continues after this time in any case."""
 
 
 class SecondClient:
-    """Runs until it finishes, blocks on the first client, or pauses. Then the first client continues.
+    """A client that runs until it finishes, pauses, or has to wait for the first client. Then the first one continues.
 
-    Create it before the handles are opened, so that the second one is opened in its own thread.
+    Create it before the handles are opened, so that the second handle is opened in the second client's thread.
     """
 
     def __init__(self, session: Session) -> None:
         session.clients.threads.enabled = True
         self.has_paused = False
-        """Whether it was still in the middle of a call when the first client continued."""
+        """Whether this client was still in the middle of a call when the first client continued."""
         self._session = session
         self._future: Future[None] | None = None
         self._yielded = Event()
@@ -51,7 +52,7 @@ class SecondClient:
             wait([self._future], HANDOVER_TIMEOUT_S)
 
     def finish(self) -> None:
-        """In the first client's thread, after its call: wait for the second client, and raise what that has raised."""
+        """In the first client's thread, after its call: wait for the second client, and re-raise its exception."""
         is_reused = self._session.clients.handles.are_reused
         with self._session.activity.running("the call on the second handle", on_reused_handle=is_reused):
             self._may_resume.set()

@@ -13,6 +13,7 @@ from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.model.queries import allowed_in_any_order, first_by_repr, steps
+from fencepost.techniques.base import FIRST_CLIENT
 from fencepost.techniques.interleave import try_all_schedules_of_pair
 from fencepost.techniques.kill import Kill
 from fencepost.timeline import CancelledCall
@@ -25,7 +26,7 @@ def without_faults(context: CheckContext, violation: Violation) -> Violation | N
     if not operations or violation.layout is not None or context.target.traits.must_finish_checks:
         return None
     patience_s = max(_patience_s(operation.call) for operation in operations)
-    with contextlib.suppress(Exception), context.session as session:  # the original violation stands, whatever happens
+    with contextlib.suppress(Exception), context.session as session:  # on any error, keep the original violation
         # Search without waiting for the cleanup of cancelled tasks, and then confirm the result with it.
         found = shrink_calls(session, context.deadline, _with_patience(operations, 0))
         if found and patience_s:
@@ -49,7 +50,7 @@ def _with_patience(operations: Sequence[Operation], patience_s: float) -> list[O
 
 
 def with_fixed_schedule(context: CheckContext, violation: Violation) -> Violation | None:
-    """Try to repeat a race between processes with two calls in a fixed schedule, or with one killed call."""
+    """Try to reproduce a violation of ``crowd`` with two calls in a fixed schedule, or with one killed call."""
     rounds = _split_into_rounds(violation.operations)
     errors = _errors_in(rounds[-1]) if rounds else []
     if errors and len(rounds) == 1 and len(rounds[0]) > 1:  # most likely a race to create the storage
@@ -58,7 +59,7 @@ def with_fixed_schedule(context: CheckContext, violation: Violation) -> Violatio
     if context.target.traits.must_finish_checks:
         return None
 
-    with contextlib.suppress(Exception), context.session:  # the original violation stands, whatever happens
+    with contextlib.suppress(Exception), context.session:  # on any error, keep the original violation
         try:
             prefix: Prefix = ()
             for operations in rounds:
@@ -71,10 +72,10 @@ def with_fixed_schedule(context: CheckContext, violation: Violation) -> Violatio
 
 
 def _split_into_rounds(operations: Sequence[Operation]) -> list[list[Operation]]:
-    """Split the operations of a crowd into its rounds, each of which starts with client 0."""
+    """Split the operations of a crowd into its rounds, each of which starts with the first client."""
     rounds: list[list[Operation]] = []
     for operation in operations:
-        if operation.client == 0:
+        if operation.client == FIRST_CLIENT:
             rounds.append([])
         rounds[-1].append(operation)
     return rounds

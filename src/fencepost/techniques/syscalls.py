@@ -1,6 +1,6 @@
-"""Makes the system calls fail by which a call reads or writes its files, or kills the process at one of them.
+"""Disturbs the system calls with which a call reads or writes its files: one fails, or the process is killed there.
 
-That reaches into the middle of a COMMIT. The change must be there completely or not at all, and a call that returns
+These faults can hit the middle of a COMMIT. The change must be there completely or not at all, and a call that returns
 must have done what it says. Other processes must be able to go on, and so must this one once the disk works again.
 What a power loss would undo is the subject of ``power_cut``.
 """
@@ -30,13 +30,13 @@ from fencepost.techniques.atomicity import (
     scenarios_with_first_open,
     start_trial,
 )
-from fencepost.techniques.base import Profile, ScenarioTechnique
-from fencepost.techniques.disk.injections import Injection, error_was_injected, injecting, possible_injections
+from fencepost.techniques.base import FIRST_CLIENT, SECOND_CLIENT, Profile, ScenarioTechnique
+from fencepost.techniques.disk.injections import Injection, error_was_injected, injecting, possible_injections, tracing
 from fencepost.techniques.disk.strace import require_strace, wait_for_detach, wait_for_strace
 from fencepost.violations import Violation
 
 MAX_SCENARIOS = 10
-# Each injection starts strace, which takes tens of milliseconds.
+# Each injection starts strace, which takes tens of milliseconds, so a check tries only this many.
 INJECTIONS = 40
 SHORT_INJECTIONS = 10
 INJECTIONS_PER_CANCELLATION = 5
@@ -67,7 +67,7 @@ class Syscalls(ScenarioTechnique):
 
 
 def _inject_at_random(context: CheckContext, scenarios: Sequence[Scenario], limit: int) -> bool:
-    """Trace each scenario, and try a sample of the faults that are possible. Return False if none is."""
+    """Trace each scenario, and try a sample of the possible faults. Return whether there were any."""
     with _TracedCaller(context, scenarios) as caller:
         possible: list[tuple[int, Injection]] = []
         for index in range(len(scenarios)):
@@ -87,7 +87,7 @@ class RunTrial:
 
     scenario_index: int
     remark: str | None
-    """What happens to the call, if anything."""
+    """Describes the fault for the report. None if there is no fault."""
     clients: tuple[int, ...]
     """The clients that make another call afterwards."""
 
@@ -103,23 +103,26 @@ class _TracedCaller(contextlib.ExitStack):
         self._trace_file = context.scratch / "trace"
         self._fork: Fork | None = None
         self._may_reuse_fork = True
-        # The fork cannot report the end of its call through its pipe: strace may make write() fail, but not send().
+        # strace may make write() fail, but never send(). So the fork reports the end of its call through a socket.
         receiver, sender = socket.socketpair()
         self._call_ended_receiver = self.enter_context(receiver)
         self._call_ended_sender = self.enter_context(sender)
 
     @property
     def was_killed(self) -> bool:
-        """Whether the last trial has killed the fork."""
+        """Whether the last trial killed the fork."""
         return self._fork is None
 
     def run_trial(self, index: int, injection: Injection | None) -> str:
-        """Make and check the call of the scenario with this index, and return its trace."""
+        """Make and check the call of the scenario with this index, and return its trace.
+
+        If ``injection`` is None, the call runs without a fault, and the trace suits ``possible_injections``.
+        """
         if self._fork is not None and self._may_reuse_fork:
             random_state = self._context.random.getstate()
             with contextlib.suppress(Violation):
                 return self._attempt(index, injection)
-            # An earlier trial in that fork may be to blame. So repeat this one, and use only new forks from now on.
+            # An earlier trial in that fork may be the cause, so repeat this trial, and use only new forks from now on.
             self._may_reuse_fork = False
             self._context.random.setstate(random_state)
         if self._fork is not None:
@@ -132,17 +135,18 @@ class _TracedCaller(contextlib.ExitStack):
         scenario = self._scenarios[index]
         continues = context.part == FIRST_OPEN or context.random.random() < CONTINUE_PROBABILITY
         remark = injection.description if injection else None
-        trial = start_trial(context, scenario)  # needed only if the fork dies; it has a trial of its own
+        trial = start_trial(context, scenario)  # the fork has its own trial; this one is used if the fork dies
         if self._fork is None:
             self._fork = self.enter_context(context.session.fork(self._serve))
         fork = self._fork
 
-        fork.pipe.send(RunTrial(index, remark, clients=(0, 1) if continues else ()))
-        with injecting(fork, injection, self._trace_file):
+        fork.pipe.send(RunTrial(index, remark, clients=(FIRST_CLIENT, SECOND_CLIENT) if continues else ()))
+        strace = injecting(fork, injection, self._trace_file) if injection else tracing(fork, self._trace_file)
+        with strace:
             ready = wait([self._call_ended_receiver, fork.pipe])  # the pipe is ready if the fork has died
             if self._call_ended_receiver in ready:
                 self._call_ended_receiver.recv(1)
-        if fork.receive() is None:  # it has died, and cannot check the trial itself
+        if fork.receive() is None:  # the fork died, so check the trial here
             fork.kill()
             check_failed_call(trial, scenario, Operation(scenario.call, INDETERMINATE), remark=remark)
             if injection is None or not injection.kills:

@@ -1,10 +1,10 @@
-"""Counts the things that a trial may or may not come across."""
+"""Counts events that occur in only some trials."""
 
 from fencepost.stats import Stat, Stats
 
 
 def tally(stats: Stats, stat: Stat, *, happened: bool) -> None:
-    """Count one occurrence if it has happened. List the stat either way: a zero says that it was looked for."""
+    """Add one to the stat if the event ``happened``. List the stat either way: a zero shows that the check looked."""
     stats.setdefault(stat, 0)
     if happened:
         stats[stat] += 1

@@ -1,7 +1,7 @@
 """Lets two threads share one handle: the second makes a few calls while the first is paused in the middle of its own.
 
-The first thread pauses at each moment that ``interrupt`` uses. In every other round, the second one pauses too, until
-the first call has returned. If one has to wait for the other, both continue. A switch can also happen within a C
+The first thread pauses at each moment that ``moments`` finds. In every other round, the second thread pauses too, until
+the first call returns. If one thread has to wait for the other, both continue. Threads can also switch within a C
 function, so one part lets both run at full speed.
 
 Some sequential order of the calls must explain their results, the final state, and the next call on the handle.
@@ -23,14 +23,14 @@ from fencepost.program.threads import at_once, preempt_at_moment
 from fencepost.reproducer.faults import ThreadPreempted, ThreadsRacing
 from fencepost.stats import Stat
 from fencepost.target.target import Target
-from fencepost.techniques.base import Technique
+from fencepost.techniques.base import FIRST_CLIENT, Technique
 from fencepost.techniques.moments import Moment, moments_of
 from fencepost.techniques.rivals import draw_rivals, run_and_shrink
 from fencepost.timeline import Fault, FaultEvent
 
 MAX_SCENARIOS = 8
 ROUNDS = 4  # each round draws new rivals
-RACES_PER_ROUND = 40  # at full speed, most races do not overlap
+RACES_PER_ROUND = 40  # at full speed, the calls rarely overlap, so try many times
 FULL_SPEED = "full speed"
 SQLITE_THREAD_ERROR = "in that same thread"  # from sqlite3, for a connection with check_same_thread=True
 
@@ -72,7 +72,7 @@ def _race_at_each_moment(context: CheckContext, scenario: Scenario, moments: Seq
 def _race(
     session: Session, scenario: Scenario, moment: Moment | None, rival_pause: Moment | None, rivals: Sequence[Call]
 ) -> Sequence[Operation]:
-    """Run the rivals in a second thread, at this moment or else at full speed, and return them."""
+    """Run the rivals in a second thread, at this moment or, with None, at full speed. Return their operations."""
     trial = Trial(session, scenario)
     own_operations: list[Operation] = []
     rival_operations: list[Operation] = []
@@ -100,7 +100,7 @@ def _race(
     if rival_operations:
         (operation,) = own_operations
         trial.check(FaultEvent(fault, operation, tuple(rival_operations)))
-        trial.check_recovery(clients=[0])
+        trial.check_recovery(clients=[FIRST_CLIENT])
     return rival_operations
 
 

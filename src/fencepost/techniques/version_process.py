@@ -1,6 +1,7 @@
 """Handles that live in Python processes of their own, each with one version of the code under test.
 
-Such a process runs ``main``, and imports the check file anew.
+``VersionHandles`` runs in the process of the check. Each of its processes runs ``main``, which imports the check file
+again and then serves requests.
 """
 
 import contextlib
@@ -18,7 +19,7 @@ from typing import Any, NoReturn, Self
 from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.calling import Tickets
 from fencepost.engine.fork import Fork
-from fencepost.engine.handles import LocalHandles
+from fencepost.engine.handles import Handles, LocalHandles
 from fencepost.engine.loops import EventLoops
 from fencepost.errors import ConfigError
 from fencepost.guard import install_permanently
@@ -30,6 +31,9 @@ from fencepost.target.environment import prepared_environment
 from fencepost.target.loader import load_target
 from fencepost.target.source import Source
 from fencepost.target.target import Target
+
+_ONLY_CLIENT = 0
+"""Each process has a single handle, whichever client the process stands for."""
 
 
 class Command(enum.Enum):
@@ -47,19 +51,19 @@ class Request:
     address: str
     time: float
     tickets: dict[Ticket, Any] = field(default_factory=dict)
-    """Still pickled, because the parent may not have the classes of this version."""
+    """The object behind each ticket. It stays pickled, because the parent may not have the classes of this version."""
 
 
 @dataclass(frozen=True)
 class Response:
-    """The result of a call, and the tickets that it has returned, pickled."""
+    """The result of a call, and the pickled objects behind any new tickets."""
 
     result: object = None
     new_tickets: dict[Ticket, bytes] = field(default_factory=dict)
 
 
-class VersionHandles:
-    """Implements ``engine.handles.Handles`` with one process for each client. Use it as a context manager."""
+class VersionHandles(Handles):
+    """Keeps the handle of each client in its own process, and forwards calls to it. Use it as a context manager."""
 
     def __init__(self, target: Target, directory: Path, versions: Sequence[str], database: str) -> None:
         self.are_reused = False
@@ -74,7 +78,8 @@ class VersionHandles:
     def __enter__(self) -> Self:
         """Wait until each process has imported the check file, or has failed to.
 
-        For its import, a process may borrow a database on the user's server, which a kill would leave behind.
+        During the import, a process may borrow a database on the user's server. Killing the process then would leave
+        that database behind, so wait for all processes before raising the error of any.
         """
         try:
             for process in self._processes:
@@ -95,7 +100,7 @@ class VersionHandles:
 
     def get(self, client: int) -> object:
         """Open the handle of a client. It stays in its process, so this returns None."""
-        return self._request(client, Command.OPEN, {}).result
+        return self._request(client, Command.OPEN, tickets={}).result
 
     def call(self, call: Call, client: int, tickets: Tickets) -> object:
         response = self._request(client, call, tickets)
@@ -104,7 +109,7 @@ class VersionHandles:
 
     def close(self, client: int) -> None:
         try:
-            self._request(client, Command.CLOSE, {})
+            self._request(client, Command.CLOSE, tickets={})
         finally:
             self._open_clients.remove(client)
 
@@ -117,7 +122,7 @@ class VersionHandles:
         process = self._processes[client]
         address = self._target.storage.address(self._directory)
         now = self._target.instruments.clock.now()
-        with contextlib.suppress(ConnectionError):  # it has exited, and ``receive`` finds out why
+        with contextlib.suppress(ConnectionError):  # if the process exited, ``_receive`` reports why
             process.pipe.send(Request(action=action, address=address, time=now, tickets=tickets))
         return self._receive(client)
 
@@ -157,8 +162,10 @@ def _serve(check_file: Path, pipe: Connection) -> None:
     source = Source(check_file)
     with prepared_environment(source, database=pipe.recv()) as environment:
         target = load_target(source, environment)
-        environment.resources.close()  # the storage of the import; once killed, this process could not clean up
-        with target.instruments.watching(0, sql_follows_clock=True), target.instruments.clock.frozen():
+        # This process ends by being killed and cannot clean up then, so release the storage of the import now.
+        environment.resources.close()
+        instruments = target.instruments
+        with instruments.watching(lock_timeout_ms=0, sql_follows_clock=True), instruments.clock.frozen():
             server = _Server(target)
             pipe.send(Response())  # ready
             while True:
@@ -184,7 +191,7 @@ class _Server:
         self._target.instruments.clock.move_to(request.time)
 
         if request.action is Command.OPEN:
-            self._handles.get(0)
+            self._handles.get(_ONLY_CLIENT)
             return Response()
         if request.action is Command.CLOSE:
             self._close()
@@ -193,9 +200,9 @@ class _Server:
 
     def _call(self, call: Call, pickled_tickets: dict[Ticket, bytes]) -> Response:
         for argument in call.arguments:
-            if isinstance(argument, Ticket) and argument not in self._tickets:  # the other version has returned it
+            if isinstance(argument, Ticket) and argument not in self._tickets:  # the other version returned it
                 self._tickets[argument] = pickle.loads(pickled_tickets[argument])  # noqa: S301 - our own process
-        result = self._handles.call(call, 0, self._tickets)
+        result = self._handles.call(call, _ONLY_CLIENT, self._tickets)
         new_tickets = [ticket for ticket in self._tickets if ticket not in pickled_tickets]
         return Response(result, {ticket: pickle.dumps(self._tickets[ticket]) for ticket in new_tickets})
 

@@ -1,4 +1,4 @@
-"""Lets two versions of a library share one storage, as during a deployment. Each must read the other's data."""
+"""Lets two versions of a library share one storage, as during an upgrade. Each must read the other's data."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,11 @@ from fencepost.techniques.random_programs import run_random_programs
 from fencepost.techniques.version_process import VersionHandles
 from fencepost.violations import AcrossVersions, Violation
 
-SOLO_EFFORT = 0.1  # each version is first tried alone: if it fails there, a failure of the pair would say nothing
+SOLO_EFFORT = 0.1
+"""The share of the effort with which each version is first tried alone.
+
+If a version fails alone, a failure of the pair would say nothing about their compatibility.
+"""
 
 
 class Versions(Technique):

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
-from fencepost.engine.tasks import uses_anyio
 from fencepost.model.explore import Scenario
+from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.target import Target
 from fencepost.techniques.base import ScenarioTechnique, Technique
 from fencepost.techniques.cancellation import CANCELLATIONS, Canceller, retry_with_patience
@@ -46,7 +46,7 @@ class _Combination:
     def __init__(self, context: CheckContext, technique: ScenarioTechnique) -> None:
         self._context = context
         self._technique = technique
-        self._canceller = Canceller(context, is_main_subject=False)
+        self._canceller = Canceller(context, checks_cleanup=False)
         self._with_cleanup: list[tuple[Scenario, int]] = []  # the cancellations after which the call waits again
 
     def run(self) -> None:
@@ -59,7 +59,7 @@ class _Combination:
                 self._try(scenario, (moment, moment + 1))
 
     def _writing_scenarios(self) -> list[Scenario]:
-        """Return the shortest scenario that writes for each operation that is a coroutine."""
+        """For each operation that is a coroutine, return the shortest scenario in which it writes."""
         context = self._context
         shortest = {}
         for scenario in reversed(context.exploration.short_scenarios):  # a shorter one replaces a longer one
@@ -72,9 +72,10 @@ class _Combination:
         ]
 
     def _try(self, scenario: Scenario, moments: tuple[int, ...]) -> bool:
-        """Apply the technique to the call as it is cancelled at these moments. Return False if it never gets so far.
+        """Apply the technique while the call is cancelled at these moments. Return whether to try later moments.
 
-        The call is first cancelled without any other fault, which shows how many moments it has by itself.
+        The call is first cancelled without any other fault, which shows how many moments it has by itself. Later
+        moments are pointless if that fails already, or if the call ends before it is cancelled.
         """
         try:
             moment_count = self._canceller.cancel(scenario, moments)

@@ -9,21 +9,21 @@ from random import Random
 
 from fencepost.techniques.disk.losses import (
     AllUnsyncedLost,
-    LaterStepsLost,
+    ChangeLost,
+    LaterChangesLost,
     Loss,
     NameLost,
     NameOperation,
     NothingLost,
+    OtherChangesLost,
     OtherSectorsLost,
-    OtherStepsLost,
     RandomPartLost,
-    StepLost,
     UnitLost,
 )
 from fencepost.techniques.disk.simulator import SimulatedDisk
-from fencepost.techniques.disk.units import Cutoffs, NameWrite, Sector, Step, Unit, Write
+from fencepost.techniques.disk.units import Cutoffs, NameWrite, Sector, Tick, Unit, Write
 
-BEFORE_ALL_CHANGES: Step = 0
+BEFORE_ALL_CHANGES: Tick = 0
 """The cutoff with which a unit keeps its synced value."""
 
 
@@ -38,7 +38,7 @@ class CrashState:
 def crash_states(disk: SimulatedDisk, random: Random, *, samples: int, brief: bool = False) -> Iterator[CrashState]:
     """Yield states that a power loss could leave now: first the extreme ones, then ``samples`` random ones.
 
-    ``brief`` leaves out the states that single out one sector or one step. Different states may have the same files.
+    ``brief`` leaves out the states that single out one sector or one change. Different states may have the same files.
     The disk must not change during the iteration.
     """
     unsynced = _UnsyncedUnits(disk)
@@ -48,8 +48,8 @@ def crash_states(disk: SimulatedDisk, random: Random, *, samples: int, brief: bo
         yield unsynced.lose_unit(unit)
     yield CrashState(AllUnsyncedLost(), unsynced.cut_all_at(BEFORE_ALL_CHANGES))
     if not brief:
-        for step in disk.steps_since_sync():
-            yield from unsynced.single_out_step(step)
+        for tick in disk.ticks_since_sync():
+            yield from unsynced.single_out_tick(tick)
         for sector in sorted(unsynced.sectors):
             yield unsynced.lose_other_sectors(sector)
     if unsynced.writes:
@@ -68,14 +68,14 @@ class _UnsyncedUnits:
         self.sectors = [unit for unit in self.writes if isinstance(unit, Sector)]
         self.metadata: list[Unit] = [unit for unit in self.writes if not isinstance(unit, Sector)]
 
-    def cut_all_at(self, step: Step) -> dict[Unit, Step]:
-        return dict.fromkeys(self.writes, step)
+    def cut_all_at(self, tick: Tick) -> dict[Unit, Tick]:
+        return dict.fromkeys(self.writes, tick)
 
     def cut_at_random(self, random: Random) -> Cutoffs:
         cutoffs = {}
         for unit, writes in self.writes.items():
-            steps = [write.step for write in writes]
-            cutoffs[unit] = random.choice([BEFORE_ALL_CHANGES, *steps])
+            ticks = [write.tick for write in writes]
+            cutoffs[unit] = random.choice([BEFORE_ALL_CHANGES, *ticks])
         return cutoffs
 
     def lose_unit(self, unit: Unit) -> CrashState:
@@ -91,19 +91,19 @@ class _UnsyncedUnits:
         loss = OtherSectorsLost(sector, self.disk.path_of(sector.file))
         return CrashState(loss, {other: BEFORE_ALL_CHANGES for other in self.sectors if other != sector})
 
-    def single_out_step(self, step: Step) -> Iterator[CrashState]:
-        """Yield the states that have the changes up to a step, all changes but this step's, or only this step's."""
-        last_step = self.disk.step
-        yield CrashState(LaterStepsLost(step, last_step), self.cut_all_at(step))
+    def single_out_tick(self, tick: Tick) -> Iterator[CrashState]:
+        """Yield the states that keep all changes up to this tick, all but the change at this tick, or only that one."""
+        last_tick = self.disk.tick
+        yield CrashState(LaterChangesLost(tick, last_tick), self.cut_all_at(tick))
 
-        changed = [unit for unit, writes in self.writes.items() if any(write.step == step for write in writes)]
-        without_step = dict.fromkeys(changed, step - 1)
-        only_step = self.cut_all_at(BEFORE_ALL_CHANGES) | dict.fromkeys(changed, step)
+        changed = [unit for unit, writes in self.writes.items() if any(write.tick == tick for write in writes)]
+        without_tick = dict.fromkeys(changed, tick - 1)
+        only_tick = self.cut_all_at(BEFORE_ALL_CHANGES) | dict.fromkeys(changed, tick)
         # Metadata decides whether a sector can be read at all, so try each state with all of it and with none.
-        for metadata_cutoff in (last_step, BEFORE_ALL_CHANGES):
+        for metadata_cutoff in (last_tick, BEFORE_ALL_CHANGES):
             metadata = dict.fromkeys(self.metadata, metadata_cutoff)
-            yield CrashState(StepLost(step, last_step), without_step | metadata)
-            yield CrashState(OtherStepsLost(step, last_step), only_step | metadata)
+            yield CrashState(ChangeLost(tick, last_tick), without_tick | metadata)
+            yield CrashState(OtherChangesLost(tick, last_tick), only_tick | metadata)
 
     def _name_lost(self, write: NameWrite) -> NameLost:
         added = [name for name, file in write.updates.items() if file is not None]

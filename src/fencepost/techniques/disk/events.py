@@ -33,7 +33,7 @@ class FileChanged:
 
 @dataclass(frozen=True)
 class NamesChanged:
-    """One system call has added, replaced or removed these names. They reach the disk together or not at all."""
+    """One system call added, replaced or removed these names. They reach the disk together or not at all."""
 
     updates: NameUpdates
 

@@ -4,11 +4,11 @@ import enum
 from dataclasses import dataclass
 from typing import assert_never
 
-from fencepost.techniques.disk.units import FileMode, FileSize, FileUnit, Sector, Step
+from fencepost.techniques.disk.units import FileMode, FileSize, FileUnit, Sector, Tick
 
 
 class NameOperation(enum.Enum):
-    """What a system call has done to the names in a directory."""
+    """What a system call did to the names in a directory."""
 
     CREATE = enum.auto()
     RENAME = enum.auto()
@@ -42,27 +42,27 @@ class NameLost:
 
 
 @dataclass(frozen=True)
-class StepLost:
-    """The change of one step is lost."""
+class ChangeLost:
+    """The change at this tick is lost."""
 
-    step: Step
-    last_step: Step
-
-
-@dataclass(frozen=True)
-class LaterStepsLost:
-    """The changes after one step are lost, as on a disk that writes in order."""
-
-    step: Step
-    last_step: Step
+    tick: Tick
+    last_tick: Tick
 
 
 @dataclass(frozen=True)
-class OtherStepsLost:
-    """Only the change of one step has reached the disk."""
+class LaterChangesLost:
+    """The changes after this tick are lost, as on a disk that writes in order."""
 
-    step: Step
-    last_step: Step
+    tick: Tick
+    last_tick: Tick
+
+
+@dataclass(frozen=True)
+class OtherChangesLost:
+    """Only the change at this tick has reached the disk."""
+
+    tick: Tick
+    last_tick: Tick
 
 
 @dataclass(frozen=True)
@@ -85,9 +85,9 @@ Loss = (
     | AllUnsyncedLost
     | UnitLost
     | NameLost
-    | StepLost
-    | LaterStepsLost
-    | OtherStepsLost
+    | ChangeLost
+    | LaterChangesLost
+    | OtherChangesLost
     | OtherSectorsLost
     | RandomPartLost
 )
@@ -110,12 +110,12 @@ def describe_loss(loss: Loss) -> str:
             return _describe_unit(unit, path)
         case NameLost(operation, path):
             return f"{_NAME_OPERATIONS[operation]} {path}"
-        case StepLost(step, last_step):
-            return f"change {step} of {last_step}"
-        case LaterStepsLost(step, last_step):
-            return f"all after change {step} of {last_step}"
-        case OtherStepsLost(step, last_step):
-            return f"all but change {step} of {last_step}"
+        case ChangeLost(tick, last_tick):
+            return f"change {tick} of {last_tick}"
+        case LaterChangesLost(tick, last_tick):
+            return f"all after change {tick} of {last_tick}"
+        case OtherChangesLost(tick, last_tick):
+            return f"all but change {tick} of {last_tick}"
         case OtherSectorsLost(sector, path):
             return f"all but {_describe_unit(sector, path)}"
         case RandomPartLost(sample_number):

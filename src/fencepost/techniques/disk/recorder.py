@@ -40,10 +40,13 @@ DESCRIPTOR = re.compile(r"(\d+)<")
 """Matches a file descriptor, which strace prints as ``3</data/queue.db>``."""
 
 BYTES_WRITTEN = re.compile(r"\) += ([1-9]\d*)")
-"""Matches the result of a write that has written at least one byte."""
+"""Matches the result of a write that wrote at least one byte."""
 
 WRITE_OFFSET = re.compile(r'(?:""(?:\.\.\.)?|\]), \d+, (\d+)')
-"""Matches the offset of ``pwrite64`` or ``pwritev``, after the data and its length; but not -1, the file position."""
+"""Matches the offset of ``pwrite64`` or ``pwritev``, which follows the data and its length.
+
+It does not match the offset -1, which stands for the current position in the file.
+"""
 
 SYNC_FLAG = re.compile("RWF_D?SYNC")
 """Matches the flags with which ``pwritev2`` syncs a single write."""
@@ -52,8 +55,8 @@ SYNC_FLAG = re.compile("RWF_D?SYNC")
 def record(process: Fork, directory: Path) -> Recording:
     """Record a fork until it sends ``Message.FINISHED`` or exits. The directory must be empty.
 
-    The fork starts with ``wait_for_strace`` and sends ``Message.CALL_RETURNED`` after each call. The first call is
-    taken to set up the storage: the directories that it creates survive every power loss.
+    The fork must start with ``wait_for_strace`` and send ``Message.CALL_RETURNED`` after each call. The first call is
+    assumed to set up the storage, and the directories that it creates survive every power loss.
     """
     recorder = _Recorder(directory)
     with traced(process, STOPPING_SYSCALLS, *STOP_OPTIONS) as lines:
@@ -114,7 +117,7 @@ class _Recorder:
         if old is None or old.mode != new.mode or old.content != new.content:
             self.events.append(FileChanged(new))
         elif old.mtime_ns != new.mtime_ns and "utimensat(" in syscalls:
-            is_explicit = "tv_sec" in syscalls  # otherwise the process has asked for the current time
+            is_explicit = "tv_sec" in syscalls  # otherwise the process asked for the current time
             self.events.append(FileTouched(file, new.mtime_ns if is_explicit else None))
         return file
 
@@ -127,19 +130,20 @@ class _Recorder:
         if not updates:
             return
 
-        # The kernel may give the inode number of a deleted file to a new one.
+        # The kernel may give the inode number of a deleted file to a new file, so forget those numbers.
         deleted = set(self._names.values()) - set(names.values())
         self._ids_by_inode = {inode: file for inode, file in self._ids_by_inode.items() if file not in deleted}
         self._names.update(updates)
         self.events.append(NamesChanged(updates))
 
-        if self._is_setting_up:  # which happens once, and in practice long before any power loss
+        # A storage is set up once, in practice long before any power loss, so treat its directories as durable.
+        if self._is_setting_up:
             for name, file in updates.items():
                 if file is not None and stat.S_ISDIR(self._entries[file].mode):
                     self.events.append(NameAssumedDurable(name))
 
     def _record_sync(self, proc: Path, syscall: str) -> None:
-        """Record what a system call has synced, if anything. ``proc`` is the directory of its thread in /proc."""
+        """Record what a system call synced, if anything. ``proc`` is the directory of its thread in /proc."""
         name, _, arguments = syscall.partition("(")
         kind = KIND_OF_SYSCALL.get(name)
         has_failed = " = -1 " in arguments
@@ -164,7 +168,7 @@ class _Recorder:
                 self.events.append(FileSynced(file))
 
     def _record_synchronous_write(self, proc: Path, name: str, arguments: str) -> None:
-        """Record that a write with ``O_DSYNC`` or ``O_SYNC`` has synced its own bytes, but no others."""
+        """Record that a write with ``O_DSYNC`` or ``O_SYNC`` synced its own bytes, but no others."""
         descriptor = DESCRIPTOR.match(arguments)
         written = BYTES_WRITTEN.search(arguments)
         if descriptor is None or written is None:
@@ -188,7 +192,7 @@ class _Recorder:
         self.events.append(RangeSynced(file, end - length, end))
 
     def _record_msync(self, proc: Path, address: int, length: int) -> None:
-        """Record that the parts of files with a shared mapping in this range of memory have been synced."""
+        """Record a sync of each part of a file that has a shared mapping in this range of memory."""
         for line in (proc / "maps").read_text().splitlines():
             mapping = _MemoryMapping.parse(line)
             file = self._ids_by_inode.get(mapping.inode)
@@ -200,7 +204,7 @@ class _Recorder:
     def _record_open_file(self, link: Path) -> FileId | None:
         """Record the file behind a link in /proc/PID/fd, and return its id if it is on the recorded disk.
 
-        The file may have no name yet, or one in another directory, and be moved into the recorded one later.
+        The file may not be in the recorded directory yet: it can be synced first, and linked or moved there later.
         """
         status = link.stat()
         if status.st_dev != self._device:

@@ -1,8 +1,8 @@
 """Simulate what a power loss can leave on a disk: everything that was synced, and any part of the later changes.
 
 After a power loss, each unit (see ``units``) has its synced value or any later one, independently of the other units.
-There is one exception: a change to a name implies all earlier changes to the same name. Where a file has grown, its
-sectors are zero until they are written. Modification times are never lost.
+There is one exception: if a change to a name survives, so do all earlier changes to that name. Where a file has grown,
+its sectors are zero until they are written. Modification times are never lost.
 """
 
 import math
@@ -40,7 +40,7 @@ from fencepost.techniques.disk.units import (
     Sector,
     SectorWrite,
     SizeWrite,
-    Step,
+    Tick,
     Write,
     survives,
 )
@@ -48,7 +48,7 @@ from fencepost.techniques.disk.units import (
 PAGE_BYTES = 4096
 """Linux writes back whole pages. Where they are larger, a ranged sync covers more than the simulation assumes."""
 
-STEP_NS = 1000
+TICK_NS = 1000
 """The time between two changes. A smaller difference would vanish in the float that ``os.path.getmtime`` returns."""
 
 
@@ -67,19 +67,19 @@ class SimulatedFile:
         """Return the writes that a power loss can undo, in order."""
         return [write for write in self.writes if write not in self.durable_writes]
 
-    def change(self, entry: Entry, step: Step) -> None:
+    def change(self, entry: Entry, tick: Tick) -> None:
         """Give the file a new state, with one write for each unit that differs."""
         file = entry.inode
         old = self.current
         self.current = entry
         if old.mode != entry.mode:
-            self.writes.append(ModeWrite(step, FileMode(file), entry.mode))
+            self.writes.append(ModeWrite(tick, FileMode(file), entry.mode))
         if len(old.content) != len(entry.content):
-            self.writes.append(SizeWrite(step, FileSize(file), len(entry.content)))
+            self.writes.append(SizeWrite(tick, FileSize(file), len(entry.content)))
         for offset in range(0, len(entry.content), SECTOR_BYTES):
             data = entry.content[offset : offset + SECTOR_BYTES]
             if data != old.content[offset : offset + SECTOR_BYTES]:
-                self.writes.append(SectorWrite(step, Sector(file, offset), data.ljust(SECTOR_BYTES, b"\0")))
+                self.writes.append(SectorWrite(tick, Sector(file, offset), data.ljust(SECTOR_BYTES, b"\0")))
 
     def sync(self) -> None:
         """Make all writes durable."""
@@ -120,7 +120,7 @@ class SimulatedDisk:
     """Replays a recording, and shows at any point what a power loss could leave of the recorded directory."""
 
     def __init__(self, start_ns: int = 0) -> None:
-        self.step: Step = 0
+        self.tick: Tick = 0
         self._start_ns = start_ns
         self._files = {ROOT_DIRECTORY: SimulatedFile(Entry(stat.S_IFDIR, b"", start_ns, ROOT_DIRECTORY))}
         self._paths = {ROOT_DIRECTORY: ""}
@@ -155,17 +155,17 @@ class SimulatedDisk:
         writes: list[Write] = list(self._name_writes)
         for file in self._files.values():
             writes += file.unsynced_writes()
-        return sorted(writes, key=lambda write: write.step)
+        return sorted(writes, key=lambda write: write.tick)
 
-    def steps_since_sync(self) -> list[Step]:
-        """Return the steps, in order, that have changed a name or a file since it was last synced as a whole."""
-        steps = {write.step for write in self._name_writes}
+    def ticks_since_sync(self) -> list[Tick]:
+        """Return the ticks of all changes that no sync of a whole file or directory covers yet, in order."""
+        ticks = {write.tick for write in self._name_writes}
         for file in self._files.values():
-            steps.update(write.step for write in file.writes)
-        return sorted(steps)
+            ticks.update(write.tick for write in file.writes)
+        return sorted(ticks)
 
     def path_of(self, file: FileId) -> str | None:
-        """Return the path that a file was given last, or None if it has never had a name."""
+        """Return the most recent path of a file, or None if it has never had a name."""
         return self._paths.get(file)
 
     def path_of_name(self, name: Name) -> str:
@@ -192,7 +192,7 @@ class SimulatedDisk:
         return snapshot
 
     def _now_ns(self) -> int:
-        return self._start_ns + self.step * STEP_NS
+        return self._start_ns + self.tick * TICK_NS
 
     def _change_file(self, entry: Entry) -> None:
         if entry.inode not in self._files:
@@ -200,14 +200,14 @@ class SimulatedDisk:
             initial = entry if stat.S_ISLNK(entry.mode) else entry._replace(content=b"")
             self._files[entry.inode] = SimulatedFile(initial)
         file = self._files[entry.inode]
-        self.step += 1
+        self.tick += 1
         if file.current.content != entry.content:
             file.mtime_ns = self._now_ns()
-        file.change(entry, self.step)
+        file.change(entry, self.tick)
 
     def _change_names(self, updates: NameUpdates) -> None:
-        self.step += 1
-        self._name_writes.append(NameWrite(self.step, NameGroup(self.step), updates))
+        self.tick += 1
+        self._name_writes.append(NameWrite(self.tick, NameGroup(self.tick), updates))
         for name, file in updates.items():
             self._files[name.directory].mtime_ns = self._now_ns()
             if file is None:

@@ -10,7 +10,7 @@ from fencepost.techniques.disk.syscall_table import KIND_OF_SYSCALL, SyscallKind
 
 KINDS_WITHOUT_STOP = (
     SyscallKind.READ,  # changes nothing
-    # A pending signal makes the following restart, so they would never finish. The next stop shows their work.
+    # These restart when a signal is pending, so with a stop they would never finish. The next stop shows their changes.
     SyscallKind.COPY,
     SyscallKind.SPLICE,
     SyscallKind.FALLOCATE,
@@ -38,7 +38,8 @@ ThreadId = int
 def stops(lines: Iterable[str]) -> Generator[Mapping[ThreadId, str], None, None]:
     """Yield whenever all threads of a process have stopped, and resume that process afterwards.
 
-    Each item has the system call that each thread has made since the last stop, as strace prints it, or "" for none.
+    Each item maps every thread of the process to the text that strace printed for its latest system call. The text is
+    empty if the thread made none since the previous stop.
     """
     syscalls: dict[ThreadId, str] = {}
     stopped: set[ThreadId] = set()

@@ -1,4 +1,8 @@
-"""The units that a disk writes atomically, and the changes to them that may not have reached the disk yet."""
+"""The parts of a simulated disk that a power loss treats independently, and the writes to them.
+
+A *unit* is what the disk writes atomically: a sector, the size or the permissions of a file, or a group of names. A
+*write* is a new value for one unit. One change, such as appending to a file, can consist of several writes.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,8 +12,8 @@ from fencepost.techniques.disk.events import FileId, NameUpdates
 SECTOR_BYTES = 512
 """The smallest sector of any common disk, so a write can tear at every multiple of this."""
 
-Step = int
-"""The time of a simulated disk: the number of changes so far. The first change happens at step 1."""
+Tick = int
+"""The time of a simulated disk: the number of changes so far. The first change happens at tick 1."""
 
 
 @dataclass(frozen=True, order=True)
@@ -36,23 +40,23 @@ class FileMode:
 
 @dataclass(frozen=True)
 class NameGroup:
-    """The names that were changed together at this step."""
+    """The names that were changed together at this tick."""
 
-    step: Step
+    tick: Tick
 
 
 FileUnit = Sector | FileSize | FileMode
 Unit = FileUnit | NameGroup
 
-Cutoffs = Mapping[Unit, Step]
-"""For some units, the last step whose change has reached the disk. The other units have all of their changes."""
+Cutoffs = Mapping[Unit, Tick]
+"""For each unit, the tick after which its writes are lost. A unit that is not listed keeps all of its writes."""
 
 
 @dataclass(frozen=True)
 class SectorWrite:
     """New content for a sector, padded with zeros to its full length."""
 
-    step: Step
+    tick: Tick
     unit: Sector
     data: bytes
 
@@ -61,7 +65,7 @@ class SectorWrite:
 class SizeWrite:
     """A new size for a file."""
 
-    step: Step
+    tick: Tick
     unit: FileSize
     size: int
 
@@ -70,16 +74,16 @@ class SizeWrite:
 class ModeWrite:
     """New permissions for a file."""
 
-    step: Step
+    tick: Tick
     unit: FileMode
     mode: int
 
 
 @dataclass(frozen=True)
 class NameWrite:
-    """New files for some names."""
+    """A change to directory entries: each name now refers to another file, or is removed."""
 
-    step: Step
+    tick: Tick
     unit: NameGroup
     updates: NameUpdates
 
@@ -89,6 +93,6 @@ Write = FileWrite | NameWrite
 
 
 def survives(write: Write, cutoffs: Cutoffs) -> bool:
-    """Return whether a write has reached the disk before the cutoff of its unit."""
+    """Return whether a write reached the disk, which it did unless it came after the cutoff of its unit."""
     cutoff = cutoffs.get(write.unit)
-    return cutoff is None or write.step <= cutoff
+    return cutoff is None or write.tick <= cutoff
