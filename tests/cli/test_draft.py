@@ -1,7 +1,11 @@
 """``fencepost try``."""
 
+from types import ModuleType
+
 import pytest
 
+from fencepost.cli.drafting import draft_for
+from fencepost.errors import ConfigError
 from tests.cli.helpers import PLAIN_COMMAND, run
 
 BOX = """
@@ -48,3 +52,23 @@ def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name):
     process = draft(tmp_path, name)
     assert (process.returncode, process.stderr, len(process.stdout.splitlines())) == (2, "", 1)
     assert list(tmp_path.glob("check_*")) == []
+
+
+def test_a_constructor_parameter_without_an_example_is_named():
+    class Store:
+        def __init__(self, path, backend: ModuleType): ...
+
+    with pytest.raises(ConfigError, match="Store: no example of backend"):
+        draft_for(Store)
+
+
+def test_a_required_timeout_is_passed_once():
+    class Store:
+        def __init__(self, path): ...
+        def get(self, timeout: float, score: float): ...
+        def pop(self, *, block: bool): ...
+
+    assert draft_for(Store).operations == {
+        "get": "def get(it, score=(1.5, 2.5)): return it.get(0, score)",
+        "pop": "def pop(it): return it.pop(block=False)",
+    }

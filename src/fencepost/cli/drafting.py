@@ -14,7 +14,7 @@ from fencepost.target.functions import signature_of
 from fencepost.target.operations import RESERVED_NAMES
 
 PATH_HINTS = ("path", "file", "dir", "folder", "db", "location", "url")
-"""The parameter that says where the data is kept probably has one of these in its name. The likeliest come first."""
+"""Words that suggest that a parameter is the location of the data. The likeliest come first."""
 
 NON_BLOCKING_ARGUMENTS = {"block": False, "blocking": False, "wait": False, "timeout": 0}
 """Passed to any method that takes them. A call that waits for another client would hang when it runs alone."""
@@ -30,7 +30,7 @@ CONTAINER_OPERATIONS = (
 
 @dataclass
 class Draft:
-    """A check file in the making, in which every function is one line."""
+    """An unfinished check file, in which every function is one line."""
 
     import_line: str
     open_line: str
@@ -74,7 +74,11 @@ def _open_line(cls: type) -> str:
     path_parameter = candidates[0]
     arguments = ["path" if path_parameter is parameters[0] else f"{path_parameter.name}=path"]
     others = [parameter for parameter in required if parameter is not path_parameter]
-    arguments += [f"{parameter.name}={_examples(parameter)[0]!r}" for parameter in others]
+    for parameter in others:
+        examples = _examples(parameter)
+        if not examples:
+            raise ConfigError(f"{cls.__name__}: no example of {parameter.name}")
+        arguments.append(f"{parameter.name}={examples[0]!r}")
     return f"def open(path): return {cls.__name__}({', '.join(arguments)})"
 
 
@@ -112,12 +116,14 @@ def _operation_line(name: str, parameters: Sequence[Parameter], required: Sequen
     own_parameters = ["it"]
     arguments = []
     for parameter in required:
-        own_parameters.append(f"{parameter.name}={_examples(parameter)!r}")
-        if parameter.kind == Parameter.KEYWORD_ONLY:
-            arguments.append(f"{parameter.name}={parameter.name}")
+        if parameter.name in NON_BLOCKING_ARGUMENTS:
+            value = repr(NON_BLOCKING_ARGUMENTS[parameter.name])
         else:
-            arguments.append(parameter.name)
-    blocking = [parameter.name for parameter in parameters if parameter.name in NON_BLOCKING_ARGUMENTS]
+            value = parameter.name
+            own_parameters.append(f"{parameter.name}={_examples(parameter)!r}")
+        arguments.append(f"{parameter.name}={value}" if parameter.kind == Parameter.KEYWORD_ONLY else value)
+    optional = [parameter.name for parameter in parameters if parameter not in required]
+    blocking = [option for option in optional if option in NON_BLOCKING_ARGUMENTS]
     arguments += [f"{option}={NON_BLOCKING_ARGUMENTS[option]!r}" for option in blocking]
     return f"def {name}({', '.join(own_parameters)}): return it.{name}({', '.join(arguments)})"
 
@@ -127,7 +133,7 @@ def _has_no_default(parameter: Parameter) -> bool:
 
 
 def _examples(parameter: Parameter) -> tuple[object, ...]:
-    """Return values for a parameter that can be written as literals. There are none if its type says too little."""
+    """Return example values for a parameter, as far as they can be written as literals. There may be none."""
     # With ``from __future__ import annotations``, an annotation is only the name of a type.
     types_by_name = {known_type.__name__: known_type for known_type in EXAMPLES_BY_TYPE}
     annotation = types_by_name.get(str(parameter.annotation), parameter.annotation)
