@@ -28,7 +28,7 @@ class DeadlineExceeded(BaseException):
 
 
 def exception_chain(error: BaseException) -> Iterator[BaseException]:
-    """Yield the error, the one that was being handled when it was raised, and so on."""
+    """Yield the error, then the exception that was being handled when it was raised, and so on."""
     current: BaseException | None = error
     while current is not None:
         yield current

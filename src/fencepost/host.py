@@ -29,7 +29,7 @@ def require_linux() -> None:
 
 
 def usable_cpus() -> int:
-    """Return the number of CPUs that this process may run on, which in a container can be fewer than there are."""
+    """Return the number of CPUs that this process may run on. In a container, the machine may have more."""
     if hasattr(os, "sched_getaffinity"):
         return len(os.sched_getaffinity(0))
     return os.cpu_count() or 1

@@ -1,8 +1,8 @@
-"""Messages from any process of a run to the process that reports.
+"""Delivers notices: messages from any process of a run to the process that writes the report.
 
-An exception cannot carry these. The code under test may swallow it, or it may be raised in a thread, a fork or a
-worker process that nothing waits for. So each notice is appended to a file, whose path all processes inherit in an
-environment variable.
+An exception would not be a reliable messenger. The code under test may swallow it, or it may be raised in a thread, a
+fork or a worker process that nothing waits for. So each notice is appended to a file, whose path all processes inherit
+in an environment variable.
 """
 
 import contextlib
@@ -24,7 +24,7 @@ class Topic(StrEnum):
     """What a notice is about."""
 
     REFUSED = "refused"
-    """The guard has refused a connection, so the run must end."""
+    """The guard refused a connection, so the run must end."""
     WARNING = "warning"
     UNSEEN_DRIVER = "unseen driver"
     """The text is the name of a driver whose statements Fencepost cannot see."""
@@ -44,13 +44,13 @@ class Notice:
 
     @property
     def is_for_user(self) -> bool:
-        """Whether to show the notice as it is. The others change a result, which then explains them."""
+        """Whether to show the notice as it is. Notices on other topics reach the user as part of a result."""
         return self.topic in (Topic.WARNING, Topic.INTERNAL_ERROR)
 
 
 _INHERITED_PATH = os.environ.get(VARIABLE)  # read on import, before the code under test can clear the environment
 
-# Only a cache, as the inbox drops repetitions anyway. It keeps a warning inside a loop from filling the disk.
+# Keeps a warning inside a loop from filling the disk. Nothing else depends on it, as the inbox drops duplicates too.
 _delivered: set[tuple[str, Notice]] = set()
 
 
@@ -77,7 +77,7 @@ def post_internal_error(error: BaseException, context: str) -> None:
 
 
 class Inbox:
-    """Receives the notices of all processes that have its ``environment``."""
+    """Receives the notices of all processes that inherit the variables in ``self.environment``."""
 
     def __init__(self) -> None:
         descriptor, path = tempfile.mkstemp(prefix="fencepost-notices-")
@@ -92,7 +92,7 @@ class Inbox:
         self._path.unlink(missing_ok=True)  # a runner removes it as well, in case this process is killed
 
     def receive(self) -> list[Notice]:
-        """Return the notices that have arrived since the last call, without any that have arrived before."""
+        """Return the notices that arrived since the last call, leaving out duplicates of earlier notices."""
         unread = self._partial_line + self._file.read()
         *lines, self._partial_line = unread.split(b"\n")
         new_notices = []

@@ -17,6 +17,7 @@ from fencepost.text import one_line, printable_lines
 CALL_TIMEOUT_S = 20.0  # no healthy call takes this long: drivers wait for a lock for a few seconds at most
 CHECK_TIMEOUT_S = 60.0
 SEED_LIMIT = 10**6  # a seed should be short enough to type
+TOP_SEVERITY = 0  # the larger the number, the milder the finding
 
 JsonObject = dict[str, Any]
 
@@ -38,8 +39,8 @@ class Check:
     seed: int = 0
     effort: float = 1
     """Scales how much is tried at random, and the time limit."""
-    solution: str = ""
-    """For an exercise, the path of a solution to check in place of the file that the runner has loaded."""
+    solution: str | None = None
+    """For an exercise, the path of a solution to check in place of the file that the runner loaded."""
     variants: Variants = ()
     """The variant of the model to check against; empty for the model itself."""
     patience_s: float = CALL_TIMEOUT_S
@@ -65,13 +66,13 @@ class Status(Enum):
 
     PASSED = auto()
     SKIPPED = auto()
-    """The check found nothing, but could not try some or all of what it is meant to."""
+    """The check found nothing, but had to leave out some or all of its work."""
     TIMED_OUT = auto()
-    """The check found nothing until its time ran out."""
+    """The check ran out of time before it found anything."""
     WARNING = auto()
     """The target does something that is unwise, but that its contract does not forbid."""
     KNOWN = auto()
-    """The check failed, and the user has marked it as a known failure."""
+    """The check failed, and the user marked it as a known failure."""
     ERROR = auto()
     """The check could not decide, because of a mistake in the check file or in Fencepost."""
     FAILED = auto()
@@ -79,16 +80,22 @@ class Status(Enum):
 
     @property
     def found_nothing(self) -> bool:
+        """Whether the check ended with neither a finding nor an error."""
         return self in (Status.PASSED, Status.SKIPPED, Status.TIMED_OUT)
+
+    @property
+    def is_problem(self) -> bool:
+        """Whether the check ended with a finding or an error."""
+        return not self.found_nothing
 
     @staticmethod
     def worst(statuses: Iterable["Status"]) -> "Status":
-        """Return the worst of these, or ``PASSED`` if there are none."""
+        """Return the worst of these statuses, or ``PASSED`` if there are none."""
         return max(statuses, key=lambda status: status.value, default=Status.PASSED)
 
 
 class Verdict(StrEnum):
-    """What a whole run comes to."""
+    """The conclusion of a whole run."""
 
     VALID = "valid"
     INVALID = "invalid"
@@ -128,10 +135,10 @@ class StateRow:
 class Finding:
     """The evidence for a violation, beyond the message and the reproducer of its ``Result``."""
 
-    title: str = ""
-    """The message as the title of a bug report: "f() returns 1 instead of 2". Empty if the message itself will do."""
-    severity: int = 0
-    """Ranks the findings of one technique. 0 is the most severe."""
+    title: str | None = None
+    """The message as the title of a bug report: "f() returns 1 instead of 2". If None, the message is used."""
+    severity: int = TOP_SEVERITY
+    """Ranks the findings of one technique."""
     clauses: list[Citation] = field(default_factory=list)
     """The clauses of the contract that are violated."""
     script: list[str] = field(default_factory=list)
@@ -141,19 +148,19 @@ class Finding:
     files: dict[str, bytes] = field(default_factory=dict)
     """The contents of the storage, by relative path, if they are the evidence."""
     without_fault: bool = False
-    """Whether shrinking has shown that the violation needs neither a fault nor a second client."""
+    """Whether shrinking showed that the violation needs neither a fault nor a second client."""
     variants: list[str] = field(default_factory=list)
     """The variants of the model that allow what was observed."""
     hints: list[str] = field(default_factory=list)
-    """Those of ``variants`` with which the target also passes a sequential replay."""
-    followed_variant: str = ""
-    """The variant that was checked against in place of the model, because the target follows it without faults."""
+    """The members of ``variants`` with which the target also passes a sequential replay."""
+    followed_variant: str | None = None
+    """The variant that the check used in place of the model, because the target follows it when there are no faults."""
 
     def printable(self) -> Self:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
         return replace(
             self,
-            title=one_line(self.title),
+            title=one_line(self.title) if self.title else None,
             script=printable_lines(self.script),
             timeline=[TimelineRow(row.client, one_line(row.text)) for row in self.timeline],
             state=[StateRow(one_line(row.actual), one_line(row.expected)) for row in self.state],
@@ -175,7 +182,7 @@ class Finding:
 
 @dataclass(frozen=True)
 class Result:
-    """How one check ended, and what it has tried."""
+    """How one check ended, and what it tried."""
 
     status: Status
     message: str = ""
@@ -190,7 +197,7 @@ class Result:
     seconds: float = 0
     disturbed: list[str] = field(default_factory=list)
     """The operations that met a fault or a rival during a call."""
-    writer: str = ""
+    writer: str | None = None
     """The operation that the check is meant to disturb, if that operation writes."""
     unseen_drivers: list[str] = field(default_factory=list)
     """The drivers that the target uses and whose statements Fencepost cannot see."""
@@ -207,7 +214,7 @@ class Result:
     @property
     def severity(self) -> int:
         """The severity of the finding. An error ranks with the most severe findings."""
-        return self.finding.severity if self.finding else 0
+        return self.finding.severity if self.finding else TOP_SEVERITY
 
     def printable(self) -> Self:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""

@@ -14,16 +14,16 @@ def database_from_environment() -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class RunSettings:
-    """What stays the same for all checks of one file. The URLs may hold passwords, so ``repr`` leaves them out."""
+    """The settings that all checks of one file share. The URLs may hold passwords, so ``repr`` leaves them out."""
 
-    exercise: str = ""
-    """The exercise that the file solves (``--worker`` or ``--client``); empty for a check file."""
+    exercise: str | None = None
+    """The exercise that the file solves (``--worker`` or ``--client``); None for a check file."""
     database: str = field(default_factory=database_from_environment, repr=False)
     """The URL of the user's PostgreSQL or Redis server (``--database``); empty to start a private one."""
     examples: str = field(default="", repr=False)
     """The directory or Redis URL where Hypothesis saves failing examples (``--examples``); empty to save none."""
-    hypothesis_directory: str = ""
-    """Where Hypothesis keeps its caches; empty for its default, which is ``.hypothesis`` in the current directory."""
+    hypothesis_directory: str | None = None
+    """Where Hypothesis keeps its caches; None for its default, which is ``.hypothesis`` in the current directory."""
     keep: bool = False
     """Whether to save the return values of a file without a model, for later runs to compare with (``--keep``)."""
 

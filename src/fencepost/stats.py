@@ -1,7 +1,7 @@
-"""Counters of what a check has tried.
+"""Counters of what a check tried.
 
 A technique declares a ``Stat`` constant for each thing that it counts. The constant says how to label the count, so
-the reporting layer needs to know no technique. Only the stats that several techniques share are declared here.
+the reports need not know any technique. Only the stats that several techniques share are declared here.
 """
 
 from collections import Counter
@@ -15,10 +15,10 @@ class Stat:
     key: str
     """The key in ``verdict.json``, which must never change. It is also the label that follows the count."""
     _: KW_ONLY
-    singular: str = ""
-    """The label for a count of 1, if dropping the "s" from the first word of the key does not give it."""
+    singular: str | None = None
+    """The label for a count of 1. By default it is the key, with the final "s" of its first word removed."""
     is_trial: bool = True
-    """Whether a count above zero shows that the check has tried something."""
+    """Whether a count above zero shows that the check tried something."""
     is_share: bool = False
     """Whether the count is a part of ``TOTAL``, and is shown as "3 of 8"."""
 
@@ -36,7 +36,7 @@ TOTAL = Stat("of", is_trial=False)
 """How many scenarios or steps there were to choose from."""
 
 SCENARIOS = Stat("situations", is_trial=False, is_share=True)
-"""The scenarios that were set up. That alone tries nothing: the call may turn out to have no failpoint."""
+"""The scenarios that were set up. This does not show that anything was tried, since a call may have no failpoint."""
 
 STEPS = Stat("steps", is_share=True)
 """The transitions of the model that were compared with the target."""

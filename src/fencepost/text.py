@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 MASK = "***"
 ELLIPSIS = "..."
-MIN_FENCE_LENGTH = 3  # of a code block in Markdown
+MIN_FENCE_LENGTH = 3  # the number of backticks around a code block in Markdown
 
 # The password extends to the last "@", because people paste passwords without percent-encoding them. Digits that are
 # followed by a path or a query are a port, as in http://host:8000/users/ann@example.com.
@@ -68,7 +68,7 @@ def _escape_character(character: str) -> str:
 
 
 def printable_lines(lines: Iterable[str]) -> list[str]:
-    """Apply ``printable`` to each line, after splitting those that contain line breaks."""
+    """Apply ``printable`` to each line, after splitting any line that contains line breaks."""
     return [printable(part) for line in lines for part in line.split("\n")]
 
 

@@ -1,4 +1,4 @@
-"""``python -m fencepost.chaos.journal_modes``: what a power loss leaves of an SQLite file, for each of its settings."""
+"""``python -m fencepost.chaos.journal_modes``: shows which SQLite settings survive a power loss."""
 
 import sqlite3
 import tempfile
@@ -47,8 +47,8 @@ def _simulate_power_losses(journal_mode: str, synchronous: str) -> Stats:
         path = Path(directory, "notes.py")
         path.write_text(CHECK_FILE.format(journal_mode=journal_mode, synchronous=synchronous))
         with Runner(path) as runner:
-            result = runner.run(Check(PowerLoss.name, "1"))
-    if not result.stats[DISKS]:  # a row of "yes" would be a lie
+            result = runner.run(Check(PowerLoss.name, part="1"))
+    if not result.stats[DISKS]:  # the row would say "yes" although nothing was tested
         raise SystemExit(f"no power loss was simulated: {result.message}")
     return result.stats
 

@@ -28,17 +28,17 @@ class Batch:
 
     path: Path
     source: bytes
-    """The contents of the file. Where ``path`` is missing or has other contents, a copy is checked."""
+    """The contents of the file. A machine on which ``path`` is missing or differs checks a copy of these contents."""
     techniques: tuple[str, ...]
     policy: Policy
     seed: int
-    """Chooses the checks. It is also the seed of the first one, and the others count up from it."""
+    """The seed for choosing the checks. The checks themselves get ``seed``, ``seed + 1``, and so on."""
     seconds: float
 
 
 @dataclass
 class BatchReport:
-    """What a batch has found."""
+    """The results and notices of one batch."""
 
     results: list[tuple[Check, Result]] = field(default_factory=list)
     notices: list[Notice] = field(default_factory=list)

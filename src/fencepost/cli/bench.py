@@ -50,7 +50,7 @@ def _measure_in_turns(options: BenchOptions, pragmas: dict[str, str]) -> list[Me
 
 
 def _start_process() -> ProcessPoolExecutor:
-    """Return a fresh interpreter. It ignores Ctrl-C, so that it finishes its turn and removes its files."""
+    """Return an executor with one new process, which ignores Ctrl-C so as to finish its turn and remove its files."""
     return ProcessPoolExecutor(
         max_workers=1,
         mp_context=multiprocessing.get_context("spawn"),

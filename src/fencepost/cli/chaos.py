@@ -14,7 +14,7 @@ from fencepost.report import terminal
 from fencepost.report.files import write_results
 from fencepost.report.log import NoticeLog
 from fencepost.report.outcomes import UNJUDGED, Outcome, Run
-from fencepost.report.verdict import blind_spots, decide
+from fencepost.report.verdict import decide, explain_blind_spots
 from fencepost.results import Check, Result, Status, Verdict, random_seed
 from fencepost.runner import Runner, RunnerContext
 from fencepost.runner.protocol import TechniqueInfo
@@ -28,7 +28,7 @@ PROGRESS_INTERVAL_S = 10
 def run(options: ChaosOptions) -> int:
     log = NoticeLog(options.results)
     techniques = _select_techniques(options, log)
-    Path(options.results).mkdir(parents=True, exist_ok=True)  # if this fails, it should do so before the campaign
+    Path(options.results).mkdir(parents=True, exist_ok=True)  # fail now rather than after the campaign
     with cluster_pool(options.cluster) if options.cluster else local_pool() as pool:
         return Campaign(options, techniques, pool, log).run().exit_status
 
@@ -56,9 +56,9 @@ class Campaign:
         _print(terminal.chaos_heading(self._options.minutes, self._first_seed, self._pool.size))
         try:
             self._run_batches()
-            if reason := blind_spots(self._outcomes):
+            if reason := explain_blind_spots(self._outcomes):
                 test_id = f"{self._options.file}::{UNJUDGED}"
-                self._record(Outcome(test_id, Check(UNJUDGED, ""), Result(Status.ERROR, reason)))
+                self._record(Outcome(test_id, Check(UNJUDGED, part=""), Result(Status.ERROR, reason)))
         finally:
             verdict = self._report()
         return verdict
@@ -125,7 +125,7 @@ class Campaign:
 
 
 def _select_techniques(options: ChaosOptions, log: NoticeLog) -> dict[str, TechniqueInfo]:
-    """Load the file to learn which techniques apply to it, and return those that the user wants."""
+    """Load the file to learn which techniques apply to it, and return the ones that the user selected."""
     context = RunnerContext(policy=options.policy, on_notice=log.add, capture_output=True)
     with Runner(options.file, context=context) as runner:
         applicable = {check.technique for check in runner.checks}

@@ -16,7 +16,7 @@ from fencepost.errors import ConfigError
 
 LIST_KEYS = ("allow_host", "files", "known")
 SHARED_KEYS = ("allow_host", "block_network", "database")
-"""These say what a file may connect to, so every command reads them. The other keys apply only to ``gate``."""
+"""These keys say what a file may connect to, so every command reads them. The other keys apply only to ``gate``."""
 
 
 @dataclass(frozen=True)
@@ -90,20 +90,20 @@ def _normalize(option: str) -> str:
     return option.lstrip("-").replace("-", "_")
 
 
-def _type_mistake(name: str, value: object, action: argparse.Action) -> str:
-    """Say what is wrong with the type of a value. Empty if nothing is."""
+def _type_mistake(name: str, value: object, action: argparse.Action) -> str | None:
+    """Say what is wrong with the type of a value, or return None if the type is right."""
     is_flag = action.nargs == 0
     if is_flag:
-        return "" if isinstance(value, bool) else "must be true or false"
+        return None if isinstance(value, bool) else "must be true or false"
     if isinstance(value, bool):
         return "must not be true or false"
     if isinstance(value, list | dict) and name not in LIST_KEYS:
         return "must be a single value"
-    return ""
+    return None
 
 
 def _as_list(value: object) -> list[str]:
-    """Accept a list, a single value, or a table. Of a table only the keys count: its values are notes for people."""
+    """Accept a list, a single value, or a table. Only the keys of a table count: its values are notes for people."""
     if isinstance(value, list | dict):
         return [str(item) for item in value]
     return [str(value)]

@@ -56,7 +56,7 @@ def _write_what_works(draft: Draft, path: Path, class_name: str) -> list[str]:
 
 
 def _tabulate_return_values(path: Path) -> list[str]:
-    """Load the file and call its operations without faults. Raise ``ConfigError`` if one of them is of no use."""
+    """Load the file and call its operations without faults. Raise ``ConfigError`` if an operation is unusable."""
     with loaded_target(path) as target:
         lines = answer_table(distinct_answers(Exploration(target)))
         cast(InferredModel, target.model).require_useful_calls()

@@ -39,7 +39,8 @@ def run(options: ExploreOptions) -> int:
 def _suggest_threads(runner: Runner) -> None:
     """Point out the option ``THREADS`` if a handle can be used from a second thread."""
     result = runner.run(Check("threads", SHORT))
-    if result.stats or result.status is Status.FAILED:  # if it cannot, the check is skipped before it counts anything
+    # If a second thread cannot use the handle, the check is skipped before it counts anything.
+    if result.stats or result.status is Status.FAILED:
         print("", explore.SUGGEST_THREADS, sep="\n")
 
 

@@ -32,7 +32,7 @@ def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
     _validate_files(selections)
     results = Path(os.path.abspath(options.results))
     run_settings = _run_settings(options, results)
-    results.mkdir(parents=True, exist_ok=True)  # if this fails, it should do so before the checks have run
+    results.mkdir(parents=True, exist_ok=True)  # fail now rather than after the checks
 
     settings = GateSettings(
         seed=_seed(options, previous),
@@ -67,7 +67,7 @@ def _exercises(options: GateOptions) -> dict[str, str]:
 
 
 def _selections(options: GateOptions, solutions: Collection[str]) -> list[str]:
-    """Return what to check. A solution is checked in full, unless the command line selects from it."""
+    """Return what to check. The solution of an exercise gets all checks, unless the command line names some."""
     selected_files = {os.path.abspath(path_of(selection)) for selection in options.selections}
     other_solutions = [path for path in solutions if path not in selected_files]
     return [*options.selections, *other_solutions] or options.config.files
@@ -111,7 +111,7 @@ def _seed(options: GateOptions, previous: PreviousRun | None) -> int:
 def _arguments_to_repeat(options: GateOptions) -> list[str]:
     arguments = ["--strict"] if options.strict else []
     for name, value in (("database", options.database), ("examples", options.examples)):
-        # A value from pyproject.toml applies again anyway. Repeating it would override it with a masked password.
+        # Leave out a value from pyproject.toml: it applies anyway, and a copy here would have its password masked.
         if value and value != options.config.defaults.get(name):
             arguments += [f"--{name}", redact(value)]
     return [*arguments, *options.policy.arguments]
@@ -127,13 +127,13 @@ def _pytest_arguments(options: GateOptions, results: Path) -> list[str]:
 
 
 def _pytest_environment() -> dict[str, str | None]:
-    # Runners do not search the current directory, so they could not import a Fencepost that was started from there.
+    # Fencepost may have been imported from the current directory, which runners do not search, so pass its location.
     python_path = [str(IMPORT_ROOT)]
     if inherited := os.environ.get("PYTHONPATH"):
         python_path.append(inherited)
     return {
         "PYTHONPATH": os.pathsep.join(python_path),
-        # Installed plugins, and these two variables, are meant for the user's own tests.
+        # Installed plugins and pytest's variables are meant for the user's own tests, so turn them off.
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
         "PYTEST_ADDOPTS": None,
         "PYTEST_PLUGINS": None,

@@ -13,7 +13,7 @@ from fencepost.report.messages import print_notice
 
 @contextlib.contextmanager
 def guarded(policy: Policy) -> Iterator[None]:
-    """Install the guard. On exit, print its warnings, and raise ``ConfigError`` if it has refused a connection."""
+    """Install the guard. On exit, print its warnings, and raise ``ConfigError`` if it refused a connection."""
     with contextlib.closing(Inbox()) as inbox, changed_environment(inbox.environment):
         guard.install_permanently(policy)  # threads and atexit handlers of the user's code outlive this context
         try:

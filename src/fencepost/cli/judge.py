@@ -45,7 +45,10 @@ def run(options: JudgeOptions) -> int:
 
 
 class SearchBudget:
-    """Ends a search that takes too much time or memory, and reports progress until then."""
+    """A callback for the search, which passes the number of configurations that it has visited.
+
+    The callback prints progress, and raises ``Undecided`` once the search takes too much time or memory.
+    """
 
     def __init__(self, timeout_s: float) -> None:
         self._timeout_s = timeout_s

@@ -29,7 +29,7 @@ class Terminated(KeyboardInterrupt):
 
 
 def main() -> int:
-    """Run the command in ``sys.argv``. Whatever goes wrong, the status is not 1, which means that a bug was found."""
+    """Run the command in ``sys.argv``. An error never gives the status 1, which is reserved for findings."""
     command, arguments, config = parse_command_line(sys.argv[1:])
     _prepare_process()
     try:
@@ -62,16 +62,16 @@ def _run(command: Command, arguments: argparse.Namespace, config: ProjectConfig)
 
 
 def _prepare_process() -> None:
-    """Make the settings that hold until the process exits."""
+    """Set up the signal handler and the output streams for the rest of the process."""
     signal.signal(signal.SIGTERM, _raise_terminated)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")  # the locale may be ASCII, and a finding may not
+            stream.reconfigure(errors="backslashreplace")  # a finding may have characters that the locale lacks
 
 
 def _raise_terminated(*_: object) -> NoReturn:
-    # timeout(1) sends the signal twice, and the second must not interrupt the cleanup. A handler that does nothing,
-    # unlike SIG_IGN, is not inherited by the programs that are started from now on.
+    # timeout(1) sends the signal twice, and the second must not interrupt the cleanup. Programs that are started
+    # from now on would inherit SIG_IGN, so install a handler that does nothing instead.
     signal.signal(signal.SIGTERM, lambda *_: None)
     raise Terminated
 

@@ -28,7 +28,7 @@ from fencepost.target.options import PowerCut
 from fencepost.target.target import Target
 
 TURN_S = 0.5
-CALLS_PER_SEQUENCE = 30  # enough for the first calls on a handle, which prepare statements, not to be the median
+CALLS_PER_SEQUENCE = 30  # the first calls on a handle prepare statements, and must not dominate the median
 QUEUE_JOBS = 8  # with fewer, a queue runs out of things to do long before the end of a sequence
 
 
@@ -39,7 +39,7 @@ class Measurement:
     microseconds: dict[str, list[float]] = field(default_factory=dict)
     """The duration of each call, by operation."""
     requested_pragmas: Mapping[str, str] = field(default_factory=dict)
-    """The values that the library itself has tried to give to the pinned pragmas."""
+    """The values that the library itself tried to set for the pinned pragmas."""
 
     def extend(self, other: "Measurement") -> None:
         for operation, durations in other.microseconds.items():
@@ -57,7 +57,8 @@ def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy:
         target = _load(file)
         target.import_code()
         if target.options.power_cut is PowerCut.DURABLE:
-            pragmas = dict.fromkeys(pragmas, "")  # only watch them: the file claims that its own values are durable
+            # The file claims that its own settings are durable, so only record the pragmas, without pinning them.
+            pragmas = dict.fromkeys(pragmas, "")
         with pinned_pragmas(target.instruments.sqlite, pragmas) as requested:
             while time.monotonic() < deadline:
                 with tempfile.TemporaryDirectory(prefix="fencepost-", dir=directory) as storage:
@@ -101,7 +102,7 @@ def _model_for_benchmark(model: Model) -> Model:
 
 
 def _random_calls(model: Model, rng: random.Random) -> Iterator[Call]:
-    """Yield calls that change the state. They end where time would have to pass, since the clock is the real one."""
+    """Yield calls that change the state. The clock is real and cannot jump, so stop at the first ``WAIT``."""
     for call in islice(random_writes(model, rng.choice), CALLS_PER_SEQUENCE):
         if call.function == WAIT:
             return

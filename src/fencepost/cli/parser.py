@@ -46,7 +46,7 @@ class Parser(argparse.ArgumentParser):
     def __init__(self, **keywords: Any) -> None:
         self.arguments: dict[str, argparse.Action] = {}
         super().__init__(**keywords)
-        self.arguments.clear()  # --help is no setting
+        self.arguments.clear()  # forget --help, which is not a setting
 
     def add_argument(self, *names: str, **keywords: Any) -> argparse.Action:
         action = super().add_argument(*names, **keywords)
@@ -63,7 +63,7 @@ class Command:
 
     name: str
     module: str
-    """Has the function ``run(options)``, which returns the exit status. It is imported only if the command is run."""
+    """The module whose ``run(options)`` returns the exit status. It is imported only if the command is run."""
     add_arguments: Callable[[Parser], None]
     make_options: Callable[[argparse.Namespace, ProjectConfig], object]
     help: str
@@ -304,13 +304,13 @@ def _build_parsers() -> tuple[Parser, dict[str, Parser]]:
     group = parser.add_subparsers(title="commands", required=True, metavar="COMMAND")
     subparsers = {}
     for command in COMMANDS:
-        has_layout = "\n" in command.epilog
+        is_preformatted = "\n" in command.epilog
         subparser = group.add_parser(
             command.name,
             help=command.help,
             description=command.description,
             epilog=command.epilog,
-            formatter_class=argparse.RawDescriptionHelpFormatter if has_layout else argparse.HelpFormatter,
+            formatter_class=argparse.RawDescriptionHelpFormatter if is_preformatted else argparse.HelpFormatter,
         )
         command.add_arguments(subparser)
         _add_network_options(subparser)
@@ -323,7 +323,7 @@ def _exit_without_command(parser: Parser, words: Sequence[str]) -> NoReturn:
     # Added only here, because looking up the version would slow down every command.
     parser.add_argument("--version", action="version", version=f"%(prog)s {metadata.version('fencepost')}")
     parser.parse_known_args(words)
-    parser.error(messages.unknown_option(words[0]))  # argparse has found a command further on
+    parser.error(messages.unknown_option(words[0]))  # argparse found a command later in the line
 
 
 def _config_for(command: Command, gate_parser: Parser) -> ProjectConfig:
@@ -347,7 +347,7 @@ def _reject_unknown_options(command: Command, parser: Parser, unrecognized: Sequ
 
 
 def _suggestions(parser: Parser) -> set[str]:
-    """Return what a mistyped option may have been meant as: an argument of this command, or an option of a run."""
+    """Return the names to suggest for a typo: this command's arguments, and the options of ``gate`` and ``replay``."""
     run_parser = Parser()
     _add_run_options(run_parser)
     return {*parser.arguments, *run_parser.arguments}

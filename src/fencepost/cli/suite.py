@@ -34,7 +34,7 @@ def make_test(
 
 
 def _report_to_pytest(result: Result, seed: int) -> None:
-    """Fail or skip the current test, or return if it has passed."""
+    """Fail or skip the current test, or return if the check passed."""
     __tracebackhide__ = True  # pytest then attributes a skip to the test
     if result.failed:
         lines = [result.message, *indented(result.reproducer), f"  seed: {seed}"]

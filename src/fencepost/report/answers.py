@@ -18,7 +18,7 @@ def distinct_answers(exploration: Exploration) -> dict[str, list[Scenario]]:
     for scenario in _all_scenarios(exploration):
         if scenario.call.function != WAIT:
             shown = answers.setdefault(scenario.call.function, [])
-            if _is_news(scenario, shown):
+            if _is_worth_showing(scenario, shown):
                 shown.append(scenario)
     return answers
 
@@ -29,17 +29,19 @@ def _all_scenarios(exploration: Exploration) -> Iterator[Scenario]:
             yield from space.scenarios(index)
 
 
-def _is_news(scenario: Scenario, shown: Sequence[Scenario]) -> bool:
+def _is_worth_showing(scenario: Scenario, shown: Sequence[Scenario]) -> bool:
     similar = [other for other in shown if _category(other.result) == _category(scenario.result)]
     if len(similar) >= MAX_SIMILAR:
         return False
     same_result = [other for other in shown if format_result(other.result) == format_result(scenario.result)]
     if scenario.changes_state:
         return not any(other.changes_state for other in same_result)
-    return not same_result  # it is no surprise that repeating a write changes nothing
+    # It is no surprise that repeating a write changes nothing, so show such a call only if its result is new.
+    return not same_result
 
 
 def _category(result: object) -> object:
+    """Return a key that similar results share, such as all non-empty lists."""
     if isinstance(result, bool | Raised | None):
         return result
     return type(result), bool(result)

@@ -36,7 +36,7 @@ def timing_table(names: Sequence[str], timings: Sequence[Timings]) -> Iterator[s
 
 
 def pragma_row(name: str, requested_pragmas: Sequence[Mapping[str, str]]) -> str:
-    """Return the row that shows which value each file has asked for."""
+    """Return the row that shows which value each file asked for."""
     return _format_row(f"sets {name}", [pragmas.get(name, "-") for pragmas in requested_pragmas])
 
 

@@ -1,7 +1,7 @@
 """Shows each result as it was when its violation was found.
 
 A violation is reported after the handles have been closed. By then, the code under test may have changed an object that
-it has returned, and the ``repr`` of a record that loads its fields lazily may raise.
+it returned, and the ``repr`` of a record that loads its fields lazily may raise.
 """
 
 from collections.abc import Sequence
@@ -23,17 +23,17 @@ class _Text:
 
 
 class ChangedResults:
-    """Replaces those results whose ``repr`` differs from the recorded one."""
+    """Replaces the results whose ``repr`` differs from the recorded one."""
 
     def __init__(self, recorded: Sequence[RecordedResult]) -> None:
         self._texts = {id(record.result): _Text(record.text) for record in recorded if _has_changed(record)}
 
     def restore(self, operation: Operation) -> Operation:
-        """Return the operation with a result that prints as it did."""
+        """Return the operation with a result that prints as it did when it was recorded."""
         return replace(operation, result=self._texts.get(id(operation.result), operation.result))
 
     def restore_step(self, step: Step) -> Step:
-        """Return the step with results that print as they did."""
+        """Return the step with results that print as they did when they were recorded."""
         if isinstance(step, Operation):
             return self.restore(step)
         if isinstance(step, FaultEvent):

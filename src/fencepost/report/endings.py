@@ -1,4 +1,4 @@
-"""Words the results of checks that end without a ``Violation``: a pass, a timeout, a hang, an exit or an error."""
+"""Builds the results of checks that end without a ``Violation``: a pass, a timeout, a hang, an exit or an error."""
 
 from fencepost.engine.context import CheckContext, Coverage
 from fencepost.errors import ConfigError, Unsupported
@@ -12,15 +12,17 @@ NOT_REPEATABLE = "the same calls do not always do the same (random on purpose, a
 
 
 def completed(context: CheckContext) -> Result:
-    """The technique has returned. The check is skipped if there is something that it could not try."""
+    """Return the result of a technique that returned: ``PASSED``, or ``SKIPPED`` if it could not try everything."""
     gap = context.coverage.gap or _why_nothing_was_tried(context)
-    return Result(Status.SKIPPED if gap else Status.PASSED, gap, output=context.output)
+    if gap:
+        return Result(Status.SKIPPED, gap, output=context.output)
+    return Result(Status.PASSED, output=context.output)
 
 
-def _why_nothing_was_tried(context: CheckContext) -> str:
-    """Explain why the check of one operation has counted nothing. Empty for any other check."""
+def _why_nothing_was_tried(context: CheckContext) -> str | None:
+    """Explain why the check of one operation tried nothing. Return None for any other check."""
     if context.part not in context.target.model.operations or context.stats.tried_anything:
-        return ""
+        return None
     if not context.stats[SCENARIOS]:
         return "the system does not get so far"
     if context.target.is_coroutine(context.part):
@@ -29,13 +31,13 @@ def _why_nothing_was_tried(context: CheckContext) -> str:
 
 
 def timed_out(coverage: Coverage) -> Result:
-    """The check has stopped at its deadline, without a finding until then."""
+    """Return the result of a check that reached its deadline without a finding."""
     position = ", ".join(text for text in (coverage.stage, coverage.position) if text)
     return Result(Status.TIMED_OUT, f"in {position}" if position else "during set-up")
 
 
 def killed_at_limit(seconds: float) -> Result:
-    """The check has ignored its deadline, or was one that must finish."""
+    """Return the result of a check that reached its hard limit, because it ignored its deadline or had none."""
     return Result(Status.ERROR, f"did not come to an end in {seconds:g} s")
 
 
@@ -44,21 +46,21 @@ def hang_message(call: str, check: Check) -> str:
 
 
 def exit_message(error: BaseException | None = None) -> str:
-    """Say that a call has ended its process: with this exception, such as ``SystemExit``, or without a trace."""
+    """Say that a call ended its process. ``error`` is the exception that did so, such as ``SystemExit``, if any."""
     if error is None:
         return "ended its process"
     return f"raises {type(error).__name__}, which ends its process"
 
 
 def fatal_call(message: str, target: Target | None, check: Check) -> Result:
-    """A call has hung or ended its process. No injected fault excuses that, so it is never just a warning."""
+    """Return the result of a call that hung or ended its process. No fault excuses that, so it is always a failure."""
     clauses = (target.clauses_on(check.part) or target.clauses_on(check.technique)) if target else ()
-    finding = Finding(clauses=citations(clauses), followed_variant=check.variants[-1] if check.variants else "")
+    finding = Finding(clauses=citations(clauses), followed_variant=check.variants[-1] if check.variants else None)
     return Result(Status.FAILED, message, finding=finding)
 
 
 def exploration_failed(error: Exception, target: Target) -> Result:
-    """The user's model, or the baseline of a file without one, has raised an exception."""
+    """Return the result for an exception from the user's model, or from the baseline of a file without a model."""
     what = "set-up failed" if target.is_inferred else "its model cannot be explored"
     return Result(Status.ERROR, f"{target.name}: {what}: {describe_error(error)} ({raising_line(error)})")
 

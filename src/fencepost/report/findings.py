@@ -43,7 +43,7 @@ def _shares_handle_between_tasks(step: Step) -> bool:
 
 
 def result_of_violation(violation: Violation, target: Target, check: Check, *, without_fault: bool = False) -> Result:
-    """Return the result of a check that has found this violation. It is a warning if it breaks only advice."""
+    """Return the result of a check that found this violation. It is a warning if only advisory clauses are violated."""
     clauses = (
         violation.clauses or target.clauses_on(check.technique) or target.clauses_on(violation.topic or check.part)
     )
@@ -61,7 +61,7 @@ def result_of_violation(violation: Violation, target: Target, check: Check, *, w
         files=dict(violation.files),
         without_fault=without_fault,
         variants=_variants_that_allow(violation, target),
-        followed_variant=check.variants[-1] if check.variants else "",
+        followed_variant=check.variants[-1] if check.variants else None,
     )
     return Result(status, message, _reproducer(violation, steps, target), finding)
 
@@ -104,7 +104,7 @@ def _observation_lines(violation: Violation, target: Target) -> list[str]:
 
 
 def reproducer_so_far(steps: Sequence[Step], layout: Layout | None, target: Target) -> list[str]:
-    """Return a reproducer for steps that end in a call that hangs."""
+    """Return a reproducer for these steps, which end in a hanging call."""
     writer = writer_for(target)
     if isinstance(layout, AcrossVersions):
         return writer.program_for_versions(layout.versions, steps)

@@ -1,4 +1,4 @@
-"""Puts each problem into one line."""
+"""Writes the headline of a finding: one line that describes its ``Problem``."""
 
 from collections.abc import Callable
 

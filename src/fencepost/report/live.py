@@ -7,7 +7,7 @@ from typing import Protocol
 from fencepost.report.outcomes import Outcome, failing_statuses, representative_failures
 from fencepost.report.table import tabulate
 from fencepost.report.terminal import failure_lines, short_failure_lines
-from fencepost.results import Check, Status
+from fencepost.results import TOP_SEVERITY, Check, Status
 from fencepost.text import printable_lines
 
 TERMINAL_PROGRESS_INTERVAL_S = 0.2  # the line is overwritten, so it can change often
@@ -46,7 +46,7 @@ class LiveDisplay:
         self._writer.flush()
 
     def show_progress(self, outcomes: Collection[Outcome], remaining: Collection[Check]) -> None:
-        """Say how far the run has come, unless that was said a moment ago."""
+        """Print the progress of the run, unless it was printed a moment ago."""
         interval_s = TERMINAL_PROGRESS_INTERVAL_S if self._writer.isatty else LOG_PROGRESS_INTERVAL_S
         now = time.monotonic()
         if now - self._last_progress < interval_s:
@@ -75,13 +75,13 @@ class LiveDisplay:
         """
         latest = outcomes[-1]
         failures = representative_failures(outcomes, self._failing_statuses)
-        if latest.result.severity == 0 and latest in failures:
+        if latest.result.severity == TOP_SEVERITY and latest in failures:
             self._show_failure(latest, rank=failures.index(latest))
 
     def show_deferred(self, outcomes: Sequence[Outcome]) -> None:
-        """Print the failures that ``show_latest`` has held back."""
+        """Print the failures that ``show_latest`` held back."""
         for rank, outcome in enumerate(representative_failures(outcomes, self._failing_statuses)):
-            if outcome.result.severity > 0:
+            if outcome.result.severity != TOP_SEVERITY:
                 self._show_failure(outcome, rank)
 
     def _show_failure(self, outcome: Outcome, rank: int) -> None:
@@ -93,7 +93,7 @@ class LiveDisplay:
 
 
 def estimate_seconds_left(outcomes: Collection[Outcome], remaining: Collection[Check], jobs: int) -> float:
-    """Assume that each remaining check takes the average time of its technique, or else that of all checks."""
+    """Assume that each remaining check takes the average time of its technique, or else the overall average."""
     rows = tabulate(outcomes)
     technique_averages = {row.technique: row.seconds / row.checks for row in rows}
     overall_average = sum(row.seconds for row in rows) / len(outcomes)

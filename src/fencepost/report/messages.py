@@ -1,4 +1,4 @@
-"""One-line messages about the run itself, as opposed to what the checks have found."""
+"""One-line messages about the run itself, as opposed to what the checks found."""
 
 import sys
 from collections.abc import Iterable

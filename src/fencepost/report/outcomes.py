@@ -8,7 +8,7 @@ from pathlib import Path
 from fencepost.results import Check, Result, Status, Verdict
 
 UNJUDGED = "unjudged"
-"""Stands in for the technique in the outcome that explains why a whole file has no verdict."""
+"""The technique name of an outcome that is not a real check, but explains why a whole file has no verdict."""
 
 
 @dataclass(frozen=True)
@@ -19,10 +19,10 @@ class Outcome:
     """The name on the command line and in pytest: ``PATH::TECHNIQUE[PART]``."""
     check: Check
     result: Result
-    label: str = ""
+    label: str | None = None
     """The name of the file in reports, if that is not its base name."""
     arguments: Sequence[str] = ()
-    """The options that it takes to repeat the check, apart from the seed and the effort."""
+    """The options needed to repeat the check, apart from the seed and the effort."""
     technique_summary: str = ""
 
     @property
@@ -65,12 +65,12 @@ class Run:
     strict: bool = False
     warnings: Sequence[str] = ()
     earlier_failures: Sequence[str] = ()
-    """The test ids that failed in an earlier run, and that this run has not tried again."""
+    """The test ids that failed in an earlier run, and that this run did not try again."""
 
     @property
     def problems(self) -> list[Outcome]:
         """The outcomes with a finding or an error."""
-        return [outcome for outcome in self.outcomes if not outcome.result.status.found_nothing]
+        return [outcome for outcome in self.outcomes if outcome.result.status.is_problem]
 
 
 def path_of(test_id: str) -> Path:
@@ -99,7 +99,7 @@ def representative_failures(outcomes: Iterable[Outcome], statuses: Collection[St
     """Select the failures that are worth printing, most severe first.
 
     The checks of a technique mostly find the same bug over and over. So this keeps only the first failure of each
-    technique and severity, and none that another technique has already found.
+    technique and severity. It also drops a failure if another technique found the very same one earlier.
     """
     failures = [outcome for outcome in outcomes if outcome.result.status in statuses]
     selected: dict[object, Outcome] = {}

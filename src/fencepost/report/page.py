@@ -16,7 +16,7 @@ TEMPLATE = Path(__file__).with_name("report.html")
 
 @dataclass(frozen=True)
 class Article:
-    """The section of the page about one bug: the outcome that is shown, and those that probably have the same cause."""
+    """The section of the page about one bug. It shows ``outcome``, and lists outcomes with a ``similar`` cause."""
 
     outcome: Outcome
     similar: list[Outcome]
@@ -63,7 +63,7 @@ def render(run: Run) -> str:
 
 
 def _articles(problems: Iterable[Outcome]) -> list[Article]:
-    """Group the problems, worst first. What one technique finds against the same clauses is taken to be one bug."""
+    """Group the problems, worst first. Findings of one technique that violate the same clauses count as one bug."""
     worst_first = sorted(problems, key=lambda outcome: (-outcome.result.status.value, outcome.result.severity))
     bugs: dict[object, list[Outcome]] = {}
     for duplicates in group_duplicates(worst_first):

@@ -30,7 +30,7 @@ class Row:
     seconds: float = 0
     stats: Stats = field(default_factory=Stats)
     skipped: dict[str, list[str]] = field(default_factory=dict)
-    """For each reason to skip, the parts that were skipped for it."""
+    """The skipped parts, grouped by the reason for skipping them."""
     timeouts: list[str] = field(default_factory=list)
     """Each part that timed out, followed by where it was at the time."""
     unseen_drivers: list[str] = field(default_factory=list)
@@ -51,8 +51,8 @@ class Row:
 
     @property
     def status(self) -> Status:
-        """``PASSED`` only if the checks tried something, could see what they tried, and ran to their end."""
-        if not self.worst_status.found_nothing:
+        """The status of the row. It is ``PASSED`` only if something was tried, with no timeout or unseen driver."""
+        if self.worst_status.is_problem:
             return self.worst_status
         if self.unseen_drivers:
             return Status.ERROR
@@ -70,7 +70,7 @@ class Row:
         phrases = _describe_stats(self.stats)
         if self.failures:
             phrases.append(f"{self.failures} of {self.checks} checks failed")
-        # Next to a failure or an error, skipped parts would only distract.
+        # Next to a failure or an error, skipped parts would only distract, so leave them out there.
         if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
             for reason, parts in self.skipped.items():
                 phrases.append(f"not tried: {', '.join(parts)} ({reason})" if phrases else reason)
@@ -94,16 +94,16 @@ def tabulate(outcomes: Iterable[Outcome]) -> list[Row]:
     return list(rows.values())
 
 
-def caveats(verdict: Verdict, rows: Sequence[Row]) -> str:
-    """Return what limits the verdict ``valid``. Empty if nothing does, and for the other verdicts."""
+def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
+    """Say which techniques of a valid run timed out or were skipped. Return None if there is nothing to say."""
     if verdict is not Verdict.VALID:
-        return ""
+        return None
     phrases = []
     if timed_out := {row.technique for row in rows if row.timeouts}:
         phrases.append(f"timed out before the end: {', '.join(sorted(timed_out))}")
     if skipped := {row.technique for row in rows if row.skipped or row.status is Status.SKIPPED}:
         phrases.append(f"not all was tried: {', '.join(sorted(skipped))}")
-    return "; ".join(phrases)
+    return "; ".join(phrases) if phrases else None
 
 
 def verdict_with_caveats(verdict: Verdict, rows: Sequence[Row]) -> str:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fencepost.report.outcomes import Outcome, Run
 from fencepost.report.table import Row, tabulate, verdict_with_caveats
-from fencepost.results import Finding, Status, Verdict
+from fencepost.results import TOP_SEVERITY, Finding, Status, Verdict
 from fencepost.text import indented
 
 
@@ -27,7 +27,10 @@ def failure_lines(outcome: Outcome) -> list[str]:
 
 
 def short_failure_lines(outcome: Outcome) -> list[str]:
-    """Format a failure without its reproducer, unless that is only the short description that comes with a script."""
+    """Format a failure without its reproducer.
+
+    If the finding has a script, the reproducer is only a short description, so the failure is formatted in full.
+    """
     result = outcome.result
     lines = failure_lines(outcome)
     if not result.reproducer or (result.finding and result.finding.script):
@@ -36,7 +39,7 @@ def short_failure_lines(outcome: Outcome) -> list[str]:
 
 
 def gate_summary_lines(run: Run) -> list[str]:
-    """Format a table for each file, followed by the warnings and by what the checks have to show."""
+    """Format a table for each file, followed by the warnings and by the ``output`` of the checks."""
     rows = _technique_rows(run)
     lines = []
     for file in sorted({row.file for row in rows}):
@@ -98,8 +101,8 @@ def _warning_lines(outcomes: Sequence[Outcome]) -> list[str]:
             continue
         finding = result.finding or Finding()
         clauses = " ".join(clause.sentence for clause in finding.clauses)
-        # Findings of several severities can share a clause, so below the top severity only the message tells which.
-        text = clauses if clauses and finding.severity == 0 else result.message
+        # Findings of several severities can share a clause, so show the more specific message for the milder ones.
+        text = clauses if clauses and finding.severity == TOP_SEVERITY else result.message
         lines.setdefault((outcome.file, clauses or outcome.check.technique), f"  {outcome.file}: {text}")
     if not lines:
         return []

@@ -1,4 +1,9 @@
-"""Decides the verdict on a run from the outcomes of its checks."""
+"""Decides the verdict on a run from the outcomes of its checks.
+
+Passing checks prove little if the file has a blind spot: a driver whose statements Fencepost cannot see, or an
+operation that writes but was never disturbed. ``decide`` does not look for blind spots. Its callers first call
+``explain_blind_spots`` and record the explanation as an ``ERROR`` outcome, which rules out the verdict ``valid``.
+"""
 
 from collections.abc import Sequence
 
@@ -8,39 +13,47 @@ from fencepost.results import Result, Status, Verdict
 
 
 def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> Verdict:
-    """Return the verdict. One failure makes a run invalid, but only a run that has finished all its checks is valid."""
+    """Return the verdict on a run.
+
+    One failure makes the run ``INVALID``, and with ``strict``, so does one warning. Otherwise the verdict is
+    ``UNKNOWN`` if a check ended in an error, if the run is unfinished, or if no check tried anything. Any other run is
+    ``VALID``.
+    """
     statuses = {outcome.result.status for outcome in outcomes}
     if Status.FAILED in statuses or (strict and Status.WARNING in statuses):
         return Verdict.INVALID
     if Status.ERROR in statuses or not is_finished:
         return Verdict.UNKNOWN
-    # A check that stops at a warning may not have counted anything yet, but it has clearly tried something.
+    # A check that stops at a warning may not have counted anything yet, but it clearly tried something.
     if Status.WARNING in statuses or any(outcome.result.stats.tried_anything for outcome in outcomes):
         return Verdict.VALID
     return Verdict.UNKNOWN
 
 
-def blind_spots(outcomes: Sequence[Outcome]) -> str:
-    """Explain why a file cannot be called valid although none of its checks failed. Empty if it can.
+def explain_blind_spots(outcomes: Sequence[Outcome]) -> str | None:
+    """Explain why a file cannot be called valid although none of its checks failed.
 
-    All outcomes must be of the same file.
+    Return None if the file has no blind spot, or if a check did fail. All outcomes must belong to the same file.
     """
     results = [outcome.result for outcome in outcomes]
     if not results or any(result.failed for result in results):
-        return ""
+        return None
     file = outcomes[0].file
     if drivers := {driver for result in results for driver in result.unseen_drivers}:
         supported = "It sees sqlite3, psycopg 3, asyncpg, and Redis clients in Python"
         return f"{file}: {messages.unseen_drivers(sorted(drivers))}. {supported}"
-    return "; ".join(f"{file}: {_explain_undisturbed(writer, outcomes)}" for writer in _undisturbed_writers(results))
+    if writers := _undisturbed_writers(results):
+        return "; ".join(f"{file}: {_explain_undisturbed(writer, outcomes)}" for writer in writers)
+    return None
 
 
 def _undisturbed_writers(results: Sequence[Result]) -> list[str]:
-    """Return the operations that write and that checks were meant to disturb, but that no check did disturb."""
+    """Return each operation that is the ``writer`` of some result, but was not disturbed by any check."""
     writers = {result.writer for result in results if result.writer}
     for result in results:
         writers.difference_update(result.disturbed)
-        if not result.status.found_nothing:  # a known failure or a warning shows that the check got at the writer
+        # A known failure or a warning shows that the check was effective, so its writer is not a blind spot.
+        if result.writer and result.status.is_problem:
             writers.discard(result.writer)
     return sorted(writers)
 

@@ -24,12 +24,12 @@ _STATUS_VALUES = {
     Status.ERROR: "unknown",
     Status.FAILED: "wrong",
 }
-_REMARK_LANE = -1  # in place of a client, for a row of the timeline that belongs to none
+_REMARK_LANE = -1  # takes the place of the client in a timeline row that is a remark
 
 
 @dataclass(frozen=True)
 class PreviousRun:
-    """What it takes to run the failures of an earlier run again."""
+    """The information needed to repeat the failed checks of an earlier run."""
 
     failed: list[str]
     """The test ids of the checks that failed."""
@@ -57,7 +57,7 @@ def render(run: Run) -> str:
         "strict": run.strict,
         "failed": [*_failed_test_ids(run), *run.earlier_failures],
         "warnings": list(run.warnings),
-        "caveats": caveats(run.verdict, rows),
+        "caveats": caveats(run.verdict, rows) or "",
         "techniques": [_encode_row(row) for row in rows],
         "failures": [_encode_failure(outcome) for outcome in run.problems],
     }
@@ -101,7 +101,7 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "reasons": [clause.source for clause in finding.clauses],
         "variants": finding.variants,
         "hints": finding.hints,
-        "followed": finding.followed_variant,
+        "followed": finding.followed_variant or "",
         "program": standalone(result.reproducer),
         "script": finding.script,
         "harm": finding.severity,
@@ -113,7 +113,7 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "seconds": result.seconds,
         "timed_out": "",  # a check that timed out is not a failure, but readers may rely on the key
         "disturbed": result.disturbed,
-        "writer": result.writer,
+        "writer": result.writer or "",
         "unseen_drivers": result.unseen_drivers,
         "again": outcome.rerun_command,
     }

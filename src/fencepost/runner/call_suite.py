@@ -20,7 +20,7 @@ from fencepost.results import Check, Result, Status, Variants
 from fencepost.runner.check_job import CheckJob
 from fencepost.runner.child import Hang
 from fencepost.runner.protocol import Ready, TechniqueInfo
-from fencepost.runner.suite import reporting_failed
+from fencepost.runner.suite import Suite, reporting_failed
 from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.runner.variants import WHOLE_REPLAY, best_variant
 from fencepost.settings import RunSettings
@@ -28,16 +28,19 @@ from fencepost.target.target import Target
 from fencepost.techniques.base import Profile
 from fencepost.techniques.replay import Replay, repeat_baseline
 
-SOFT_LIMIT_SHARE = 0.55  # the rest of the time is needed to tell a slow call from one that hangs
-STATES_PER_VARIANT = 100  # a replay of so many states is enough to tell the variants of a model apart
-MIN_VARIANT_EFFORT = 0.25  # in a larger model, it covers at least this share of the states
-MAX_HINTS = 5  # each one takes a replay
+SOFT_LIMIT_SHARE = 0.55  # of the hard limit; the remaining time is needed to tell a slow call from a hang
+STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
+MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
+MAX_HINTS = 5  # each hint costs a replay
 
 CheckFunction = Callable[[CheckContext], None]
 
 
-class CallSuite:
-    """Implements ``Suite``. ``path`` is the file as the user has named it."""
+class CallSuite(Suite):
+    """Explores the model of a target, and runs each check in a fork that inherits the exploration.
+
+    ``path`` is the file as the user named it, for error messages.
+    """
 
     def __init__(self, path: str, target: Target, supervisor: Supervisor, settings: RunSettings) -> None:
         self._target = target
@@ -62,7 +65,9 @@ class CallSuite:
         result = self._run(technique.run, technique.profile, check)
         if self._may_follow_a_variant(result) and not technique.profile.checks_the_model:
             followed, _ = best_variant(self._replay)
-            if followed:  # ``replay`` reports the difference; this check should look for other bugs
+            if followed:
+                # The ``replay`` technique reports that the target follows a variant instead of the model. Run this
+                # check again with that variant, so that it can find other bugs.
                 check = replace(check, variants=followed)
                 result = self._run(technique.run, technique.profile, check)
         return self._with_hints(result, check)
@@ -71,18 +76,18 @@ class CallSuite:
 
     def _require_working_file(self, path: str) -> None:
         """Raise ``ConfigError`` for a mistake that every check would run into, so that it is reported once."""
-        imported = self._run(CheckContext.import_code, Profile(needs_exploration=False), Check("import", ""))
-        if not imported.status.found_nothing:
+        imported = self._run(CheckContext.import_code, Profile(needs_exploration=False), Check("import", part=""))
+        if imported.status.is_problem:
             raise ConfigError(f"{path} cannot be imported: {imported.message}")
 
         if self._target.traits.may_have_mistakes:
-            opened = self._run(_open_and_close, Profile(), Check("open", ""))
+            opened = self._run(_open_and_close, Profile(), Check("open", part=""))
             if opened.status is Status.ERROR:
                 raise ConfigError(opened.message, opened.reproducer)
 
         if isinstance(self._target.model, InferredModel):
             self._target.model.require_useful_calls()
-            repeated = self._run(repeat_baseline, Profile(), Check("repeat", ""))
+            repeated = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
             if repeated.status is Status.FAILED:
                 raise ConfigError(f"{endings.NOT_REPEATABLE}: {repeated.message}", repeated.reproducer)
             if repeated.status is Status.ERROR:
@@ -91,7 +96,7 @@ class CallSuite:
     # Variants of the model
 
     def _may_follow_a_variant(self, result: Result) -> bool:
-        """Return whether a result could be due to the wrong variant of the model. Finding out takes many replays."""
+        """Return whether the result suggests that the target follows a variant, which takes many replays to confirm."""
         if not self._target.model.variants:
             return False
         if result.finding:
@@ -99,7 +104,7 @@ class CallSuite:
         return result.status is Status.ERROR
 
     def _with_hints(self, result: Result, check: Check) -> Result:
-        """Add the variants that allow a finding, and with which the target also passes a replay."""
+        """Add hints to a finding: the variants that allow what was observed, and that also pass a replay."""
         if result.finding is None or check.part == WHOLE_REPLAY:  # ``best_variant`` tries the variants itself
             return result
         candidates = result.finding.variants[:MAX_HINTS]
@@ -140,7 +145,8 @@ class CallSuite:
         started = time.monotonic()
         ending = self._supervise(function, profile, check, exploration)
         if isinstance(ending, Hang) and ending.activity.on_reused_handle:
-            self._may_reuse_handles = False  # reuse may have caused the hang, so only new handles count
+            # Reusing a handle may have caused the hang, so try again, and use only new handles from now on.
+            self._may_reuse_handles = False
             started = time.monotonic()
             ending = self._supervise(function, profile, check, exploration)
         result = replace(self._result_of(ending, check), seconds=time.monotonic() - started)
@@ -153,7 +159,7 @@ class CallSuite:
     ) -> Result | Hang | Exit | Killed:
         def run_on_solution(context: CheckContext) -> None:
             if check.solution and isinstance(context.target, Exercise):
-                context.target.solution = Path(check.solution)  # in the child only
+                context.target.solution = Path(check.solution)  # this runs in the child, so later checks are unaffected
             function(context)
 
         job = CheckJob(
@@ -168,7 +174,7 @@ class CallSuite:
         soft_s = math.inf if self._target.traits.must_finish_checks else hard_s * SOFT_LIMIT_SHARE
         try:
             return self._supervisor.run(job, Limits(soft_s=soft_s, hard_s=hard_s, call_s=check.patience_s))
-        except Exception as error:  # noqa: BLE001 - it must not end the runner, nor count as a pass
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not end the runner
             return reporting_failed(error, check, self._target.name)
 
     def _result_of(self, ending: Result | Hang | Exit | Killed, check: Check) -> Result:
@@ -196,4 +202,4 @@ def _prepare_for_fork(exploration: Exploration, profile: Profile, check: Check) 
     exploration.explore_for(check.part)
     for module in profile.slow_imports:
         importlib.import_module(module)
-    gc.freeze()  # a collection in the child would touch, and so copy, every page of states
+    gc.freeze()  # otherwise a garbage collection in the child would touch, and so copy, every page of states

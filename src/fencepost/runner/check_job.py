@@ -1,18 +1,20 @@
-"""Runs a technique in the process of a check, and turns the way in which it ends into a ``Result``."""
+"""Runs a technique in the process of a check, and turns its return or its exception into a ``Result``."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from random import Random
+from typing import TypeGuard
 
 from fencepost.engine.activity import Activity
 from fencepost.engine.context import CheckContext, Coverage
+from fencepost.engine.deadline import Deadline
 from fencepost.engine.exploration import Exploration
 from fencepost.errors import ConfigError, DeadlineExceeded, Unsupported, exception_chain
 from fencepost.notices import post_internal_error
 from fencepost.report import endings
 from fencepost.report.findings import reproducer_so_far, result_of_violation
 from fencepost.results import Check, Result, Status
-from fencepost.runner.child import Hang, Workspace
+from fencepost.runner.child import Hang, Job, Workspace
 from fencepost.settings import RunSettings
 from fencepost.stats import Stats
 from fencepost.techniques.base import Profile
@@ -21,8 +23,8 @@ from fencepost.violations import Violation
 
 
 @dataclass(kw_only=True)
-class CheckJob:
-    """Implements ``Job``. A check passes only if ``function`` returns."""
+class CheckJob(Job[Result]):
+    """Runs one check by calling ``function``. The check can pass only if the function returns."""
 
     function: Callable[[CheckContext], None]
     profile: Profile
@@ -30,8 +32,12 @@ class CheckJob:
     exploration: Exploration
     settings: RunSettings
     may_reuse_handles: bool
-    _context: CheckContext | None = field(default=None, init=False)  # the one whose calls are running
-    _stats: Stats = field(default_factory=Stats, init=False)  # those of the technique, without any simplification
+
+    # A signal handler calls ``describe_hang`` in the middle of ``run``, so ``run`` keeps what it needs in these fields.
+    _active_context: CheckContext | None = field(default=None, init=False)
+    """The context that is making calls. The search for a simpler reproducer may switch to a second context."""
+    _technique_stats: Stats = field(default_factory=Stats, init=False)
+    """The stats of the first context, which are the ones to report even after that switch."""
 
     def run(self, workspace: Workspace) -> Result:
         check = self.check
@@ -46,30 +52,29 @@ class CheckJob:
             deadline=workspace.deadline,
             may_reuse_handles=self.may_reuse_handles,
         )
-        self._context = context
-        self._stats = context.stats
+        self._active_context = context
+        self._technique_stats = context.stats
         error: BaseException | None = None
         try:
             with workspace.deadline.enforced():
                 self.function(context)
-        except BaseException as raised:  # noqa: BLE001 - every way to end is a result
+        except BaseException as raised:  # noqa: BLE001 - every exception becomes a result
             error = raised
-        workspace.exit_if_forked()
+        workspace.exit_if_stray_fork()
 
         result = _result_of_return(context) if error is None else self._result_of_error(context, error)
-        if isinstance(error, Violation) and not context.deadline.may_have_caused(error):
-            result = self._simplified(context, error) or result
         return replace(result, stats=context.stats, disturbed=sorted(context.coverage.disturbed))
 
     def describe_hang(self, activity: Activity) -> Hang:
-        context = self._context
-        if context is None or context.current_session is None:
-            return Hang(activity, stats=self._stats)
-        session = context.current_session
-        if not session.progress.is_complete:
-            return Hang(activity, stats=self._stats)
-        steps = [*session.progress.completed, *session.progress.pending]
-        return Hang(activity, reproducer_so_far(steps, session.layout, context.target), self._stats)
+        return Hang(activity, self._reproducer_so_far(), self._technique_stats)
+
+    def _reproducer_so_far(self) -> list[str]:
+        """Return a program that leads up to the running call, or no lines if the recorded steps do not lead there."""
+        context = self._active_context
+        if context and (session := context.current_session) and session.progress.is_complete:
+            steps = [*session.progress.completed, *session.progress.pending]
+            return reproducer_so_far(steps, session.layout, context.target)
+        return []
 
     def _result_of_error(self, context: CheckContext, error: BaseException) -> Result:
         check = self.check
@@ -79,37 +84,58 @@ class CheckJob:
             return Result.from_config_error(error)
         if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
             return endings.fatal_call(endings.exit_message(error), context.target, check)
+        if _is_genuine_violation(error, context.deadline):
+            result = result_of_violation(error, context.target, check)
+            return self._simpler_result(context, error) or result
 
-        # The deadline can interrupt any line, so whatever fails after it may be its fault.
-        is_unexpected = not isinstance(error, Violation | DeadlineExceeded) and not context.deadline.was_raised
-        if is_unexpected:
-            post_internal_error(error, f"in {check.name} of {context.target.name}, seed {check.seed}")
-        for cause in exception_chain(error):  # a violation counts even if shrinking it, or cleaning up, has failed
-            if isinstance(cause, Violation) and not context.deadline.may_have_caused(cause):
-                return result_of_violation(cause, context.target, check)
-        if is_unexpected:
-            return Result(Status.ERROR, endings.describe_error(error))
-        return endings.timed_out(context.coverage)
+        # ``DeadlineExceeded`` can interrupt any line, so an exception that follows it also counts as a timeout.
+        if isinstance(error, DeadlineExceeded) or context.deadline.was_raised:
+            return self._result_of_masked_violation(context, error) or endings.timed_out(context.coverage)
 
-    def _simplified(self, context: CheckContext, violation: Violation) -> Result | None:
-        """Look for a simpler reproducer: first one without any fault, and then one that does not depend on timing."""
+        post_internal_error(error, f"in {check.name} of {context.target.name}, seed {check.seed}")
+        return self._result_of_masked_violation(context, error) or Result(Status.ERROR, endings.describe_error(error))
+
+    def _result_of_masked_violation(self, context: CheckContext, error: BaseException) -> Result | None:
+        """Return the result of a violation that was being handled when ``error`` was raised, if there is one.
+
+        The violation still counts if shrinking or cleanup then failed or ran out of time. It is not simplified, because
+        that would take more of the shrinking and cleanup that just went wrong.
+        """
+        for cause in exception_chain(error):
+            if _is_genuine_violation(cause, context.deadline):
+                return result_of_violation(cause, context.target, self.check)
+        return None
+
+    def _simpler_result(self, context: CheckContext, violation: Violation) -> Result | None:
+        """Look for a reproducer that needs no fault, or else for one that does not depend on timing."""
         try:
             with context.deadline.enforced():
-                simplest = without_faults(context, violation)
-                needs_no_fault = simplest is not None
-                if simplest is None and self.profile.depends_on_timing:
-                    self._context = replace(context, coverage=Coverage())  # these trials do not count in the report
-                    simplest = with_fixed_schedule(self._context, violation)
-        except BaseException as error:  # noqa: BLE001 - the finding stands as it is
+                simpler = without_faults(context, violation)
+                needs_no_fault = simpler is not None
+                if simpler is None and self.profile.depends_on_timing:
+                    self._active_context = _with_new_session_and_coverage(context)
+                    simpler = with_fixed_schedule(self._active_context, violation)
+        except BaseException as error:  # noqa: BLE001 - the caller falls back on the original violation
             if isinstance(error, Exception) and not context.deadline.was_raised:
                 post_internal_error(error, f"while shrinking a finding of {self.check.name}")
             return None
-        if simplest is None or context.deadline.may_have_caused(simplest):
-            return None
-        return result_of_violation(simplest, context.target, self.check, without_fault=needs_no_fault)
+        if _is_genuine_violation(simpler, context.deadline):
+            return result_of_violation(simpler, context.target, self.check, without_fault=needs_no_fault)
+        return None
 
 
 def _result_of_return(context: CheckContext) -> Result:
-    if context.coverage.stopped_early or context.deadline.was_raised:  # the code under test may have swallowed it
+    # A technique can also return after ``DeadlineExceeded``, if the code under test caught that exception.
+    if context.coverage.stopped_early or context.deadline.was_raised:
         return endings.timed_out(context.coverage)
     return endings.completed(context)
+
+
+def _is_genuine_violation(error: BaseException | None, deadline: Deadline) -> TypeGuard[Violation]:
+    """Return whether this is a violation that came before the deadline interrupted the code under test."""
+    return isinstance(error, Violation) and not deadline.may_have_caused(error)
+
+
+def _with_new_session_and_coverage(context: CheckContext) -> CheckContext:
+    """Return a copy of the context for trials that must not count in the report."""
+    return replace(context, coverage=Coverage())  # ``replace`` resets ``current_session``, an ``init=False`` field

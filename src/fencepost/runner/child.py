@@ -17,7 +17,7 @@ OutcomeT_co = TypeVar("OutcomeT_co", covariant=True)
 
 @dataclass(frozen=True)
 class Hang:
-    """A call has not returned. The reproducer and the stats are empty if the child could not send them."""
+    """A call did not return in time. The reproducer and the stats are empty if the child could not send them."""
 
     activity: Activity
     reproducer: list[str] = field(default_factory=list)
@@ -32,9 +32,13 @@ class Workspace:
     activity: ActivityMonitor
     deadline: Deadline
     pid: int = field(default_factory=os.getpid)
+    """The process that the supervisor started for the job."""
 
-    def exit_if_forked(self) -> None:
-        """End this process if it is a fork of the code under test that has returned into our code."""
+    def exit_if_stray_fork(self) -> None:
+        """Exit unless this is the job's own process.
+
+        If the code under test calls ``os.fork``, both processes may return from the call. Only the original may report.
+        """
         if os.getpid() != self.pid:
             os._exit(0)
 
@@ -51,17 +55,17 @@ class Job(Protocol[OutcomeT_co]):
 
 
 def run_job(job: Job[object], scratch: Path, activity: ActivityMonitor, pipe: Connection) -> None:
-    """Run a job and send its outcome. If that fails, ``Fork`` sends the exception: there is no default outcome."""
-    os.setpgid(0, 0)  # the supervisor kills the whole group, and Ctrl-C does not reach it
+    """Run a job and send its outcome. If the job raises an exception, ``Fork`` sends the exception instead."""
+    os.setpgid(0, 0)  # a new process group, which the supervisor can kill as a whole and Ctrl-C does not reach
     confine_to(scratch)
     workspace = Workspace(scratch, activity, Deadline(activity))
 
     def report_hang(*_: object) -> NoReturn:
         pipe.send(job.describe_hang(activity.current()))
-        os._exit(0)  # any cleanup could hang as well
+        os._exit(0)  # skip all cleanup, which could hang as well
 
     signal.signal(HANG_SIGNAL, report_hang)
     signal.signal(DEADLINE_SIGNAL, workspace.deadline.handle_signal)
     outcome = job.run(workspace)
-    workspace.exit_if_forked()
+    workspace.exit_if_stray_fork()
     pipe.send(outcome)

@@ -50,7 +50,7 @@ class Runner:
     Attributes:
         checks: The checks of a full run, in the order in which to run them.
         extra_checks: The checks that run only if the user names them.
-        techniques: What there is to know about the techniques of these checks, by name.
+        techniques: Information about the techniques of these checks, by name.
 
     """
 
@@ -63,6 +63,7 @@ class Runner:
         self._requests = cast(IO[str], self.process.stdin)
         self._replies = cast(IO[str], self.process.stdout)
 
+        # ``_exit_reason`` is the error to report if the process ends without a reply.
         self._exit_reason = ConfigError(messages.import_exits(path))
         ready = self._request(settings or RunSettings(), Ready)
         self._exit_reason = ConfigError(messages.RUNNER_ENDED)
@@ -127,7 +128,7 @@ class Runner:
         try:
             self.process.wait(CLEANUP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            # Importing the file has started a thread that never ends, or the import cannot be interrupted.
+            # The check file started a thread that never ends, or its import cannot be interrupted.
             os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()
         self._replies.close()
@@ -151,28 +152,28 @@ class Runner:
         """Wait for the next reply. Raise ``ConfigError`` if there is none, or if it cannot be trusted."""
         line = self._read_line()
         if refused_connections := self._inbox.texts(Topic.REFUSED):
-            # This takes precedence over the reply: whatever else went wrong is probably a consequence.
+            # Report the refused connection instead of the reply: any other problem is probably a consequence.
             self._exit_reason = ConfigError(one_line(refused_connections[0]))
-        elif line:
+        elif line is not None:
             reply = protocol.decode(line)
             if not isinstance(reply, Refusal):
                 return reply
             self._exit_reason = self._error_for(reply)
         raise self._exit_reason
 
-    def _read_line(self) -> str:
-        """Return the next line from the process, or "" if there is no point in waiting for it any longer."""
+    def _read_line(self) -> str | None:
+        """Wait for the next line. Return None if the process exits, a connection is refused, or the run is stopping."""
         while not self._context.stopping.is_set():
-            # End of file is not enough to detect an exit: a daemon that the target has started may hold the pipe
+            # End of file is not enough to detect an exit: a daemon that the target started may hold the pipe
             # open. The process is polled before the pipe, so that a reply sent just before the exit is not missed.
             has_exited = self.process.poll() is not None
             readable, _, _ = select.select([self._replies], [], [], POLL_INTERVAL_S)
             self._forward_notices()
             if readable:
-                return self._replies.readline()
+                return self._replies.readline() or None
             if has_exited or self._inbox.texts(Topic.REFUSED):
                 break
-        return ""
+        return None
 
     def _error_for(self, refusal: Refusal) -> ConfigError:
         reproducer = list(refusal.reproducer)

@@ -1,4 +1,4 @@
-"""Finds out what kind of file the user has named, and loads it."""
+"""Finds out what kind of file the user named, and loads it."""
 
 import contextlib
 from collections.abc import Iterator
@@ -21,16 +21,19 @@ WORKER_NAMES = {"WORKER", "worker"}
 """Otherwise, a file that defines one of these starts a whole worker."""
 
 
-def read_source(path: Path, exercise: str = "") -> Source:
-    """Parse a file, and raise ``ConfigError`` unless it can be checked. ``exercise`` says that it solves that one."""
+def read_source(path: Path, exercise: str | None = None) -> Source:
+    """Parse a file, and raise ``ConfigError`` unless it can be checked.
+
+    ``exercise`` is the name of the exercise that the file solves, if the user gave one on the command line.
+    """
     source = Source(path.resolve())
     if not (exercise or exercise_solved_by(source) or source.names & (CALL_NAMES | WORKER_NAMES)):
         raise ConfigError(f"{source.path} defines no open(path), which returns what its other functions work with")
     return source
 
 
-def load(source: Source, environment: Environment, exercise: str = "") -> Target | WorkerTarget:
-    """Return the target in a file that ``read_source`` has accepted."""
+def load(source: Source, environment: Environment, exercise: str | None = None) -> Target | WorkerTarget:
+    """Return the target in a source that comes from ``read_source``."""
     exercise = exercise or exercise_solved_by(source)
     if exercise:
         return load_exercise(exercise, source.path, environment)
@@ -58,7 +61,8 @@ def loaded_target(path: Path, *, undo_patches: bool = True) -> Iterator[Target]:
     A process that loads only one file should pass ``undo_patches=False``: ``prepared_environment`` says why.
     """
     source = read_source(path)
-    database = "" if undo_patches else database_from_environment()  # only the patches protect the user's server
+    # Only the patches protect the user's server, so use that server only if they stay installed.
+    database = "" if undo_patches else database_from_environment()
     with prepared_environment(source, database, undo_patches=undo_patches) as environment:
         target = load(source, environment)
         if isinstance(target, WorkerTarget):

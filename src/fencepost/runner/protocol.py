@@ -39,7 +39,7 @@ class Ready:
     extra_checks: list[Check]
     """Checks that run only if the user names them."""
     techniques: dict[str, TechniqueInfo]
-    """By name; covers at least the techniques of all these checks."""
+    """The techniques by name. Every technique of ``checks`` and ``extra_checks`` is included."""
 
     def to_json(self) -> JsonObject:
         return asdict(self)
@@ -55,7 +55,7 @@ class Ready:
 
 @dataclass(frozen=True)
 class Refusal:
-    """The file cannot be checked. The sender makes the text printable, as only it knows all passwords."""
+    """The file cannot be checked. The runner makes the text printable, because only the runner knows all passwords."""
 
     message: str
     reproducer: list[str] = field(default_factory=list)
@@ -92,7 +92,7 @@ def decode(line: str | bytes) -> Message:
 
 
 def expect(expected: type[MessageT], message: Message) -> MessageT:
-    """Return the message, after checking that it has the type that is due at this point of the conversation."""
+    """Return the message. Raise ``TypeError`` unless it has the expected type."""
     if not isinstance(message, expected):
         raise TypeError(f"expected {expected.__name__}, received {type(message).__name__}")
     return message

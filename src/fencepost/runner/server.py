@@ -38,7 +38,7 @@ PR_SET_CHILD_SUBREAPER = 36
 
 
 class ClientGone(BaseException):
-    """The client has closed the connection, so whatever is running must end and clean up."""
+    """The client closed the connection, so whatever is running must end and clean up."""
 
 
 def serve(path: str) -> None:
@@ -57,7 +57,7 @@ def serve(path: str) -> None:
         pass
     except ConfigError as error:
         _refuse(replies, str(error), error.program)
-    except Exception as error:  # noqa: BLE001 - it must not look like a mistake in the user's file
+    except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not look like the user's mistake
         notices.post_internal_error(error, f"in the runner of {path}")
         _refuse(replies, f"internal error: {describe_error(error)}")
     finally:
@@ -70,7 +70,7 @@ def _prepare_process() -> None:
     os.dup2(STDERR, STDOUT)
     # The import of a library may start a thread, and Python would then warn of every fork.
     warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)
+    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)  # any nonzero value turns the option on
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the client gets Ctrl-C too, and then closes the connection
     guard.install_permanently(Policy.from_environment())
 
@@ -81,7 +81,7 @@ def _raise_when_closed(descriptor: int) -> None:
     hangup.register(descriptor, select.POLLHUP)
 
     def raise_if_closed(*_: object) -> None:
-        if hangup.poll(0):  # the signal also comes for data
+        if hangup.poll(0):  # SIGIO is also sent when data arrives
             signal.signal(signal.SIGIO, signal.SIG_IGN)
             raise ClientGone
 
@@ -106,11 +106,12 @@ def _converse(path: str, requests: Iterator[bytes], replies: TextIO, cleanup: co
 
 
 def _apply(settings: RunSettings) -> None:
-    if settings.hypothesis_directory:  # Hypothesis reads this variable, and may never be imported
+    if settings.hypothesis_directory:  # an environment variable configures Hypothesis without importing it
         os.environ["HYPOTHESIS_STORAGE_DIRECTORY"] = settings.hypothesis_directory
-    for text in (settings.database, settings.examples):
-        with contextlib.suppress(ConfigError):  # it is empty or a directory; a bad URL is refused where it is used
-            add_secret(ServerURL.parse(text).password)
+    for location in (settings.database, settings.examples):
+        # A location may be empty or a directory, so ignore parse errors. A bad URL is refused where it is used.
+        with contextlib.suppress(ConfigError):
+            add_secret(ServerURL.parse(location).password)
 
 
 def _load_suite(path: str, settings: RunSettings, cleanup: contextlib.ExitStack) -> Suite:
@@ -134,5 +135,5 @@ def _clean_up(cleanup: contextlib.ExitStack) -> None:
         cleanup.close()
     except Exception as error:  # noqa: BLE001 - a server may have gone, for example
         notices.post_internal_error(error, "while cleaning up")
-    with contextlib.suppress(KeyError, OSError):  # the client removes the file too, unless it has been killed
+    with contextlib.suppress(KeyError, OSError):  # the client removes the file too, but may have been killed
         os.unlink(os.environ[notices.VARIABLE])

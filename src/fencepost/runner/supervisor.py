@@ -5,7 +5,7 @@ import os
 import signal
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeVar
+from typing import TypeVar, cast
 
 import psutil
 
@@ -21,7 +21,7 @@ from fencepost.target.environment import STORAGE_DIRECTORY, Environment
 OutcomeT = TypeVar("OutcomeT")
 
 POLL_S = 0.5
-HANG_REPORT_S = 2.0  # how long a child that hangs gets to send its reproducer
+HANG_REPORT_S = 2.0  # how long a hanging child gets to send its reproducer
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,39 +29,38 @@ class Limits:
     """The time limits of a job. Time in which its processes wait for a CPU does not count."""
 
     soft_s: float
-    """From then on, the job is asked to stop."""
+    """After this time, the job is asked to stop."""
     hard_s: float
-    """Then it is killed."""
+    """After this time, the job is killed."""
     call_s: float
-    """A call that takes longer hangs."""
+    """A call that takes longer than this counts as a hang."""
 
 
 @dataclass(frozen=True)
 class Exit:
-    """The child has ended without sending anything."""
+    """The child exited without sending anything."""
 
 
 @dataclass(frozen=True)
 class Killed:
-    """The child has reached its hard limit."""
+    """The child was killed at its hard limit."""
 
     seconds: float
 
 
 class Supervisor:
-    """Runs the jobs of one loaded file, one at a time. This process must be a subreaper."""
+    """Runs the jobs of one loaded file, one at a time. This process must be a subreaper (see prctl(2))."""
 
     def __init__(self, environment: Environment) -> None:
         self._environment = environment
 
     def run(self, job: Job[OutcomeT], limits: Limits) -> OutcomeT | Hang | Exit | Killed:
-        """Return how a job has ended. Raise the exception, if one has escaped from it."""
+        """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
         with scratch_directory() as scratch:
             activity = ActivityMonitor()
             child = Fork(partial(run_job, job, scratch, activity))
             try:
-                ending: OutcomeT | Hang | Exit | Killed = _watch(child, activity, limits)
-                return ending
+                return cast("OutcomeT | Hang | Exit | Killed", _watch(child, activity, limits))
             finally:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(child.pid, signal.SIGKILL)
@@ -70,10 +69,10 @@ class Supervisor:
                 self._environment.storage.remove(scratch / STORAGE_DIRECTORY)
 
     def kill_orphans(self) -> None:
-        """Kill every process that a job or an import has started. As orphans, they have become our children."""
+        """Kill every process that a job or an import left behind. A subreaper adopts such orphans as its children."""
         with contextlib.suppress(ChildProcessError):
             os.waitpid(-1, os.WNOHANG)  # raises if there is no child at all, which saves the slow search of psutil
-            while orphans := self._orphans():  # one may fork while the others are killed
+            while orphans := self._orphans():  # an orphan may fork meanwhile, so search again each time
                 signal_process_tree(signal.SIGKILL, orphans[0], orphans)
                 os.waitpid(orphans[0].pid, 0)
 
@@ -82,7 +81,7 @@ class Supervisor:
         return [child for child in psutil.Process().children() if child.pid not in services]
 
 
-def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> Any:
+def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
     """Wait for the child's message, and signal the child when a limit is reached."""
     stopwatch = Stopwatch(child.pid)
     elapsed_s = 0.0

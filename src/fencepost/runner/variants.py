@@ -1,4 +1,8 @@
-"""Searches the variants of a model for the one that describes a target best."""
+"""Searches the variants of a model for the one that describes a target best.
+
+A variant is an alternative to the model, such as a ``LeaseQueue`` with one option changed. A target follows a variant
+if it passes a replay against that variant.
+"""
 
 from collections.abc import Callable
 
@@ -8,7 +12,7 @@ from fencepost.stats import STEPS
 WHOLE_REPLAY = "1-of-1"
 """The part of ``replay`` that covers all transitions, and so tells whether a target follows a variant."""
 
-MAX_REPLAYS = 50  # each can take seconds, and a target that is simply broken follows no variant at all
+MAX_REPLAYS = 50  # a replay can take seconds, and a target that is simply broken follows no variant at all
 
 
 def best_variant(replay: Callable[[Variants], Result]) -> tuple[Variants, Result]:

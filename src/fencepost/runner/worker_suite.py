@@ -1,4 +1,4 @@
-"""The checks of a whole worker. They run real processes, so they share nothing with the techniques that make calls."""
+"""The checks of a whole worker. They start real worker processes, and use neither a model nor ``techniques``."""
 
 import math
 import time
@@ -15,7 +15,7 @@ from fencepost.report.findings import citations
 from fencepost.results import Check, Finding, Result, Status
 from fencepost.runner.child import Hang, Job, Workspace
 from fencepost.runner.protocol import Ready, TechniqueInfo
-from fencepost.runner.suite import reporting_failed
+from fencepost.runner.suite import Suite, reporting_failed
 from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.stats import Stat, Stats
 from fencepost.workers import messages
@@ -28,6 +28,9 @@ from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_togeth
 OutcomeT = TypeVar("OutcomeT")
 
 MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real workers take seconds to start
+
+TOGETHER_PART = "1"
+"""The name of the only part of the technique ``TOGETHER``."""
 
 WORKERS_DISTURBED = Stat("workers disturbed")
 CONCURRENT_JOBS_DONE = Stat("jobs done by several workers")
@@ -53,8 +56,8 @@ class _WorkerJob(Job[OutcomeT | Result]):
             return Result(Status.ERROR, endings.describe_error(error))
 
 
-class WorkerSuite:
-    """Implements ``Suite``. Its constructor lets the worker run once without faults, to find its failpoints."""
+class WorkerSuite(Suite):
+    """Runs the worker once without faults to find its failpoints, and then offers checks at those failpoints."""
 
     def __init__(self, target: WorkerTarget, supervisor: Supervisor) -> None:
         self._target = target
@@ -62,11 +65,11 @@ class WorkerSuite:
         self._baseline = self._observe_baseline()
 
     def describe(self) -> Ready:
-        parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: ["1"]}
+        parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: [TOGETHER_PART]}
         ranks = {}
         for technique, names in parts.items():
             for turn, part in enumerate(names):
-                # The techniques take turns. Stopping comes first, since every deployment does it.
+                # The techniques take turns. ``STOPPED`` goes first, since every worker gets stopped in production.
                 ranks[Check(technique, part)] = (turn, technique != Event.STOPPED)
         summaries = {event.value: messages.SUMMARIES[event] for event in Event} | {TOGETHER: ""}
         return Ready(
@@ -82,11 +85,11 @@ class WorkerSuite:
         return replace(result, seconds=time.monotonic() - started)
 
     def _observe_baseline(self) -> Baseline:
-        check = Check("undisturbed", "")
+        check = Check("undisturbed", part="")
         first = self._supervise(partial(observe_baseline, self._target), check)
         if isinstance(first, Baseline):
             return first
-        # Perhaps the import works only on a new storage, because it creates its tables unconditionally.
+        # An import that creates its tables unconditionally works only on a new storage, so try again with one.
         second = self._supervise(partial(observe_baseline, self._target, import_sets_up=True), check)
         if isinstance(second, Baseline):
             return second
@@ -107,12 +110,12 @@ class WorkerSuite:
         limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
-        except Exception as error:  # noqa: BLE001 - it must not end the runner, nor count as a pass
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not end the runner
             return reporting_failed(error, check, self._target.name)
         if isinstance(ending, Killed):
             return endings.killed_at_limit(ending.seconds)
         if isinstance(ending, Exit | Hang):
-            return endings.fatal_call(endings.exit_message(), None, check)
+            return endings.fatal_call(endings.exit_message(), target=None, check=check)
         return ending
 
 

@@ -29,7 +29,7 @@ WHOLE_FILE = ""
 
 
 class TargetFile(pytest.File):
-    """A file under test. It has as many runners as it has had checks running at the same time."""
+    """A file under test. It reuses its runners, and starts another one whenever all of them are busy."""
 
     def __init__(
         self, *, label: str, selectors: Sequence[str], settings: GateSettings, context: RunnerContext, **keywords: Any
@@ -39,7 +39,7 @@ class TargetFile(pytest.File):
         self.settings = settings
         self._selectors = selectors  # what follows "::" on the command line: a technique, or the name of a check
         self._context = context
-        self._exercise = settings.exercises.get(str(self.path), "")
+        self._exercise = settings.exercises.get(str(self.path))
         self._idle_runners: list[Runner] = []
         self._techniques: dict[str, TechniqueInfo] = {}
         self._load_error: ConfigError | None = None
@@ -71,10 +71,12 @@ class TargetFile(pytest.File):
 
     def unjudged_item(self, error: Result, name: str = UNJUDGED) -> "CheckItem":
         """Return an item that runs nothing, and only reports why the file has no verdict."""
-        return CheckItem.from_parent(self, name=name, file=self, check=Check(UNJUDGED, ""), result=error.printable())
+        return CheckItem.from_parent(
+            self, name=name, file=self, check=Check(UNJUDGED, part=""), result=error.printable()
+        )
 
     def run_check(self, check: Check, test_id: str) -> Result:
-        """Run a check. Several threads may call this at the same time, and none gets an exception."""
+        """Run a check, and turn any exception into a result. Several threads may call this at the same time."""
         try:
             runner = self._take_runner()
             result = runner.run(check)
@@ -152,7 +154,7 @@ def target_files(
             session,
             path=path,
             nodeid=nodeid,
-            name="",  # -k would match a name
+            name="",  # empty, so that -k cannot match it
             label=path.name if base_names[path.name] == 1 else nodeid,
             selectors=selectors,
             settings=settings,
@@ -163,7 +165,7 @@ def target_files(
 
 
 def let_keywords_match_paths(expression: str, items: Sequence[CheckItem]) -> None:
-    """Make each word of ``-k`` that is in the name of no check select the files that have it in their paths."""
+    """Let a word of ``-k`` match file paths, but only if it matches no check name."""
     for word in re.findall(r"[^\s()]+", expression.lower()):
         if any(word in item.name.lower() for item in items):
             continue

@@ -19,7 +19,7 @@ from fencepost.report.issue import issue_lines
 from fencepost.report.live import LiveDisplay
 from fencepost.report.log import NoticeLog
 from fencepost.report.outcomes import Outcome, Run, path_of
-from fencepost.report.verdict import blind_spots, decide
+from fencepost.report.verdict import decide, explain_blind_spots
 from fencepost.results import Check, Result, Status, Verdict
 from fencepost.runner import RunnerContext
 
@@ -44,11 +44,11 @@ class GatePlugin:
         self._initial_sources: dict[Path, bytes] = {}
         self._pending: dict[str, Check] = {}  # the selected checks that have no outcome yet, by test id
         self._outcomes: list[Outcome] = []
-        self._has_left_out_checks = settings.is_filtered
+        self._may_omit_checks = settings.is_filtered
         self._was_aborted = False
 
     def pytest_load_initial_conftests(self, parser: pytest.Parser, args: list[str]) -> None:
-        """Look at the words that Fencepost's own parser has left over. No hook sees them earlier than this one."""
+        """Handle the arguments that Fencepost's own parser left over. This is the first hook that sees them."""
         options, unknown = parser.parse_known_and_unknown_args(args)
         if unknown:
             raise pytest.UsageError(messages.unknown_option(unknown[0]))  # pytest would print its whole usage
@@ -76,10 +76,10 @@ class GatePlugin:
         return True
 
     def pytest_deselected(self) -> None:
-        self._has_left_out_checks = True
+        self._may_omit_checks = True
 
     def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
-        """Run the checks, and record each as soon as it has finished."""
+        """Run the checks, and record each as soon as it finishes."""
         items = [item for item in session.items if isinstance(item, CheckItem)]
         self._pending = {item.nodeid: item.check for item in items}
         if session.config.option.collectonly:
@@ -89,7 +89,7 @@ class GatePlugin:
         for execution in self._as_completed(self._pool.submit(scheduler.execute_next) for _ in items):
             self._record(execution.result())
             if session.shouldfail:  # -x or --maxfail
-                self._has_left_out_checks = True
+                self._may_omit_checks = True
                 raise session.Failed(session.shouldfail)
         for file in self._files:
             self._record_blind_spots(file)
@@ -132,7 +132,7 @@ class GatePlugin:
     def _ran_all_checks(self) -> bool:
         """Whether every check of every file has run. Only then does the absence of a failure mean that it is gone."""
         selects_checks = any("::" in selection for selection in self._selections)
-        return not (selects_checks or self._has_left_out_checks or self._was_aborted)
+        return not (selects_checks or self._may_omit_checks or self._was_aborted)
 
     def _read_sources(self) -> dict[Path, bytes]:
         paths = {path_of(selection) for selection in self._selections}
@@ -157,7 +157,7 @@ class GatePlugin:
 
     def _record_blind_spots(self, file: TargetFile) -> None:
         outcomes = [outcome for outcome in self._outcomes if outcome.file == file.label]
-        if reason := blind_spots(outcomes):
+        if reason := explain_blind_spots(outcomes):
             item = file.unjudged_item(Result(Status.ERROR, reason))
             item.execute()
             self._record(item)
@@ -199,7 +199,7 @@ class GatePlugin:
             self._display.write(*issue_lines(run.outcomes))
 
     def _failures_not_retried(self) -> list[str]:
-        """Return the failures of the previous run that this run says nothing about, and that stay on record."""
+        """Return the previous run's failures that this run did not retry, so that they stay on record."""
         previous = self._settings.previous_failures
         if self._ran_all_checks:  # this also clears the failures of checks that no longer exist
             files = {str(outcome.path) for outcome in self._outcomes}
@@ -216,5 +216,5 @@ def _terminal_reporter(config: pytest.Config) -> Any:
 def _suppress_banners(session: pytest.Session) -> None:
     """Keep pytest from printing a line of exclamation marks below the verdict, after ``-x`` or Ctrl-C."""
     session.shouldfail = ""
-    # No option or hook turns off the one for Ctrl-C. The reporter is discarded with this session.
+    # No option or hook turns off the banner for Ctrl-C, so patch the reporter, which only this session uses.
     _terminal_reporter(session.config)._report_keyboardinterrupt = lambda: None  # noqa: SLF001

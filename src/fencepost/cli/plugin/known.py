@@ -19,7 +19,7 @@ def unexpectedly_passing(known: Iterable[str], outcomes: Sequence[Outcome]) -> l
 
 
 def names_to_pin(outcomes: Iterable[Outcome], project: str) -> list[str]:
-    """Return the names that make all these failures known to the pyproject.toml in the directory ``project``."""
+    """Return the names of these failures for ``[tool.fencepost.known]``, with paths relative to ``project``."""
     names = {
         f"{os.path.relpath(outcome.path, project)}::{outcome.check.technique}"
         for outcome in outcomes
@@ -29,15 +29,15 @@ def names_to_pin(outcomes: Iterable[Outcome], project: str) -> list[str]:
 
 
 def _passes(name: str, outcomes: Sequence[Outcome]) -> bool:
-    of_file = [outcome for outcome in outcomes if _matches_file(name, outcome.path)]
-    if not of_file:
+    file_outcomes = [outcome for outcome in outcomes if _matches_file(name, outcome.path)]
+    if not file_outcomes:
         return False  # the file was not part of this run
-    statuses = {outcome.result.status for outcome in of_file if outcome.check.technique == _technique_of(name)}
+    statuses = {outcome.result.status for outcome in file_outcomes if outcome.check.technique == _technique_of(name)}
     if not statuses:
         return True  # the technique does not apply to the file, so the entry is stale
     if Status.KNOWN in statuses or Status.TIMED_OUT in statuses:
         return False
-    return Status.PASSED in statuses  # checks that were skipped, as for lack of strace, prove nothing
+    return Status.PASSED in statuses  # a skipped check proves nothing: strace may be missing, for example
 
 
 def _matches_file(name: str, path: Path) -> bool:

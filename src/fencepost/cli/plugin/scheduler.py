@@ -49,4 +49,5 @@ class Scheduler(Generic[ItemT]):
         return item
 
     def _rank(self, item: ItemT) -> tuple[bool, int, int]:
+        """Return a sort key: the item with the lowest rank runs next."""
         return item.nodeid not in self._previous_failures, self._running[item.path], self._started[item.path]

@@ -19,7 +19,7 @@ class GateSettings:
     strict: bool
     results: Path
     run_settings: RunSettings
-    """What all runners get, apart from their exercise."""
+    """The settings for all runners. Each file fills in its own ``exercise``."""
     policy: Policy
     exercises: Mapping[str, str]
     """The exercise that a file solves, by the absolute path of the file."""
@@ -34,4 +34,4 @@ class GateSettings:
     print_pins: bool
     print_issues: bool
     arguments_to_repeat: Sequence[str]
-    """The options that it takes to repeat a check, apart from the seed and the effort."""
+    """The options needed to repeat a check, apart from the seed and the effort."""
