@@ -82,7 +82,11 @@ def use_instruments() -> None:
     """Install the instruments, enter each of their contexts, and leave them again."""
     with reporting_changes("Instruments"):
         instruments = importlib.import_module("fencepost.drivers.instruments").Instruments()
-        with instruments.installed(), instruments.watching(lock_timeout_ms=0, sql_follows_clock=True), instruments.clock.frozen():
+        with (
+            instruments.installed(),
+            instruments.watching(lock_timeout_ms=0, sql_follows_clock=True),
+            instruments.clock.frozen(),
+        ):
             instruments.clock.advance(1)
     if "pytest" in sys.modules:
         print("Instruments leaves pytest in sys.modules")

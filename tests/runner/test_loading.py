@@ -23,6 +23,8 @@ def add(con):
 FLUSHES_AT_EXIT = """
 import atexit, pathlib
 
+THREADS = True  # or explore would spend half a minute on finding out
+
 _client = redis.Redis.from_url(os.environ["REDIS_URL"])
 _client.ping()
 atexit.register(pathlib.Path("handler has run").resolve().touch)

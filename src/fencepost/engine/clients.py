@@ -18,6 +18,11 @@ from fencepost.target.target import Target
 from fencepost.text import shorten
 from fencepost.violations import OpenOnly, Violation
 
+FIRST_CLIENT = 0
+"""The client that makes the call of a scenario, and so suffers the fault."""
+SECOND_CLIENT = 1
+"""Another client of the same storage, with a handle of its own."""
+
 OPEN_ERROR_WIDTH = 300  # the errors of drivers are long, and their end often says what to do
 
 
@@ -51,7 +56,7 @@ class Clients:
     def report_open_errors_as(self, open_errors: OpenErrors) -> None:
         self._open_errors = open_errors
 
-    def open(self, client: int = 0) -> object:
+    def open(self, client: int = FIRST_CLIENT) -> object:
         """Return the handle of a client, opening it if necessary.
 
         Even a lock error is reported, so call this only while no other client is in the middle of a call.
@@ -67,15 +72,15 @@ class Clients:
             raise self._open_failure(client, error) from None
 
     def open_two(self) -> None:
-        """Open clients 0 and 1."""
-        self.open(0)
-        self.open(1)
+        """Open the first and the second client."""
+        self.open(FIRST_CLIENT)
+        self.open(SECOND_CLIENT)
 
     def open_and_count_failpoints(self) -> int:
-        """Open client 0, and return how many failpoints its ``open`` passed. A reproducer's numbering includes them."""
+        """Open the first client, and return how many failpoints that passed. A reproducer counts them, too."""
         failpoints: list[Failpoint] = []
         with on_failpoint(failpoints.append):
-            self.open(0)
+            self.open(FIRST_CLIENT)
         return len(failpoints)
 
     def reader(self, direct_state: DirectState) -> StateReader:
@@ -95,7 +100,7 @@ class Clients:
             # the garbage collector would close any connection that ``close`` left open, and hide that bug.
             _keep_alive = self.threads.run(client, partial(self.handles.close, client))
         if self.loops.in_use:
-            for client in (0, *self.threads.clients):
+            for client in (FIRST_CLIENT, *self.threads.clients):
                 self.threads.run(client, self.loops.close_for_this_thread)
         self.threads.shut_down()
 

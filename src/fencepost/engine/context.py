@@ -110,7 +110,7 @@ class CheckContext:
         # Short scenarios that write come first: they find the most, and give the best reproducers.
         chosen.sort(key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
         for scenario in self.tracked(chosen, "situation"):
-            if self.session.can_reach(scenario):
+            if self.session.verify_prefix(scenario):
                 self.stats[SCENARIOS] += 1
                 yield scenario
 
@@ -118,7 +118,7 @@ class CheckContext:
         """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
         chosen = self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))]
         for scenario in self.tracked(chosen, "situation"):
-            if self.session.can_reach(scenario):
+            if self.session.verify_prefix(scenario):
                 yield scenario
 
     def _shuffled_by_outcome(self, scenarios: Sequence[Scenario]) -> list[Scenario]:

@@ -68,7 +68,7 @@ class LocalHandles:
         return list(self._handles)
 
     def get(self, client: int) -> object:
-        if self._target.options.alone:  # all clients share one handle
+        if self._target.options.single_client:  # all clients share one handle
             client = 0
         self._notify_of_fork()
         if client not in self._handles:
@@ -94,7 +94,7 @@ class LocalHandles:
 
         if not self._has_opened:  # a mistake in the check file shows the first time
             self._has_opened = True
-            if opener.is_coroutine and not opener.may_await and _must_be_awaited(handle):
+            if opener.is_coroutine and not opener.might_contain_await and _must_be_awaited(handle):
                 raise operation_error(opener, "returns something that must be awaited there")
 
     def call(self, call: Call, client: int, tickets: Tickets) -> object:

@@ -20,19 +20,32 @@ EXPECTED_THREADS = (ENGINE_THREAD_PREFIX, "MainThread", "asyncio_", "AnyIO")
 class EventLoops:
     """One event loop for each thread that has awaited something. A loop lives until the handles are closed."""
 
-    def __init__(self, clock: VirtualClock, activity: ActivityMonitor, has_sessions: Callable[[], bool]) -> None:
+    def __init__(self, clock: VirtualClock, activity: ActivityMonitor, has_connections: Callable[[], bool]) -> None:
         self._clock = clock
         self._activity = activity
-        self._has_sessions = has_sessions
+        self._has_sessions = has_connections
         self._runners: dict[int, asyncio.Runner] = {}
-        self.leaks: set[Leak] | None = None
-        """What was still running when the loops were closed. None turns off the search, which takes time."""
-        self.usual_leaks: set[Leak] = set()
-        """What the target leaves running even without a fault. It is not added to ``leaks``."""
+        self._looks_for_leaks = False
+        self._leaks: set[Leak] = set()
+        self._usual_leaks: set[Leak] = set()
 
     @property
     def in_use(self) -> bool:
         return bool(self._runners)
+
+    @property
+    def leaks(self) -> frozenset[Leak]:
+        """What was still running when loops were closed, since the last ``reset_leaks``."""
+        return frozenset(self._leaks)
+
+    def reset_leaks(self, *, look_for_more: bool) -> None:
+        """Forget the leaks so far, and choose whether to look for leaks when a loop is closed, which takes time."""
+        self._leaks = set()
+        self._looks_for_leaks = look_for_more
+
+    def accept_leaks(self) -> None:
+        """Ignore the current kinds of leak from now on, because the target has them even without a fault."""
+        self._usual_leaks |= self._leaks
 
     def resolve(self, value: object) -> Any:
         """Return the value, after awaiting it on the loop of this thread if it is awaitable."""
@@ -48,8 +61,8 @@ class EventLoops:
         thread = threading.get_ident()
         if thread not in self._runners:
             return
-        if self.leaks is not None:
-            self.leaks |= self.resolve(self._find_leaks())
+        if self._looks_for_leaks:
+            self._leaks |= self.resolve(self._find_leaks())
         runner = self._runners.pop(thread)
         loop = runner.get_loop()
         with self._activity.running("asyncio.run(main())"):  # closing waits for the remaining tasks, which may hang
@@ -62,7 +75,7 @@ class EventLoops:
     async def _find_leaks(self) -> set[Leak]:
         leaks: set[Leak] = set()
         for _ in range(LEAK_POLLS):
-            leaks = self._still_running() - self.usual_leaks
+            leaks = self._still_running() - self._usual_leaks
             if not leaks:
                 break
             await asyncio.sleep(LEAK_POLL_S)

@@ -16,7 +16,7 @@ class Progress:
     """The steps that lead from a new storage to the present."""
     pending: list[Step] = field(default_factory=list)
     """The calls that have not returned yet, and remarks on them. They end the reproducer of a hang."""
-    is_complete: bool = True
+    is_reproducible: bool = True
     """Whether repeating the steps reproduces the state. It does not if the state was written directly."""
 
     def note_state_written_directly(self) -> None:

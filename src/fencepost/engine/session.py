@@ -61,17 +61,17 @@ class Session:
         self.layout = layout
         self.progress = Progress()
 
-        loops = EventLoops(self.clock, activity, has_sessions=lambda: self.storage.has_sessions(self.directory))
+        loops = EventLoops(self.clock, activity, has_connections=lambda: self.storage.has_connections(self.directory))
         needs_threads = False
         if handles is None:
             handles = LocalHandles(target, self.address, loops, activity)
             # A thread keeps the clients apart if a library has per-thread state. One shared handle, or handles without
             # any state, need none.
-            needs_threads = not (target.options.alone or target.traits.has_stateless_handles)
+            needs_threads = not (target.options.single_client or target.traits.has_stateless_handles)
         self.clients = Clients(target, self.address, handles, ClientThreads(enabled=needs_threads), loops)
         self.tasks = TaskRunner(target, self.clients, self.progress, activity)
         self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.progress)
-        self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.alone)
+        self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.single_client)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.progress)
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity)
 
@@ -117,7 +117,7 @@ class Session:
             self._starting_points[prefix] = StartingPoint(history, final_states(self.target.model, history))
         return self._starting_points[prefix]
 
-    def can_reach(self, scenario: Scenario) -> bool:
+    def verify_prefix(self, scenario: Scenario) -> bool:
         """Make the calls of a scenario's prefix, and return whether they lead to the state in which it starts.
 
         They can miss that state because of a bug, which ``replay`` reports, or because the model allows several

@@ -102,7 +102,7 @@ class Snapshots:
                 os.unlink(path)
         self._progress.tickets = dict(snapshot.tickets)
         self._progress.completed = list(snapshot.operations)
-        self._progress.is_complete = True
+        self._progress.is_reproducible = True
 
     def go_to(self, scenario: Scenario | None) -> Snapshot:
         """Restore the snapshot in which a scenario starts, or the initial one, and return it."""

@@ -19,6 +19,7 @@ from fencepost.failpoints import is_listening, on_failpoint, report_blocked
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.tasks import cancelled
+from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.target import Target
 from fencepost.timeline import CancelledCall, Fault, FaultEvent, PendingCancellation, Step
 
@@ -50,11 +51,6 @@ class TaskOutcome:
     """How many moments the call reached."""
 
 
-def uses_anyio() -> bool:
-    """Return whether tasks must be cancelled through an AnyIO scope. AnyIO's shields do not stop ``Task.cancel``."""
-    return "anyio" in sys.modules
-
-
 def statements_stay_traced() -> AbstractContextManager[None]:
     """Return a context in which a ``TaskRunner`` keeps tracing SQLite statements, even without any listener."""
     return on_failpoint(lambda _failpoint: None)
@@ -64,8 +60,7 @@ class TaskRunner:
     """Carries out ``TaskPlan``s on the handles of a session."""
 
     def __init__(self, target: Target, clients: Clients, progress: Progress, activity: ActivityMonitor) -> None:
-        self.watches_threads = True
-        """Whether /proc may be read to see when threads are idle. Under strace, that read could be the one to fail."""
+        self._watches_threads = True
         self._target = target
         self._clients = clients
         self._progress = progress
@@ -77,6 +72,10 @@ class TaskRunner:
     def cancellations(self) -> int:
         """How many ``CancelledCall``s have reached their moment so far, in this process and its forks."""
         return self._cancellations[0]
+
+    def stop_watching_threads(self) -> None:
+        """Give threads a fixed time instead of reading /proc until they are idle. strace could make that read fail."""
+        self._watches_threads = False
 
     def run_cancelled(self, call: CancelledCall, client: int) -> object:
         """Make a call that is to be cancelled. Return its result if it finishes first, or else ``INDETERMINATE``."""
@@ -124,7 +123,7 @@ class TaskRunner:
             other=make_rival_calls if plan.rivals else None,
             patience_s=plan.patience_s,
             scope=sys.modules["anyio"].CancelScope if plan.cancels_by_anyio else None,
-            watch_threads=self.watches_threads,
+            watch_threads=self._watches_threads,
         )
         running = self._activity.running(f"{plan.tool.__name__}({call})", on_reused_handle=handles.are_reused)
         with self._progress.during(pending), running:

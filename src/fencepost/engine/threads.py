@@ -14,18 +14,21 @@ class ClientThreads:
     """A thread for each client above 0, started on demand. Client 0 uses the thread of the check itself.
 
     A client stands for another process. In its own thread it can block independently, and a library that keeps a
-    connection per thread gives it one of its own.
+    connection per thread gives it one of its own. Unless ``enabled``, all clients use the calling thread, for speed.
     """
 
     def __init__(self, *, enabled: bool) -> None:
-        self.enabled = enabled
-        """If False, ``run`` uses the calling thread for every client, which is faster."""
+        self._enabled = enabled
         self._executors: dict[int, ThreadPoolExecutor] = {}
 
     @property
     def clients(self) -> list[int]:
         """The clients that have a thread."""
         return list(self._executors)
+
+    def enable(self) -> None:
+        """Use threads from now on, because the clients are about to make calls at the same time."""
+        self._enabled = True
 
     def submit(self, client: int, function: Callable[[], ResultT]) -> Future[ResultT]:
         """Start the function in the thread of a client."""
@@ -35,7 +38,7 @@ class ClientThreads:
 
     def run(self, client: int, function: Callable[[], ResultT]) -> ResultT:
         """Run the function in the thread of a client, and wait for its result."""
-        if client <= 0 or not self.enabled:
+        if client <= 0 or not self._enabled:
             return function()
         return self.submit(client, function).result()
 

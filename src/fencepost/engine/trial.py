@@ -5,6 +5,7 @@ from dataclasses import replace
 from itertools import zip_longest
 from typing import Any
 
+from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.errors import ConfigError
@@ -21,7 +22,7 @@ from fencepost.target.target import Target
 from fencepost.timeline import FaultEvent, ProbesBegin, Remark, Step, operations_in
 from fencepost.violations import RecordedResult, Violation
 
-BOTH_CLIENTS = (1, 0)
+BOTH_CLIENTS = (SECOND_CLIENT, FIRST_CLIENT)
 """For ``Trial.check_recovery``: first the client that had no fault, then the one that had."""
 NO_CLIENTS = ()
 

@@ -112,7 +112,7 @@ class Guard:
         """Do not check the connections of the current thread within the context, because they are Fencepost's own."""
         return patched(self._thread, "is_trusted", value=True)
 
-    def setup(self) -> contextlib.AbstractContextManager[None]:
+    def allowing_unseen_drivers(self) -> contextlib.AbstractContextManager[None]:
         """Let unseen drivers use the storage without being reported. Enter this only where no fault is injected."""
         return patched(self, "_in_setup", value=True)
 

@@ -71,7 +71,7 @@ class CheckJob(Job[Result]):
     def _reproducer_so_far(self) -> list[str]:
         """Return a program that leads up to the running call, or no lines if the recorded steps do not lead there."""
         context = self._active_context
-        if context and (session := context.current_session) and session.progress.is_complete:
+        if context and (session := context.current_session) and session.progress.is_reproducible:
             steps = [*session.progress.completed, *session.progress.pending]
             return reproducer_so_far(steps, session.layout, context.target)
         return []

@@ -130,7 +130,7 @@ class Storage(Protocol[SnapshotT]):
     def wait_until_available(self) -> None:
         """Wait until the storage accepts connections again, as after a crash."""
 
-    def has_sessions(self, directory: Path) -> bool:
+    def has_connections(self, directory: Path) -> bool:
         """Return whether a client still has a session on the server. False if the storage cannot tell."""
 
     def is_driver_return(self, function: object) -> bool:

@@ -114,7 +114,7 @@ class FileStorage(Storage[DirectorySnapshot]):
     def wait_until_available(self) -> None:
         """Do nothing: files are always available."""
 
-    def has_sessions(self, directory: Path) -> bool:
+    def has_connections(self, directory: Path) -> bool:
         return False
 
     def is_driver_return(self, function: object) -> bool:

@@ -80,7 +80,7 @@ class CheckFunction:
         return not any(isinstance(node, ast.Return) and node.value for node in ast.walk(self.definition))
 
     @property
-    def may_await(self) -> bool:
+    def might_contain_await(self) -> bool:
         """Whether the body might contain an ``await``: either it does, or its source is unknown."""
         return self.definition is None or contains(self.definition, ast.Await)
 

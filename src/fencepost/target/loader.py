@@ -22,7 +22,7 @@ from fencepost.target.target import Target
 def import_check_file(source: Source, name: str) -> ModuleType:
     """Import a check file under this name. Raise ``ConfigError`` if that fails."""
     try:
-        with guard.setup():
+        with guard.allowing_unseen_drivers():
             module = module_at(source.path, name, source.package)
     except ConfigError:
         raise

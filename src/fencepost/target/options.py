@@ -37,7 +37,7 @@ class PowerCut(StrEnum):
 class Options:
     """The validated options of a check file whose functions Fencepost calls."""
 
-    alone: bool = False
+    single_client: bool = False
     """``ALONE``: only one program may use the storage at a time.
 
     All clients then share one handle, and the techniques ``interleave`` and ``crowd`` are skipped.
@@ -64,7 +64,7 @@ class OptionReader:
     def options(self, *, is_inferred: bool) -> Options:
         """Return the options of a file whose functions Fencepost calls."""
         return Options(
-            alone=self.flag("ALONE"),
+            single_client=self.flag("ALONE"),
             threads=self.flag("THREADS"),
             forks=self.flag("FORKS"),
             shared=self.flag("SHARED", default=True),

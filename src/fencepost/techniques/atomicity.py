@@ -5,6 +5,7 @@ They all check that the call is atomic: afterwards, the storage must hold either
 
 from collections.abc import Iterable
 
+from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.trial import Trial
@@ -15,7 +16,6 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import CorruptDatabase, PartialSchema
 from fencepost.storage.sqlite_files import IntegrityChecker
 from fencepost.target.target import Target
-from fencepost.techniques.base import FIRST_CLIENT
 from fencepost.timeline import Fault, FaultEvent
 
 FIRST_OPEN = "open"

@@ -8,11 +8,6 @@ from fencepost.engine.context import CheckContext
 from fencepost.model.explore import Scenario
 from fencepost.target.target import Target
 
-FIRST_CLIENT = 0
-"""The client that makes the call of a scenario, and so suffers the fault."""
-SECOND_CLIENT = 1
-"""Another client of the same storage, with a handle of its own."""
-
 
 @dataclass(frozen=True, kw_only=True)
 class Profile:

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from fencepost.engine.clients import SECOND_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
@@ -115,7 +116,7 @@ def _call_under_lock(session: Session, scenario: Scenario, lock: _Lock, clients:
     """Run one trial, after which these clients make another call. Return True, so that it is not repeated."""
     trial = Trial(session, scenario)
     opening_failpoints = session.clients.open_and_count_failpoints()
-    session.clients.open(1)
+    session.clients.open(SECOND_CLIENT)
     fault: Fault
     with contextlib.ExitStack() as stack:
         other = stack.enter_context(_OtherConnection(session))

@@ -92,7 +92,7 @@ def _dry_run(context: CheckContext, canceller: Canceller, scenario: Scenario) ->
     moment_count = canceller.cancel(scenario, (NEVER,))
     clients = context.session.clients
     clients.close()  # this collects the leaks
-    clients.loops.usual_leaks |= clients.loops.leaks or set()
+    clients.loops.accept_leaks()
     return moment_count
 
 

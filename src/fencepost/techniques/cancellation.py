@@ -11,7 +11,7 @@ from typing import TypeVar
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.tasks import TaskPlan
-from fencepost.engine.trial import Trial
+from fencepost.engine.trial import BOTH_CLIENTS, Trial
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE
@@ -21,7 +21,6 @@ from fencepost.program.tasks import cancelled
 from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
 from fencepost.stats import Stat
 from fencepost.target.async_libraries import uses_anyio
-from fencepost.techniques.base import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.techniques.tally import tally
 from fencepost.timeline import Fault, FaultEvent, Leak
 from fencepost.violations import Violation
@@ -82,7 +81,7 @@ class Canceller:
         session = self._session
         trial = Trial(session, scenario)
         session.clients.open_two()
-        session.clients.loops.leaks = set() if self._checks_cleanup else None  # None turns off the search for leaks
+        session.clients.loops.reset_leaks(look_for_more=self._checks_cleanup)
         outcome = session.tasks.run(scenario.call, replace(plan, patience_s=patience_s), fault)
 
         if outcome.moment_count >= plan.moments[-1]:
@@ -92,13 +91,13 @@ class Canceller:
             was_swallowed = self._checks_cleanup and operation.result is not INDETERMINATE
             tally(self._context.stats, SWALLOWED, happened=was_swallowed)
             trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
-            trial.check_recovery(clients=[SECOND_CLIENT, FIRST_CLIENT])
+            trial.check_recovery(BOTH_CLIENTS)
         _check_for_leaks(trial)
         return outcome.moment_count
 
 
 def _check_for_leaks(trial: Trial) -> None:
-    leaks = trial.session.clients.loops.leaks or set()
+    leaks = trial.session.clients.loops.leaks
     for leak in Leak:
         if leak in leaks:
             trial.steps.append(leak)

@@ -49,7 +49,7 @@ class Crowd(ScenarioTechnique):
     profile = Profile(depends_on_timing=True, runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
-        return [] if target.options.alone else PARTS
+        return [] if target.options.single_client else PARTS
 
     def run(self, context: CheckContext) -> None:
         with context.session, contextlib.closing(_Processes(context)) as processes:

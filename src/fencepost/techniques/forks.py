@@ -11,6 +11,7 @@ import signal
 from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 
+from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.fork import Fork
@@ -91,7 +92,7 @@ def _fork_releases_handle(session: Session, scenario: Scenario, release: Callabl
     with session.fork(release_handle) as fork:
         fork.receive()
     trial.call_and_check(scenario.call)
-    trial.check_recovery(clients=[0])
+    trial.check_recovery(clients=[FIRST_CLIENT])
 
 
 def _fork_makes_call(session: Session, scenario: Scenario, killed_at: int | None) -> None:
@@ -113,7 +114,7 @@ def _fork_makes_call(session: Session, scenario: Scenario, killed_at: int | None
         trial.check(operation)
     else:
         trial.check(FaultEvent(CalledInFork(), operation))
-    trial.check_recovery(clients=[0])
+    trial.check_recovery(clients=[FIRST_CLIENT])
 
 
 def _race_with_forks(context: CheckContext, scenario: Scenario) -> None:
@@ -157,7 +158,7 @@ class _Race:
             self._trial.steps.append(event)
             raise self._trial.violation(ForkBlocked(gives_up=result == LOCKED))
         self._trial.check(event)
-        self._trial.check_recovery(clients=[0])
+        self._trial.check_recovery(clients=[FIRST_CLIENT])
 
     def _make_call(self) -> None:
         self._operation = self._trial.call(self._operation.call)

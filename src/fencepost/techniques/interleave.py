@@ -13,6 +13,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from fencepost.engine.clients import SECOND_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
@@ -26,7 +27,7 @@ from fencepost.program.tasks import meanwhile
 from fencepost.reproducer.faults import BothPaused, Interleaved, TaskOvertaken
 from fencepost.stats import Stat
 from fencepost.target.target import Target
-from fencepost.techniques.base import SECOND_CLIENT, ScenarioTechnique
+from fencepost.techniques.base import ScenarioTechnique
 from fencepost.techniques.rivals import draw_rivals, run_and_shrink
 from fencepost.techniques.second_client import SecondClient
 from fencepost.timeline import Fault, FaultEvent
@@ -50,7 +51,7 @@ class Interleave(ScenarioTechnique):
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
-        return [] if target.options.alone else operation_parts(target)
+        return [] if target.options.single_client else operation_parts(target)
 
     def run(self, context: CheckContext) -> None:
         with context.session:
@@ -213,7 +214,7 @@ def _race_on_two_handles(
     trial = Trial(session, scenario)
     second_client = SecondClient(session)
     opening_failpoints = session.clients.open_and_count_failpoints()
-    session.clients.open(1)
+    session.clients.open(SECOND_CLIENT)
     rival_operations: list[Operation] = []
 
     def make_rival_calls() -> None:

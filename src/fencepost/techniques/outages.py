@@ -6,7 +6,7 @@ from multiprocessing.connection import Connection
 from random import Random
 
 from fencepost.engine.session import Session
-from fencepost.engine.snapshots import Snapshot
+from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.engine.trial import Trial
 from fencepost.errors import Unsupported
 from fencepost.model.base import Call
@@ -35,10 +35,10 @@ class RecordedRun:
 
 def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
     """Make the calls on a new storage, in a fork under strace."""
-    session.snapshots.restore(Snapshot())
+    session.snapshots.restore(NEVER_OPENED)
 
     def make_calls(pipe: Connection) -> None:
-        session.tasks.watches_threads = False
+        session.tasks.stop_watching_threads()
         wait_for_strace(pipe)
         session.clients.open()
         operations = []

@@ -60,7 +60,7 @@ def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenari
     session = context.session
     Trial(session).check_final_state()
     for scenarios in map(list, scenarios_by_state):
-        if scenarios and not session.can_reach(scenarios[0]):
+        if scenarios and not session.verify_prefix(scenarios[0]):
             # Either a call on the way is wrong, or the model allows several outcomes and the target chooses another.
             prefix = session.snapshots.after(scenarios[0].prefix).operations
             if violation := shrink_calls(session, context.deadline, prefix):

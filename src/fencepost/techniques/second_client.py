@@ -4,9 +4,9 @@ from collections.abc import Callable
 from concurrent.futures import Future, wait
 from threading import Event
 
+from fencepost.engine.clients import SECOND_CLIENT
 from fencepost.engine.session import Session
 from fencepost.failpoints import on_blocked
-from fencepost.techniques.base import SECOND_CLIENT
 
 HANDOVER_TIMEOUT_S = 1.0
 """A client may block on a lock that no interceptor sees, so the other client continues after this time in any case."""
@@ -19,7 +19,7 @@ class SecondClient:
     """
 
     def __init__(self, session: Session) -> None:
-        session.clients.threads.enabled = True
+        session.clients.threads.enable()
         self.has_paused = False
         """Whether this client was still in the middle of a call when the first client continued."""
         self._session = session

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
@@ -121,7 +122,7 @@ def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, numbe
         check_failed_call(trial, scenario, operation, remark=remark, fault=failure.reproduce_at(number + 1))
     else:
         check_failed_call(trial, scenario, operation, remark=f"{failure.description} after this call:")
-    trial.check_recovery(clients=[0])
+    trial.check_recovery(clients=[FIRST_CLIENT])
     return was_reached
 
 

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from itertools import permutations
 
+from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.shrink import shrink_calls
 from fencepost.engine.snapshots import Prefix
@@ -13,7 +14,6 @@ from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.model.queries import allowed_in_any_order, first_by_repr, steps
-from fencepost.techniques.base import FIRST_CLIENT
 from fencepost.techniques.interleave import try_all_schedules_of_pair
 from fencepost.techniques.kill import Kill
 from fencepost.timeline import CancelledCall

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection, wait
 
+from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import SHORT
 from fencepost.engine.fork import Fork
@@ -30,7 +31,7 @@ from fencepost.techniques.atomicity import (
     scenarios_with_first_open,
     start_trial,
 )
-from fencepost.techniques.base import FIRST_CLIENT, SECOND_CLIENT, Profile, ScenarioTechnique
+from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.techniques.disk.injections import Injection, error_was_injected, injecting, possible_injections, tracing
 from fencepost.techniques.disk.strace import require_strace, wait_for_detach, wait_for_strace
 from fencepost.violations import Violation
@@ -158,7 +159,7 @@ class _TracedCaller(contextlib.ExitStack):
     def _serve(self, pipe: Connection) -> None:
         """In the fork: run trials. A violation ends it, and is raised in the parent."""
         session = self._context.session
-        session.tasks.watches_threads = False
+        session.tasks.stop_watching_threads()
         while True:
             order: RunTrial = pipe.recv()
             scenario = self._scenarios[order.scenario_index]

@@ -10,6 +10,7 @@ Some sequential order of the calls must explain their results, the final state, 
 from collections.abc import Sequence
 from functools import partial
 
+from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
@@ -23,7 +24,7 @@ from fencepost.program.threads import at_once, preempt_at_moment
 from fencepost.reproducer.faults import ThreadPreempted, ThreadsRacing
 from fencepost.stats import Stat
 from fencepost.target.target import Target
-from fencepost.techniques.base import FIRST_CLIENT, Technique
+from fencepost.techniques.base import Technique
 from fencepost.techniques.moments import Moment, moments_of
 from fencepost.techniques.rivals import draw_rivals, run_and_shrink
 from fencepost.timeline import Fault, FaultEvent

@@ -180,7 +180,7 @@ class _Server:
         self._address = ""
         self._tickets: Tickets = {}
         activity = ActivityMonitor()  # the supervisor cannot see into this process
-        self._loops = EventLoops(target.instruments.clock, activity, has_sessions=lambda: False)
+        self._loops = EventLoops(target.instruments.clock, activity, has_connections=lambda: False)
         self._handles = LocalHandles(target, lambda: self._address, self._loops, activity)
 
     def respond(self, request: Request) -> Response:

@@ -173,7 +173,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def keep_imported(self, directory: Path) -> None:
         """Keep what the import stored. Raise ``ConfigError`` if it left a connection open."""
         deadline = time.monotonic() + SESSION_END_TIMEOUT_S
-        while self.has_sessions(directory):
+        while self.has_connections(directory):
             if time.monotonic() > deadline:
                 raise ConfigError(
                     "its import leaves a connection to PostgreSQL open, which the forks of Fencepost cannot share:"
@@ -243,7 +243,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         self._disconnect()
         self._server.wait_until_available()
 
-    def has_sessions(self, directory: Path) -> bool:
+    def has_connections(self, directory: Path) -> bool:
         """Return whether any other client is connected to the database."""
         return self._any_session(directory, _OTHER_SESSIONS)
 

@@ -203,7 +203,7 @@ class Redis(ServerStorage[RedisSnapshot]):
     def wait_until_available(self) -> None:
         """Do nothing: ``crash`` already waits for the restart."""
 
-    def has_sessions(self, directory: Path) -> bool:
+    def has_connections(self, directory: Path) -> bool:
         """Return False: an idle connection to Redis holds nothing."""
         return False
 
