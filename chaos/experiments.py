@@ -30,7 +30,7 @@ ALICE_CLAIMS = Call("claim", "alice", START_MS, LEASE_MS)
 BOB_CLAIMS = Call("claim", "bob", START_MS, LEASE_MS)
 
 
-# --- A SIGKILL at a fault hook ----------------------------------------------------------------------------------------
+# A SIGKILL at a fault hook
 
 
 def kill_at_hook(target: Target, operation: str, hook: str, rounds: int, random: Random) -> str:
@@ -83,7 +83,7 @@ def _random_calls_ending_in(operation: str, target: Target, random: Random) -> l
             return calls
 
 
-# --- Two processes claim at once --------------------------------------------------------------------------------------
+# Two processes claim at once
 
 
 def claim_at_once(target: Target) -> str:
@@ -140,7 +140,7 @@ def _is_locked(result: Result) -> bool:
     return isinstance(result, Raised) and "database is locked" in result.message
 
 
-# --- A worker dies after sending --------------------------------------------------------------------------------------
+# A worker dies after sending
 
 
 def die_after_sending(target: Target) -> str:

@@ -51,7 +51,7 @@ class Error(Enum):
     GAP = "Gap"
 
 
-# --- Operations -------------------------------------------------------------------------------------------------------
+# Operations
 
 
 def apply_event(state: State, seq: int, delta: int) -> tuple[State, bool | Error]:
@@ -96,7 +96,7 @@ def session(state: State, sent: bytes) -> Iterator[tuple[State, bytes]]:
         yield state, result
 
 
-# --- The line protocol ------------------------------------------------------------------------------------------------
+# The line protocol
 
 
 def complete_lines(data: bytes) -> list[bytes]:
@@ -118,7 +118,7 @@ def parse_line(line: bytes) -> Entry | None:
     return event if abs(event.delta) <= MAX_DELTA else None
 
 
-# --- Invariants -------------------------------------------------------------------------------------------------------
+# Invariants
 
 
 def checkpoint_matches_ledger(state: State) -> bool:

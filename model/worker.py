@@ -74,7 +74,7 @@ class Error(Enum):
     KEY_ERROR = "KeyError"  # stands for any unexpected exception from ``send``
 
 
-# --- Operations -------------------------------------------------------------------------------------------------------
+# Operations
 
 
 def enqueue(
@@ -213,7 +213,7 @@ def _update(state: State, changed: Job) -> State:
     return State(tuple(jobs), state.redrives)
 
 
-# --- Invariants of every call -----------------------------------------------------------------------------------------
+# Invariants of every call
 
 
 def tokens_never_decrease(before: State, after: State) -> bool:
@@ -235,7 +235,7 @@ def redrives_are_audited(before: State, after: State) -> bool:
     return len(after.redrives) == len(before.redrives) + revived
 
 
-# --- Invariants of a claim --------------------------------------------------------------------------------------------
+# Invariants of a claim
 
 
 def token_is_new(before: State, ticket: Lease) -> bool:

@@ -98,7 +98,7 @@ class ReceiverMachine(RuleBasedStateMachine):
         self.state, expected = operation(self.state, *arguments)
         return expected
 
-    # --- Rules --------------------------------------------------------------------------------------------------------
+    # Rules
 
     @rule(seq=seqs(), delta=DELTAS)
     def apply_event(self, seq, delta):
@@ -126,7 +126,7 @@ class ReceiverMachine(RuleBasedStateMachine):
         self.con.close()
         self.con = self.client.open_store(self.path)
 
-    # --- Invariants ---------------------------------------------------------------------------------------------------
+    # Invariants
 
     @invariant()
     def rows_match_the_model(self):

@@ -69,7 +69,7 @@ class LeaseQueueMachine(RuleBasedStateMachine):
     def count_jobs(self, *statuses):
         return len([job for job in self.state.jobs if job.status in statuses])
 
-    # --- Rules. A sequence is short, so preconditions rule out most calls that would have no effect. ------------------
+    # Rules. A sequence is short, so preconditions rule out most calls that would have no effect.
 
     @precondition(lambda self: self.count_jobs("pending", "leased") < 2)
     @rule(
@@ -156,7 +156,7 @@ class LeaseQueueMachine(RuleBasedStateMachine):
         self.con.close()
         self.con = self.worker.open_queue(self.path)
 
-    # --- Invariants ---------------------------------------------------------------------------------------------------
+    # Invariants
 
     @invariant()
     def rows_match_the_model(self):

@@ -124,10 +124,10 @@ class PendingCancellation:
 Annotation = Remark | ProbesBegin | Leak
 """A step that makes no call. Each has a ``text``."""
 
-Step = Operation | FaultEvent | PendingCancellation | Annotation
+TimelineStep = Operation | FaultEvent | PendingCancellation | Annotation
 
 
-def operations_in(steps: Iterable[Step]) -> list[Operation]:
+def operations_in(steps: Iterable[TimelineStep]) -> list[Operation]:
     """Return all operations in these steps, including those within fault events."""
     operations: list[Operation] = []
     for step in steps:

@@ -11,7 +11,7 @@ from enum import StrEnum
 from fencepost.model.history import Operation
 from fencepost.problems import Problem
 from fencepost.results import StateRow
-from fencepost.timeline import Step, operations_in
+from fencepost.timeline import TimelineStep, operations_in
 
 
 class Force(StrEnum):
@@ -83,7 +83,7 @@ class Violation(Exception):
 
     problem: Problem
     _: KW_ONLY
-    steps: Sequence[Step] = ()
+    steps: Sequence[TimelineStep] = ()
     """Everything that happened, starting with a new storage."""
     recorded_results: Sequence[RecordedResult] = ()
     """How the results in ``steps`` looked at the time. A mutable result may change before it is reported."""

@@ -24,7 +24,7 @@ def writer_for(tmp_path: Path) -> Callable[..., ReproducerWriter]:
     def make(source: str, dialect: Dialect = SQLITE, close_style: CloseStyle = CloseStyle.PLAIN) -> ReproducerWriter:
         path = tmp_path / "mine.py"
         path.write_text(source)
-        return ReproducerWriter(module_at(path, "mine"), dialect, inferred=False, close_style=close_style)
+        return ReproducerWriter(module_at(path, "mine"), dialect, is_inferred=False, close_style=close_style)
 
     return make
 

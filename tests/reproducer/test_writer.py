@@ -4,6 +4,7 @@ import pytest
 
 from fencepost.model.base import Call, Raised, Ticket
 from fencepost.model.history import Operation
+from fencepost.reproducer.lines import printing_result
 from fencepost.reproducer.writer import NO_CLIENT
 from fencepost.target.functions import CloseStyle
 from fencepost.timeline import Cancellation, CancelledCall, Leak, PendingCancellation, ProbesBegin, Remark
@@ -165,3 +166,13 @@ def close(q): pass
 """)
     lines = writer.program_for_first_opens(Operation(Call("say"), None), Operation(Call("say"), None, client=1))
     assert output_of(lines) in ("01", "10")
+
+
+def test_names_from_a_star_import_are_available(writer_for, output_of):
+    writer = writer_for("from math import *\ndef open(path): return 9\ndef root(q): return isqrt(q)\n")
+    assert output_of(printing_result(writer.program([Operation(Call("root"), 3)]))) == "3\n"
+
+
+def test_a_close_function_in_a_branch_that_did_not_run_is_ignored(writer_for):
+    writer = writer_for(ASYNC_CHECK_FILE + "if False:\n    def close(q): q.shut_down()\n")
+    assert writer.program([Operation(Call("count"), 1)])[-2].strip() == "q.close()"

@@ -29,14 +29,14 @@ class QueueSpecification:
     config = ("SPECIFICATION Spec", "VIEW Canonical")
 
     def __init__(self, model):
-        self.model = replace(model, runs=False)  # run_once only combines the operations that are specified
+        self.model = replace(model, calls_run_once=False)  # run_once only combines the operations that are specified
         self.constants = {
-            "NJobs": model.jobs,
+            "NJobs": model.max_jobs,
             "Owners": len(model.owners),
-            "NRedrives": model.redrives,
-            "Budgets": model.budgets,
+            "NRedrives": model.max_redrives,
+            "Budgets": model.attempt_limits,
             "Ttls": model.ttls,
-            "Leases": model.leases,
+            "Leases": model.lease_durations,
         }
 
     def translate(self, variables):
@@ -74,7 +74,7 @@ class StreamSpecification:
 
     def __init__(self, model):
         self.model = model
-        self.constants = {"Events": model.events, "Deltas": model.deltas}
+        self.constants = {"Events": model.max_events, "Deltas": model.deltas}
 
     def translate(self, variables):
         ledger = tuple(client.Entry(seq, delta) for seq, delta in enumerate(variables["ledger"]))
@@ -87,7 +87,7 @@ class StreamSpecification:
 SPECIFICATIONS = [
     *(QueueSpecification(model) for model in QUEUE.worlds),
     QueueSpecification(
-        Queue(jobs=3, budgets=(1,), ttls=(2,), leases=(1,), redrives=0)
+        Queue(max_jobs=3, attempt_limits=(1,), ttls=(2,), lease_durations=(1,), max_redrives=0)
     ),  # more than the engine explores
     StreamSpecification(RECEIVER),
 ]

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 from fencepost.engine.calling import Tickets
 from fencepost.model.base import Call, Ticket
-from fencepost.timeline import Step
+from fencepost.timeline import TimelineStep
 
 
 @dataclass
@@ -12,9 +12,9 @@ class Progress:
     """The steps so far, and the objects that their calls returned."""
 
     tickets: Tickets = field(default_factory=dict)
-    completed: list[Step] = field(default_factory=list)
+    completed: list[TimelineStep] = field(default_factory=list)
     """The steps that lead from a new storage to the present."""
-    pending: list[Step] = field(default_factory=list)
+    pending: list[TimelineStep] = field(default_factory=list)
     """The calls that have not returned yet, and remarks on them. They end the reproducer of a hang."""
     is_reproducible: bool = True
     """Whether repeating the steps reproduces the state. It does not if the state was written directly."""
@@ -27,7 +27,7 @@ class Progress:
         """Return whether earlier calls returned all the objects that this call needs."""
         return all(argument in self.tickets for argument in call.arguments if isinstance(argument, Ticket))
 
-    def during(self, step: Step) -> "_Pending":
+    def during(self, step: TimelineStep) -> "_Pending":
         """Return a context within which the step is pending."""
         return _Pending(self.pending, step)
 
@@ -35,7 +35,7 @@ class Progress:
 class _Pending:
     """Not a ``contextlib.contextmanager``: its call of ``next`` would count as a moment of the code under test."""
 
-    def __init__(self, pending: list[Step], step: Step) -> None:
+    def __init__(self, pending: list[TimelineStep], step: TimelineStep) -> None:
         self._pending = pending
         self._step = step
 

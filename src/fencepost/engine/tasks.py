@@ -21,7 +21,7 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.tasks import cancelled
 from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.target import Target
-from fencepost.timeline import CancelledCall, Fault, FaultEvent, PendingCancellation, Step
+from fencepost.timeline import CancelledCall, Fault, FaultEvent, PendingCancellation, TimelineStep
 
 TaskTool = Callable[..., Coroutine[Any, Any, int]]
 """``program.tasks.meanwhile``, or a function with the same parameters. Reproducers call the very same functions."""
@@ -97,7 +97,7 @@ class TaskRunner:
         rivals = tuple(Operation(rival, INDETERMINATE) for rival in plan.rivals)
         return self._run(call, plan, FaultEvent(fault, Operation(call, INDETERMINATE), rivals), client=0)
 
-    def _run(self, call: Call, plan: TaskPlan, pending: Step, client: int) -> TaskOutcome:
+    def _run(self, call: Call, plan: TaskPlan, pending: TimelineStep, client: int) -> TaskOutcome:
         handles = self._clients.handles
         handle = handles.get(client)
         outcome = TaskOutcome(

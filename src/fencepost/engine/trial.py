@@ -19,7 +19,7 @@ from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongR
 from fencepost.results import StateRow
 from fencepost.storage.base import is_busy_message
 from fencepost.target.target import Target
-from fencepost.timeline import FaultEvent, ProbesBegin, Remark, Step, operations_in
+from fencepost.timeline import FaultEvent, ProbesBegin, Remark, TimelineStep, operations_in
 from fencepost.violations import RecordedResult, Violation
 
 BOTH_CLIENTS = (SECOND_CLIENT, FIRST_CLIENT)
@@ -39,7 +39,7 @@ class Trial:
             session.snapshots.restore(NEVER_OPENED)
         self.session = session
         self.model = session.target.model
-        self.steps: list[Step] = session.progress.completed
+        self.steps: list[TimelineStep] = session.progress.completed
         """The timeline. It is shared with the session, so that a hang can be reported with it."""
         self.states = start.states
         """The states that the model may be in. Empty once the model cannot tell.
@@ -57,6 +57,10 @@ class Trial:
     def can_call(self, call: Call) -> bool:
         """Return whether earlier calls returned all the objects that this call needs."""
         return self.session.progress.has_tickets_for(call)
+
+    def record_unchecked(self, step: TimelineStep) -> None:
+        """Add a step to the timeline, without telling the model about it."""
+        self.steps.append(step)
 
     def remark(self, text: str) -> None:
         """Add a comment to the reproducer."""

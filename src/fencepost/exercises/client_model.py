@@ -51,11 +51,11 @@ MALFORMED_LINES = (
 class Receiver(Model):
     """A finite part of the event receiver's state space. The fields bound the calls that are made."""
 
-    events: int = 5
+    max_events: int = 5
     """The maximum number of events in the ledger."""
     deltas: tuple[int, ...] = (DELTA, 0, -MAX_DELTA)
     """The deltas to try for each event."""
-    sessions: bool = False
+    calls_receive: bool = False
     """Whether to call ``receive``, which runs a whole session."""
     smaller: Sequence[Model] = field(default=(), repr=False)
 
@@ -64,7 +64,7 @@ class Receiver(Model):
     @cached_property
     def large(self) -> Model:
         """The same model with wider bounds, for random call sequences."""
-        return Receiver(events=40, deltas=(DELTA, 0, -MAX_DELTA, MAX_DELTA, 1), sessions=True)
+        return Receiver(max_events=40, deltas=(DELTA, 0, -MAX_DELTA, MAX_DELTA, 1), calls_receive=True)
 
     @property
     def hooks(self) -> dict[str, dict[str, bool]]:
@@ -78,7 +78,7 @@ class Receiver(Model):
             "an event is acknowledged once it is in the ledger": _acknowledged_event_is_stored,
         }
 
-    # --- Operations ---------------------------------------------------------------------------------------------------
+    # Operations
 
     def apply_event(self, state: State, seq: int, delta: int) -> Step:
         return as_step(*reference.apply_event(state, seq, delta))
@@ -89,7 +89,7 @@ class Receiver(Model):
     def receive(self, state: State, sent: bytes) -> Step:
         return reference.receive(state, sent)
 
-    # --- Concurrency: see ``Model.between`` and ``Model.beside`` ------------------------------------------------------
+    # Concurrency: see ``Model.between`` and ``Model.beside``
 
     def between(self, state: State, call: Call) -> Sequence[State]:
         """Return the intermediate states of a session, which commits one event at a time."""
@@ -117,15 +117,15 @@ class Receiver(Model):
         for earlier_seq in range(NO_SEQ, checkpoint.last):
             yield after, b"RESUME %d\n" % earlier_seq + acknowledgements
 
-    # --- Exploration --------------------------------------------------------------------------------------------------
+    # Exploration
 
     def actions(self, state: State) -> Iterator[Call]:
         """Yield calls for duplicates, conflicts, the next event, gaps, malformed lines and sessions."""
         next_seq = len(state.ledger)
-        seqs = range(min(next_seq + 1, self.events))
+        seqs = range(min(next_seq + 1, self.max_events))
         gaps = ((next_seq + 1, DELTA), (HUGE_SEQ, 0))
         yield from _calls((*product(seqs, self.deltas), *gaps))
-        if self.sessions and next_seq + 2 <= self.events:  # a session applies up to two events
+        if self.calls_receive and next_seq + 2 <= self.max_events:  # a session applies up to two events
             for sent in _sessions(next_seq):
                 yield Call("receive", (sent,))
 
@@ -157,7 +157,7 @@ def _sessions(next_seq: int) -> list[bytes]:
     ]
 
 
-# --- The reference model's invariants, in the form that the engine calls ----------------------------------------------
+# The reference model's invariants, in the form that the engine calls
 
 
 def _total_is_sum_of_ledger(before: State, _call: Call, after: State, _result: object) -> bool:
@@ -176,5 +176,5 @@ def _acknowledged_event_is_stored(_before: State, call: Call, after: State, resu
     return reference.is_in_ledger(after, line)
 
 
-RECEIVER = Receiver(smaller=(Receiver(events=3, deltas=(DELTA,), sessions=True),))
-"""Up to five events, each with one of three deltas. The smaller state space adds whole sessions."""
+RECEIVER = Receiver(smaller=(Receiver(max_events=3, deltas=(DELTA,), calls_receive=True),))
+"""Up to five events, each with one of three deltas. The further model has fewer, and so can afford whole sessions."""

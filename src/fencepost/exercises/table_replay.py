@@ -194,7 +194,7 @@ class _Stepper:
         if operation:
             if step.failing_hook is not None:
                 trial.remark(f"with an error raised in the hook {step.failing_hook}:")
-            trial.steps.append(operation)
+            trial.record_unchecked(operation)
         violation = trial.violation(problem)
         violation.state = compare_states(self._state, step.scenario.after)
         return violation

@@ -15,7 +15,7 @@ from fencepost.failpoints import reach
 from fencepost.model.worker import Lease  # reproducers print this import, so it must be the stable path
 
 MODEL = QUEUE
-MODEL_ON_A_SERVER = replace(QUEUE, skips=True)  # there, a claim may skip rows that are locked
+MODEL_ON_A_SERVER = replace(QUEUE, skips_locked=True)  # there, a claim may skip rows that are locked
 TABLES = Tables(State, {"jobs": Job, "redrives": Audit}, renumbered=("jobs", "redrives"))
 
 worker: Any = None

@@ -1,6 +1,6 @@
 """The model of the lease queue, the exercise whose solution is called ``worker.py``.
 
-An *owner* claims a job and gets a lease on it: a ticket with which it can finish the job until the lease expires. A job
+An *owner* claims a job and gets a *lease*, with which it can finish the job until the lease expires. A job
 that runs out of attempts or passes its deadline is *dead*, until a *redrive* makes it pending again. ``run_once``
 claims a job, passes it to a ``send`` callback, and finishes it. The caller passes the time to every operation.
 
@@ -60,20 +60,17 @@ _shared_call = _memoize(Call)
 class Queue(Model):
     """A finite part of the lease queue's state space. The fields bound the calls that are made."""
 
-    jobs: int = 1
-    """The maximum number of jobs in the queue."""
-    budgets: tuple[int, ...] = (1, 2)
+    max_jobs: int = 1
+    attempt_limits: tuple[int, ...] = (1, 2)
     """The values of ``max_attempts``."""
     ttls: tuple[int, ...] = (3,)
     """The values of ``ttl_ms``."""
-    leases: tuple[int, ...] = (2,)
+    lease_durations: tuple[int, ...] = (2,)
     """The values of ``lease_ms``."""
-    redrives: int = 2
-    """The maximum number of successful redrives."""
+    max_redrives: int = 2
     owners: tuple[str, ...] = ("v", "w")
-    runs: bool = False
-    """Whether to call ``run_once``."""
-    skips: bool = False
+    calls_run_once: bool = False
+    skips_locked: bool = False
     """Whether a claim may skip jobs that another client is changing, as with ``SKIP LOCKED``."""
     smaller: Sequence[Model] = field(default=(), repr=False)
 
@@ -83,7 +80,13 @@ class Queue(Model):
     def large(self) -> Model:
         """The same model with wider bounds, for random call sequences."""
         return Queue(
-            jobs=3, budgets=(1, 3, 16), ttls=(9, 60_000), leases=(5, 1000), redrives=9, runs=True, skips=self.skips
+            max_jobs=3,
+            attempt_limits=(1, 3, 16),
+            ttls=(9, 60_000),
+            lease_durations=(5, 1000),
+            max_redrives=9,
+            calls_run_once=True,
+            skips_locked=self.skips_locked,
         )
 
     @property
@@ -99,7 +102,7 @@ class Queue(Model):
             "every redrive has its audit": _redrive_is_audited,
         }
 
-    # --- Operations ---------------------------------------------------------------------------------------------------
+    # Operations
 
     def enqueue(self, state: State, job_id: str, qty: int, now_ms: int, ttl_ms: int, max_attempts: int) -> Step:
         return as_step(*reference.enqueue(state, job_id, qty, now_ms, ttl_ms, max_attempts))
@@ -107,8 +110,8 @@ class Queue(Model):
     def claim(self, state: State, owner: str, now_ms: int, lease_ms: int) -> Step:
         return reference.claim(state, owner, now_ms, lease_ms)
 
-    def finish(self, state: State, ticket: Lease, outcome: str, now_ms: int, delay_ms: int) -> Step:
-        return reference.finish(state, ticket, outcome, now_ms, delay_ms)
+    def finish(self, state: State, lease: Lease, outcome: str, now_ms: int, delay_ms: int) -> Step:
+        return reference.finish(state, lease, outcome, now_ms, delay_ms)
 
     def redrive(self, state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> Step:
         return as_step(*reference.redrive(state, job_id, now_ms, ttl_ms, note))
@@ -118,19 +121,19 @@ class Queue(Model):
     ) -> Step:
         return as_step(*reference.run_once(state, owner, claim_ms, response, finish_ms, jitter, lease_ms))
 
-    # --- Concurrency: see ``Model.between`` and ``Model.beside`` ------------------------------------------------------
+    # Concurrency: see ``Model.between`` and ``Model.beside``
 
     def between(self, state: State, call: Call) -> Sequence[State]:
         """Return the state after the claim of ``run_once``, which is committed before the finish."""
         if call.function != "run_once":
             return ()
         owner, claim_ms, _response, _finish_ms, _jitter, lease_ms = call.arguments
-        claimed, _ticket = reference.claim(state, owner, claim_ms, lease_ms)
+        claimed, _lease = reference.claim(state, owner, claim_ms, lease_ms)
         return (claimed,)
 
     def beside(self, state: State, call: Call) -> Iterator[Step]:
         """Yield the outcomes of a claim that sees only some of the jobs, because other clients locked the rest."""
-        if not self.skips or call.function not in ("claim", "run_once"):
+        if not self.skips_locked or call.function not in ("claim", "run_once"):
             return
         operation = getattr(self, call.function)
         for count in range(len(state.jobs)):
@@ -140,7 +143,7 @@ class Queue(Model):
                 jobs = tuple(changed.get(job.seq, job) for job in state.jobs)
                 yield State(jobs, state.redrives), result
 
-    # --- Exploration --------------------------------------------------------------------------------------------------
+    # Exploration
 
     def key(self, state: State) -> State:
         """Return the equivalent state that starts at ``START_MS`` and names the owners in order of appearance."""
@@ -165,30 +168,31 @@ class Queue(Model):
         """Yield each operation just before, at and just after each time at which its result changes."""
         times = _boundary_times(state)
         yield from self._enqueues(state, times)
-        yield from _calls("claim", self._distinct_owners(state), times, self.leases)
-        if self.runs:
+        yield from _calls("claim", self._distinct_owners(state), times, self.lease_durations)
+        if self.calls_run_once:
             for claim_ms in times:
-                yield from _runs(claim_ms, self.leases)
+                yield from _runs(self.owners[0], claim_ms, self.lease_durations)
         for job in state.jobs:
             yield from _finishes(job, times, self.owners)
-            if job.status != "dead":
+            if job.status != "dead":  # a redrive must then be refused, whatever its arguments, so one call is enough
                 yield _shared_call("redrive", (job.id, times[0], self.ttls[0], NOTE))
-            elif len(state.redrives) < self.redrives:
+            elif len(state.redrives) < self.max_redrives:
                 yield from _calls("redrive", (job.id,), times, self.ttls, (NOTE,))
 
     def _enqueues(self, state: State, times: tuple[int, ...]) -> Iterator[Call]:
-        known_ids = tuple([job.id for job in state.jobs])
-        if len(known_ids) < self.jobs:
+        known_ids = tuple(job.id for job in state.jobs)
+        if len(known_ids) < self.max_jobs:
             new_id = next(job_id for job_id in JOB_IDS if job_id not in known_ids)
-            yield from _calls("enqueue", (new_id,), (QTY,), times, self.ttls, self.budgets)
-        quantities = (QTY, QTY + 1)  # a duplicate and a conflict
+            yield from _calls("enqueue", (new_id,), (QTY,), times, self.ttls, self.attempt_limits)
+        quantities = (QTY, QTY + 1)  # a duplicate and a conflict; neither depends on the time, so one time is enough
         yield from _calls("enqueue", known_ids, quantities, times[-1:], (UNUSUAL_TTL_MS,), (UNUSUAL_MAX_ATTEMPTS,))
 
     def _distinct_owners(self, state: State) -> tuple[str, ...]:
         """Return the owners that hold a job, and one idle owner, since all idle owners are interchangeable."""
         holders = {job.owner for job in state.jobs}
         idle = [owner for owner in self.owners if owner not in holders]
-        return tuple([owner for owner in self.owners if owner not in idle[1:]])
+        redundant = idle[1:]
+        return tuple(owner for owner in self.owners if owner not in redundant)
 
 
 @_memoize
@@ -201,7 +205,7 @@ def _shifted(job: Job, shift_ms: int, owner: str | None) -> Job:
     )
 
 
-# --- The calls to explore ---------------------------------------------------------------------------------------------
+# The calls to explore
 
 
 def _boundary_times(state: State) -> tuple[int, ...]:
@@ -223,46 +227,47 @@ def _calls(function: str, *choices: tuple[object, ...]) -> tuple[Call, ...]:
 
 
 @_memoize
-def _runs(claim_ms: int, leases: tuple[int, ...]) -> tuple[Call, ...]:
-    """Return calls of ``run_once`` with a clock that goes back, stops, advances, or reaches the end of the lease."""
+def _runs(owner: str, claim_ms: int, leases: tuple[int, ...]) -> tuple[Call, ...]:
+    """Return calls of ``run_once`` with a clock that goes back, stops, advances, or passes the first lease."""
     calls = []
     for elapsed_ms in (*AROUND, leases[0]):
         for response, jitter in RESPONSES_AND_JITTERS:
             for lease_ms in leases:
-                arguments = ("v", claim_ms, response, claim_ms + elapsed_ms, jitter, lease_ms)
+                arguments = (owner, claim_ms, response, claim_ms + elapsed_ms, jitter, lease_ms)
                 calls.append(Call("run_once", arguments))
     return tuple(calls)
 
 
 @_memoize
 def _finishes(job: Job, times: tuple[int, ...], owners: tuple[str, ...]) -> tuple[Call, ...]:
-    """Return the calls of ``finish`` for one job, with valid, stale and forged tickets."""
-    if job.lease_until is None or job.owner is None:  # the job is not leased, so every ticket is stale
+    """Return the calls of ``finish`` for one job, with valid, stale and forged leases."""
+    if job.lease_until is None or job.owner is None:  # the job is not leased, so every lease is stale
+        # A token or an attempt of zero would make the lease malformed.
         stale = Lease(job.id, job.qty, owners[0], max(job.token, 1), max(job.attempts, 1), job.deadline)
         return (Call("finish", (stale, "ok", job.deadline - 1, NO_DELAY_MS)),)
 
-    ticket = Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
+    lease = Lease(job.id, job.qty, job.owner, job.token, job.attempts, job.lease_until)
     last_valid_ms = job.lease_until - 1
     delays_around_deadline = [job.deadline - last_valid_ms + offset for offset in AROUND]
     return (
-        *_calls("finish", (ticket,), OUTCOMES, times, (NO_DELAY_MS,)),
-        *(Call("finish", (ticket, "retry", last_valid_ms, delay_ms)) for delay_ms in delays_around_deadline),
-        *(Call("finish", (forged, "ok", last_valid_ms, NO_DELAY_MS)) for forged in _forgeries(ticket, owners)),
+        *_calls("finish", (lease,), OUTCOMES, times, (NO_DELAY_MS,)),
+        *(Call("finish", (lease, "retry", last_valid_ms, delay_ms)) for delay_ms in delays_around_deadline),
+        *(Call("finish", (forged, "ok", last_valid_ms, NO_DELAY_MS)) for forged in _forgeries(lease, owners)),
     )
 
 
-def _forgeries(ticket: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:
-    """Yield the tickets that differ from this one in the owner, or by one in a single number."""
-    other_owner = next(owner for owner in (*owners, "nobody") if owner != ticket.owner)
-    yield ticket._replace(owner=other_owner)
+def _forgeries(lease: Lease, owners: tuple[str, ...]) -> Iterator[Lease]:
+    """Yield the leases that differ from this one in the owner, or by one in a single number."""
+    other_owner = next(owner for owner in (*owners, "nobody") if owner != lease.owner)
+    yield lease._replace(owner=other_owner)
     for name in ("qty", "token", "attempt", "lease_until"):
         for offset in (-1, 1):
-            value = getattr(ticket, name) + offset
-            if value != 0:  # zero would make the ticket malformed, not stale
-                yield ticket._replace(**{name: value})
+            value = getattr(lease, name) + offset
+            if value != 0:  # zero would make the lease malformed, not stale
+                yield lease._replace(**{name: value})
 
 
-# --- The reference model's invariants, in the form that the engine calls ----------------------------------------------
+# The reference model's invariants, in the form that the engine calls
 # Most transitions return the same state object, so ``after is before`` is a shortcut that saves comparing the rows.
 
 
@@ -292,9 +297,9 @@ def _redrive_is_audited(before: State, call: Call, after: State, result: object)
 QUEUE = Queue(
     ttls=(2, 4),
     smaller=(
-        Queue(budgets=(2,), ttls=(4,), redrives=0, runs=True),
-        Queue(jobs=2, budgets=(1,), ttls=(1,), leases=(1,), redrives=1),
-        Queue(jobs=2, budgets=(2,), ttls=(2,), leases=(1,), redrives=0),
+        Queue(attempt_limits=(2,), ttls=(4,), max_redrives=0, calls_run_once=True),
+        Queue(max_jobs=2, attempt_limits=(1,), ttls=(1,), lease_durations=(1,), max_redrives=1),
+        Queue(max_jobs=2, attempt_limits=(2,), ttls=(2,), lease_durations=(1,), max_redrives=0),
     ),
 )
-"""One job with up to two redrives. The smaller state spaces add ``run_once``, and a second job."""
+"""One job with up to two redrives. The further models trade some of that for ``run_once`` or two jobs."""

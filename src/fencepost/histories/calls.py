@@ -5,8 +5,8 @@ from dataclasses import replace
 from math import inf
 from typing import NamedTuple
 
-from fencepost.histories.edn import frozen
 from fencepost.histories.events import Event, EventType
+from fencepost.histories.values import frozen
 from fencepost.model.base import Call, Model
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.registers import FAILED, Register, Store

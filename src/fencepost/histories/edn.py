@@ -1,21 +1,21 @@
-"""A reader for EDN, and for the extra syntax that Clojure's printer leaves in a Jepsen history.
+"""A reader for EDN, and for what Clojure's printer adds in a Jepsen history: ratios, regexes and namespaced maps.
 
-Keywords and symbols become strings, lists and vectors become lists, and a tagged element becomes its value.
+Keywords, symbols and characters become strings, and so does ``##Inf``. Lists and vectors become lists. Map keys and set
+items are frozen. A tag or the namespace of a map is dropped, and every decimal becomes a float. Values that are equal
+in Python, such as 1 and true, are not told apart.
 """
 
 import json
 import re
-from collections.abc import Hashable
 from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
-MAX_DEPTH = 100
-"""The deepest nesting that is accepted. It keeps the recursive reader well within Python's recursion limit."""
+from fencepost.histories.values import MAX_DEPTH, TooDeep, frozen
 
 _TOKEN = re.compile(
     r"""(?:[\s,]|;[^\n]*)*+  # whitespace, commas and comments
-    (?: \#?(?P<string>"(?:[^"\\]|\\.)*+")  # with the prefix, a regular expression
+    (?: \#?(?P<string>"(?:[^"\\]|\\.)*+")  # a string, or Clojure's regex literal
       | (?P<open>[(\[{]|\#\{)
       | (?P<close>[)\]}])
       | (?P<discard>\#_)
@@ -32,13 +32,6 @@ _DECIMAL = re.compile(r"[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?")  # M marks exact pre
 _RATIO = re.compile(r"[+-]?\d+/[1-9]\d*")
 
 
-class TooDeep(ValueError):
-    """A value is nested more than ``MAX_DEPTH`` levels deep."""
-
-    def __init__(self) -> None:
-        super().__init__(f"a value is nested more than {MAX_DEPTH} levels deep")
-
-
 @dataclass(frozen=True)
 class _Close:
     """A closing bracket, where a value could have been."""
@@ -46,28 +39,10 @@ class _Close:
     bracket: str
 
 
-class FrozenMap(frozenset[tuple[Hashable, Hashable]]):
-    """The items of a map, in a form that can be hashed."""
-
-    def __repr__(self) -> str:
-        return repr(dict(sorted(self, key=repr)))
-
-
 def read(text: str, position: int = 0) -> tuple[Any, int]:
     """Return the value that begins at ``position``, and the position after it. Raises ``ValueError``."""
     reader = _Reader(text, position)
     return reader.value(depth=0), reader.position
-
-
-def frozen(value: object, depth: int = 0) -> Hashable:
-    """Return a hashable equivalent of a value read from EDN or JSON."""
-    if depth > MAX_DEPTH:
-        raise TooDeep
-    if isinstance(value, list):
-        return tuple(frozen(item, depth + 1) for item in value)
-    if isinstance(value, dict):
-        return FrozenMap((key, frozen(item, depth + 1)) for key, item in value.items())
-    return value
 
 
 class _Reader:

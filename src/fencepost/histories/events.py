@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import Any
 
 from fencepost.histories import edn
+from fencepost.histories.values import TooDeep, check_depth, frozen
 from fencepost.text import shorten
 
 MAX_QUOTED_WIDTH = 60
@@ -116,8 +117,8 @@ class _Scanner:
         try:
             fields, end = json.JSONDecoder().raw_decode(self.text, self.position)
         except RecursionError:
-            raise edn.TooDeep from None
-        edn.frozen(fields)  # called only because it raises TooDeep
+            raise TooDeep from None
+        check_depth(fields)
         self._add(fields, end)
 
     def _read_line(self) -> None:
@@ -159,10 +160,10 @@ def _event(line: int, fields: dict[Any, Any]) -> Event:
         raise ValueError(f"unknown type {fields['type']!r}; expected one of {', '.join(EventType)}")
     return Event(
         line=line,
-        process=edn.frozen(fields["process"]),
+        process=frozen(fields["process"]),
         type=EventType(fields["type"]),
         function=str(fields["f"]),
-        key=edn.frozen(fields.get("key")),
+        key=frozen(fields.get("key")),
         value=fields.get("value"),
         time=_time(fields.get("time")),
         has_error=fields.get("error") is not None,

@@ -15,6 +15,8 @@ from typing import Any, NamedTuple
 
 WAIT = "wait"
 """The name of the operation that advances the clock. The engine performs it; the target has no such function."""
+CLOSE = "close"
+"""Stands for the closing of a handle where a timeline needs a call. It is no operation of any model."""
 
 
 class Ticket(NamedTuple):

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.model.history import Operation
-from fencepost.timeline import FaultEvent, Step
+from fencepost.timeline import FaultEvent, TimelineStep
 from fencepost.violations import RecordedResult
 
 
@@ -32,7 +32,7 @@ class ChangedResults:
         """Return the operation with a result that prints as it did when it was recorded."""
         return replace(operation, result=self._texts.get(id(operation.result), operation.result))
 
-    def restore_step(self, step: Step) -> Step:
+    def restore_step(self, step: TimelineStep) -> TimelineStep:
         """Return the step with results that print as they did when they were recorded."""
         if isinstance(step, Operation):
             return self.restore(step)

@@ -11,7 +11,7 @@ from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
 from fencepost.reproducer.writer import NO_CLIENT, ReproducerWriter
 from fencepost.results import Check, Citation, Finding, Result, Status, TimelineRow
 from fencepost.target.target import Target
-from fencepost.timeline import FaultEvent, Step
+from fencepost.timeline import FaultEvent, TimelineStep
 from fencepost.violations import AcrossVersions, Clause, FirstOpens, Force, Layout, Listing, OpenOnly, Violation
 
 SHARED_HINT = "; SHARED = False says that a handle is for one task"
@@ -19,7 +19,7 @@ SHARED_HINT = "; SHARED = False says that a handle is for one task"
 
 def writer_for(target: Target) -> ReproducerWriter:
     dialect = target.storage.dialect()
-    return ReproducerWriter(target.module, dialect, inferred=target.is_inferred, close_style=target.close_style)
+    return ReproducerWriter(target.module, dialect, is_inferred=target.is_inferred, close_style=target.close_style)
 
 
 def headline_of(violation: Violation, target: Target) -> str:
@@ -36,7 +36,7 @@ def headline_of(violation: Violation, target: Target) -> str:
     return line
 
 
-def _shares_handle_between_tasks(step: Step) -> bool:
+def _shares_handle_between_tasks(step: TimelineStep) -> bool:
     if not isinstance(step, FaultEvent) or not step.rivals:
         return False
     return isinstance(step.fault, TaskOvertaken | TaskCancelled | TaskCancelledBeforeResult)
@@ -76,7 +76,7 @@ def _variants_that_allow(violation: Violation, target: Target) -> list[str]:
     return [repr(variant) for variant in target.model.variants if final_states(variant, violation.history)]
 
 
-def _reproducer(violation: Violation, steps: Sequence[Step], target: Target) -> list[str]:
+def _reproducer(violation: Violation, steps: Sequence[TimelineStep], target: Target) -> list[str]:
     writer = writer_for(target)
     epilogue = _observation_lines(violation, target)
     match violation.layout:
@@ -103,7 +103,7 @@ def _observation_lines(violation: Violation, target: Target) -> list[str]:
     return [f"{call}  # {violation.observation}"]
 
 
-def reproducer_so_far(steps: Sequence[Step], layout: Layout | None, target: Target) -> list[str]:
+def reproducer_so_far(steps: Sequence[TimelineStep], layout: Layout | None, target: Target) -> list[str]:
     """Return a reproducer for these steps, which end in a hanging call."""
     writer = writer_for(target)
     if isinstance(layout, AcrossVersions):

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from types import ModuleType
 
-from fencepost.model.base import LOCKED, WAIT, Call, Raised, Ticket
+from fencepost.model.base import CLOSE, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.reproducer.dependencies import needed_from_check_file
 from fencepost.reproducer.inliner import Expression, call_expression, inline
@@ -12,7 +12,6 @@ from fencepost.reproducer.literals import ValueWriter, is_literal
 from fencepost.storage.base import Dialect
 from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.functions import CloseStyle, function_of
-from fencepost.target.syntax import bindings
 from fencepost.timeline import CancelledCall, format_result
 
 ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
@@ -25,15 +24,18 @@ def handle_name(client: int) -> str:
 
 
 class CallWriter:
-    """Writes the calls of one check file on one storage. See ``ReproducerWriter`` for the arguments.
+    """Writes the calls of one check file on one storage.
+
+    ``is_inferred`` says that the check file has no model. ``close_style`` is how to close a handle if it has no
+    ``close`` function.
 
     The methods run nothing: each returns the lines of source code that do what its docstring says.
     """
 
-    def __init__(self, module: ModuleType, dialect: Dialect, *, inferred: bool, close_style: CloseStyle) -> None:
+    def __init__(self, module: ModuleType, dialect: Dialect, *, is_inferred: bool, close_style: CloseStyle) -> None:
         self.module = module
         self.dialect = dialect
-        self._inferred = inferred
+        self._is_inferred = is_inferred
         self._close_style = close_style
         self._values = ValueWriter(module)
 
@@ -50,7 +52,7 @@ class CallWriter:
     def close(self, client: int = 0) -> list[str]:
         """Close the handle of a client. There are no lines if it cannot be closed."""
         handle = handle_name(client)
-        if "close" in bindings(self.module):
+        if hasattr(self.module, "close"):
             return inline(function_of(self.module, "close"), [Expression(handle)])
         match self._close_style:
             case CloseStyle.NONE:
@@ -61,10 +63,9 @@ class CallWriter:
                 return [f"await {handle}.close()"]
 
     def discard(self) -> list[str]:
-        """Prepare for replacing the first handle.
+        """Close the first handle if it is asynchronous, because it could keep the program from exiting.
 
-        An asynchronous handle must be closed, since it may keep the program from exiting. A synchronous handle is
-        left to the garbage collector, which keeps the program short.
+        A synchronous handle is left to the garbage collector, which keeps the program short.
         """
         return self.close() if awaits(self.open()) else []
 
@@ -100,9 +101,9 @@ class CallWriter:
     # Calls
 
     def step(self, operation: Operation, *, is_last: bool, client: int | None = None) -> list[str]:
-        """Make an operation as a step of a program, on the handle of its own client or of the given one.
+        """Like ``call``, but suppress the error that the operation raises, unless this is the last step.
 
-        An error ends the program only if this step ``is_last``.
+        ``client`` overrides the client of the operation.
         """
         if client is None:
             client = operation.client
@@ -112,24 +113,30 @@ class CallWriter:
         return lines
 
     def call(self, call: Call, result: object, client: int = 0, *, is_last: bool = False) -> list[str]:
-        """Make a call, with its result in a comment. ``is_last`` says that the program ends with this result."""
+        """Make a call, or one of the special ones: a cancelled call, ``CLOSE`` or ``WAIT``.
+
+        ``is_last`` says that the program ends with this call, so that its last line will be wrapped in ``print``.
+        """
         if isinstance(call, CancelledCall) and result is INDETERMINATE:
             return self._cancelled_call(call, client)
-        if call.function == "close":
-            return self.close()
+        if call.function == CLOSE:
+            return self.close(client)
         if call.function == WAIT:
             return [f"time.sleep({call.arguments[0]})"]
+        return self._ordinary_call(call, result, client, is_last=is_last)
 
+    def _ordinary_call(self, call: Call, result: object, client: int, *, is_last: bool) -> list[str]:
+        """Inline a function of the check file, and give its result in a comment unless it never returns one."""
         function = function_of(self.module, call.function)
         values = [Expression(handle_name(client)), *map(self._argument, call.arguments)]
         if result is None and function.returns_nothing:
-            if is_last:  # the last line of the body may have a value other than None, so do not inline it
+            if is_last:  # do not inline it: printing the last line of its body could show a value other than None
                 return [f"{call_expression(function, values)}{COMMENT_SEPARATOR}None"]
             return inline(function, values)
 
         if call.ticket is None or result is None:
             lines = inline(function, values)
-        elif self._inferred:  # without a model, the ticket stands for the whole return value
+        elif self._is_inferred:  # without a model, the ticket stands for the whole return value
             lines = inline(function, values, assign_to=repr(call.ticket))
         else:
             lines = inline(function, values, ticket=call.ticket)
@@ -155,5 +162,5 @@ class CallWriter:
         if result == LOCKED:
             result = Raised(self.dialect.busy_error)
         text = format_result(result)
-        # A line that assigns a ticket does not evaluate to the result, so its comment says "got".
+        # The line of a call with a ticket usually assigns the ticket, and does not evaluate to the result: hence "got".
         return text if call.ticket is None else f"got {text}"

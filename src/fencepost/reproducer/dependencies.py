@@ -26,7 +26,8 @@ def needed(statements: Sequence[ast.stmt], lines: Iterable[str]) -> list[str]:
     for statement in statements:
         if isinstance(statement, ast.Import | ast.ImportFrom):
             reduced = copy.copy(statement)
-            reduced.names = [alias for alias in statement.names if _imported_name(alias) in used_names]
+            # Any name may come from an ``import *``, so that is always kept.
+            reduced.names = [alias for alias in statement.names if _imported_name(alias) in {*used_names, "*"}]
             if reduced.names:
                 imports.append(ast.unparse(reduced))
         elif statement in selected:

@@ -1,6 +1,9 @@
 """Small transformations of Python source code, given as a list of lines."""
 
 import ast
+import contextlib
+import io
+import tokenize
 from collections.abc import Iterable, Sequence
 
 from fencepost.target.syntax import contains
@@ -43,6 +46,16 @@ def printing_errors(lines: Iterable[str]) -> list[str]:
     return ["try:", *indented(lines), "except Exception as error:", f"{INDENT}print(repr(error))"]
 
 
+def split_comment(line: str) -> tuple[str, str]:
+    """Return the code of a line and the text of its comment, which may be empty. A ``#`` in a string is code."""
+    with contextlib.suppress(tokenize.TokenError):  # the line may be only a part of a statement
+        for token in tokenize.generate_tokens(io.StringIO(line).readline):
+            if token.type == tokenize.COMMENT:
+                _, column = token.start
+                return line[:column].rstrip(), token.string.removeprefix("# ")
+    return line, ""
+
+
 def printing_result(lines: Sequence[str]) -> list[str]:
     """Return the lines, changed so that they print the result of the last line.
 
@@ -51,7 +64,7 @@ def printing_result(lines: Sequence[str]) -> list[str]:
     """
     if not lines:
         return []
-    code, _, comment = lines[-1].partition(COMMENT_SEPARATOR)
+    code, comment = split_comment(lines[-1])
     if comment.startswith(ERROR_PREFIX):
         return list(lines)
     try:

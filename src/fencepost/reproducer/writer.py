@@ -27,7 +27,7 @@ from fencepost.timeline import (
     Leak,
     PendingCancellation,
     ProbesBegin,
-    Step,
+    TimelineStep,
     format_result,
     operations_in,
 )
@@ -76,17 +76,17 @@ class _Fragment:
 class ReproducerWriter:
     """Writes reproducers for one check file on one storage.
 
-    ``inferred`` says that the file has no model of its own. ``close_style`` matters only if it does not define
+    ``is_inferred`` says that the file has no model of its own. ``close_style`` matters only if it does not define
     ``close``. Use the writer in a process that has imported the code under test.
     """
 
-    def __init__(self, module: ModuleType, dialect: Dialect, *, inferred: bool, close_style: CloseStyle) -> None:
+    def __init__(self, module: ModuleType, dialect: Dialect, *, is_inferred: bool, close_style: CloseStyle) -> None:
         self._dialect = dialect
         self._has_effects = bool(getattr(module, "EFFECTS", None))
-        self._calls = CallWriter(module, dialect, inferred=inferred, close_style=close_style)
+        self._calls = CallWriter(module, dialect, is_inferred=is_inferred, close_style=close_style)
 
     def program(
-        self, steps: Iterable[Step], *, clients: int = 1, epilogue: Sequence[str] = (), prints: bool = False
+        self, steps: Iterable[TimelineStep], *, clients: int = 1, epilogue: Sequence[str] = (), prints: bool = False
     ) -> list[str]:
         """Return a program that opens a handle for each client, and then runs the steps.
 
@@ -115,7 +115,12 @@ class ReproducerWriter:
         return self._with_dependencies(lines, [at_once])
 
     def program_for_versions(
-        self, versions: Sequence[str], steps: Iterable[Step], *, epilogue: Sequence[str] = (), prints: bool = False
+        self,
+        versions: Sequence[str],
+        steps: Iterable[TimelineStep],
+        *,
+        epilogue: Sequence[str] = (),
+        prints: bool = False,
     ) -> list[str]:
         """Return a program in which each client is a separate interpreter with its own version of the library.
 
@@ -141,7 +146,7 @@ class ReproducerWriter:
             epilogue = printing_result(epilogue)
         return ["from fencepost import python", *self._calls.dependencies(epilogue), *startup, *calls, *epilogue]
 
-    def describe(self, step: Step) -> str:
+    def describe(self, step: TimelineStep) -> str:
         """Return the step in one line. For an operation, that is its last use of the library, with the result."""
         try:
             return self._step(step, is_last=True).lines[-1].strip()
@@ -152,7 +157,7 @@ class ReproducerWriter:
             operation = operations_in([_expand(step)])[-1]
             return f"{operation.call}{COMMENT_SEPARATOR}{format_result(operation.result)}"
 
-    def lanes(self, steps: Iterable[Step]) -> list[tuple[int, str]]:
+    def lanes(self, steps: Iterable[TimelineStep]) -> list[tuple[int, str]]:
         """Return ``(client, description)`` for each operation, and ``(NO_CLIENT, text)`` for each annotation."""
         rows = []
         for step in steps:
@@ -162,7 +167,9 @@ class ReproducerWriter:
                 rows += [(operation.client, self.describe(operation)) for operation in operations_in([_expand(step)])]
         return rows
 
-    def _program(self, steps: Sequence[Step], clients: int, epilogue: Sequence[str], *, prints: bool) -> list[str]:
+    def _program(
+        self, steps: Sequence[TimelineStep], clients: int, epilogue: Sequence[str], *, prints: bool
+    ) -> list[str]:
         for operation in operations_in(steps):
             clients = max(clients, operation.client + 1)
         opening = [line for client in range(clients) for line in self._calls.open(client)]
@@ -181,7 +188,7 @@ class ReproducerWriter:
             lines.insert(0, _POSTGRES_LOCK_TIMEOUT.format(self._dialect.address))
         return self._with_dependencies(lines, body.tools)
 
-    def _body(self, steps: Sequence[Step], *, ends_program: bool) -> _Fragment:
+    def _body(self, steps: Sequence[TimelineStep], *, ends_program: bool) -> _Fragment:
         """Write all steps, for a program that has just opened its handles."""
         reopening = self._calls.reopen()
         used_tickets = _tickets_used(steps)
@@ -195,7 +202,7 @@ class ReproducerWriter:
             body.extend(fragment)
         return body
 
-    def _step(self, step: Step, *, is_last: bool, used_tickets: Collection[Ticket] = ()) -> _Fragment:
+    def _step(self, step: TimelineStep, *, is_last: bool, used_tickets: Collection[Ticket] = ()) -> _Fragment:
         step = _expand(step)
         if isinstance(step, Operation):
             return _Fragment(self._calls.step(step, is_last=is_last))
@@ -224,7 +231,7 @@ class ReproducerWriter:
         return [*self._calls.dependencies([*setup, *calls]), *setup]
 
 
-def _expand(step: Step) -> Operation | FaultEvent | Annotation:
+def _expand(step: TimelineStep) -> Operation | FaultEvent | Annotation:
     """Replace a pending cancellation by the fault event that it stands for."""
     if not isinstance(step, PendingCancellation):
         return step
@@ -232,7 +239,7 @@ def _expand(step: Step) -> Operation | FaultEvent | Annotation:
     return FaultEvent(fault, Operation(step.call.plain, INDETERMINATE))
 
 
-def _tickets_used(steps: Iterable[Step]) -> set[Ticket]:
+def _tickets_used(steps: Iterable[TimelineStep]) -> set[Ticket]:
     """Return the tickets that are passed as arguments. Operations within fault events are not considered."""
     tickets = set()
     for step in steps:
@@ -241,7 +248,7 @@ def _tickets_used(steps: Iterable[Step]) -> set[Ticket]:
     return tickets
 
 
-def _show_leak(steps: Sequence[Step]) -> list[str]:
+def _show_leak(steps: Sequence[TimelineStep]) -> list[str]:
     """If the timeline ends with a leak, return lines that wait briefly and then print what is still running."""
     if steps and isinstance(steps[-1], Leak):
         return ["await asyncio.sleep(0.5)", f"print({_LEAK_EVIDENCE[steps[-1]]})"]

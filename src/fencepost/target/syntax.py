@@ -17,7 +17,10 @@ def syntax_tree(module: ModuleType) -> ast.Module:
 
 @functools.cache
 def bindings(module: ModuleType) -> dict[str, ast.stmt]:
-    """Map each name to the last module-level statement that binds it."""
+    """Map names to the last module-level ``def``, simple assignment or import that binds them.
+
+    Of several ``def`` statements in different branches, the one that ran wins. If none did, the first is kept.
+    """
     statements: dict[str, ast.stmt] = {}
     for statement in module_level(syntax_tree(module)):
         for name in _bound_names(statement):
@@ -40,7 +43,7 @@ def _bound_names(statement: ast.stmt) -> list[str]:
 
 
 def _may_be_in_effect(module: ModuleType, statement: ast.stmt) -> bool:
-    """Return whether the statement may have bound its name last. A ``def`` in a branch that did not run has not."""
+    """Return False only for a ``def`` that is known not to be the current value of its name."""
     if not isinstance(statement, Definition) or statement.decorator_list:
         return True  # only an undecorated function reveals where it was defined
     code = getattr(getattr(module, statement.name, None), "__code__", None)
@@ -48,7 +51,7 @@ def _may_be_in_effect(module: ModuleType, statement: ast.stmt) -> bool:
 
 
 def module_level(node: ast.AST) -> Iterator[ast.stmt]:
-    """Yield the statements that run at import time, including those within ``if``, ``try`` and ``with``."""
+    """Yield the statements outside of functions and classes, in all branches of ``if``, ``try`` and the like."""
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.stmt):
             yield child
@@ -58,7 +61,10 @@ def module_level(node: ast.AST) -> Iterator[ast.stmt]:
 
 def is_type_checking(node: ast.AST) -> bool:
     """Return whether this node is an ``if TYPE_CHECKING:`` statement."""
-    return isinstance(node, ast.If) and ast.unparse(node.test).endswith("TYPE_CHECKING")
+    match node:
+        case ast.If(test=ast.Name(id="TYPE_CHECKING") | ast.Attribute(attr="TYPE_CHECKING")):
+            return True
+    return False
 
 
 def names_in(tree: ast.AST) -> set[str]:

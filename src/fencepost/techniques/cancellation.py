@@ -100,7 +100,7 @@ def _check_for_leaks(trial: Trial) -> None:
     leaks = trial.session.clients.loops.leaks
     for leak in Leak:
         if leak in leaks:
-            trial.steps.append(leak)
+            trial.record_unchecked(leak)
             violation = trial.violation(ResourceLeaked(leak))
             violation.history = None  # no variant of the model would allow a leak
             raise violation

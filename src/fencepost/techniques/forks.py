@@ -18,7 +18,7 @@ from fencepost.engine.fork import Fork
 from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
 from fencepost.failpoints import at_failpoint
-from fencepost.model.base import LOCKED, Call
+from fencepost.model.base import CLOSE, LOCKED, Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import ForkBlocked
@@ -82,7 +82,7 @@ def _fork_releases_handle(session: Session, scenario: Scenario, release: Callabl
     """Run one trial in which a fork gives up the handle, and its parent then makes the call."""
     trial = Trial(session, scenario)
     session.clients.open()
-    trial.steps.append(FaultEvent(CalledInFork(), Operation(Call("close"), None)))
+    trial.record_unchecked(FaultEvent(CalledInFork(), Operation(Call(CLOSE), None)))
 
     def release_handle(pipe: Connection) -> None:
         release()
@@ -155,7 +155,7 @@ class _Race:
         fault = RacingWithFork() if moment is None else ForkedDuringCall(moment.at)
         event = FaultEvent(fault, self._operation, (Operation(self._rival, result),))
         if result in (INDETERMINATE, LOCKED):
-            self._trial.steps.append(event)
+            self._trial.record_unchecked(event)
             raise self._trial.violation(ForkBlocked(gives_up=result == LOCKED))
         self._trial.check(event)
         self._trial.check_recovery(clients=[FIRST_CLIENT])

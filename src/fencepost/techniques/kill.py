@@ -110,7 +110,7 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
         victim.kill()
         victim.wait()
     if pause is None:
-        trial.steps.append(Operation(call, INDETERMINATE))
+        trial.record_unchecked(Operation(call, INDETERMINATE))
         raise trial.violation(ProcessExited())
     return pause
 
