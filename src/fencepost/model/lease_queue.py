@@ -258,7 +258,7 @@ class LeaseQueue(Model):
         self, state: Queue, ticket: Ticket, update: Callable[[Job], Job], *, move_to_end: bool = False
     ) -> Step:
         """Return the step that updates the job of the ticket, or that refuses the ticket."""
-        job = self._job_held_by(state, ticket)
+        job = self._held(state, ticket)
         accepted = job is not None
         result = None if self.silent else accepted
         if job is None:
@@ -270,8 +270,11 @@ class LeaseQueue(Model):
             jobs = _with_job(state.jobs, update(job))
         return Queue(jobs, state.tickets), result
 
-    def _job_held_by(self, state: Queue, ticket: Ticket) -> Job | None:
-        """Return the job for which the queue still accepts the ticket, if there is one."""
+    def _held(self, state: Queue, ticket: Ticket) -> Job | None:
+        """Return the job for which the queue still accepts the ticket, if there is one.
+
+        Keep this name: subclasses in check files call it, as ``examples/dbos.py`` does.
+        """
         for job in state.jobs:
             if self.ticket_ends == "never" and (ticket, job.number) in state.tickets:
                 return job
