@@ -26,7 +26,7 @@ class Receiver(socketserver.TCPServer):
 
 
 class _Handler(BaseHTTPRequestHandler):
-    server: Receiver  # type: ignore[mutable-override]
+    server: Receiver  # type: ignore[mutable-override]  # only a Receiver uses this handler
 
     def do_POST(self) -> None:
         event = json.loads(self.rfile.read(int(self.headers["Content-Length"])))

@@ -1,10 +1,13 @@
-"""Golden results: with the same files and the same seed, the command says the same as when it was recorded.
+"""Golden results: for the same files and the same seed, the command prints what it printed when they were recorded.
 
-These tests see Fencepost only from outside: they import nothing of it, so they hold however it is arranged within.
-Each case runs ``python -m fencepost`` in a copy of ``corpus/``, and compares a transcript with ``expected/CASE.txt``.
-The counters of passing checks are part of it, because they change as soon as random choices are drawn in another order.
+These tests import nothing from Fencepost, so they do not depend on its internal structure. Each case runs
+``python -m fencepost`` in a copy of ``corpus/``, and compares a transcript with ``expected/CASE.txt``. The transcript
+includes the counters of passing checks, because they change as soon as random choices are drawn in another order.
 
-After a change of behaviour that is meant, record again, and read ``git diff`` before you commit it::
+The files in ``corpus/`` repeat each other and the examples on purpose. Their lines appear in the transcripts, so each
+must stay as it is when another one is edited.
+
+After a deliberate change of behavior, record again, and read ``git diff`` before you commit::
 
     FENCEPOST_RECORD_GOLDEN=1 python -m pytest tests/golden
 

@@ -16,7 +16,10 @@ from fencepost.errors import ConfigError
 
 LIST_KEYS = ("allow_host", "files", "known")
 SHARED_KEYS = ("allow_host", "block_network", "database")
-"""These keys say what a file may connect to, so every command reads them. The other keys apply only to ``gate``."""
+"""These keys say what a file may connect to, so they apply to each command that has the option of that name.
+
+Only ``gate`` and ``replay`` have ``--database``. All other keys apply only to ``gate``.
+"""
 
 
 @dataclass(frozen=True)

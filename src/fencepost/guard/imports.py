@@ -46,7 +46,12 @@ class _ImportHook(AbstractContextManager["_ImportHook"]):
         if self._is_active:
             self._applied_patches.enter_context(self._patch(module))
 
-    def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:  # noqa: ARG002
+    def find_spec(
+        self,
+        fullname: str,
+        path: object = None,  # noqa: ARG002 - the import system prescribes the signature
+        target: object = None,  # noqa: ARG002 - as above
+    ) -> ModuleSpec | None:
         if fullname != self._name or self._is_searching:
             return None
         self._is_searching = True  # the search below asks every finder, including this one

@@ -83,8 +83,8 @@ def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in _EVENTS_WITH_ADDRESS or not guard.is_watching:
         return
     sender, address = arguments
-    if event == "socket.connect" and sender.fileno() >= 0 and (source := _bound_endpoint(sender)):
-        guard.remove_listener(source)  # it is a client, and was bound only to choose its source address
+    if event == "socket.connect":
+        _forget_as_listener(sender)
     if endpoint := _endpoint(address):
         _check_connection(endpoint)
 
@@ -129,6 +129,13 @@ def _recording_listener(bind: Function) -> Function:
             guard.add_listener(endpoint)
 
     return recorded
+
+
+def _forget_as_listener(client: socket.socket) -> None:
+    """Check this socket's handshake like that of any client. If it was bound, that only chose its source address."""
+    is_closed = client.fileno() < 0  # then it has no address, and `connect` is about to raise its own error
+    if not is_closed and (source := _bound_endpoint(client)):
+        guard.remove_listener(source)
 
 
 def _bound_endpoint(bound: socket.socket) -> Endpoint | None:

@@ -58,7 +58,8 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
 def loaded_target(path: Path, *, undo_patches: bool = True) -> Iterator[Target]:
     """Load a file into this process, for a command that calls its functions itself. The guard must be installed.
 
-    A process that loads only one file should pass ``undo_patches=False``: ``prepared_environment`` says why.
+    A process that loads only one file should pass ``undo_patches=False``, so that the threads and exit handlers of the
+    code under test stay intercepted. Only then is the server in ``FENCEPOST_DATABASE`` used instead of a temporary one.
     """
     source = read_source(path)
     # Only the patches protect the user's server, so use that server only if they stay installed.

@@ -18,7 +18,7 @@ def example_database(location: str, target_name: str) -> ExampleDatabase | None:
     url = parse_option("--examples", location, ServerKind.REDIS)
 
     from hypothesis.extra.redis import RedisExampleDatabase  # noqa: PLC0415 - needs the package redis
-    from redis import Redis  # noqa: PLC0415
+    from redis import Redis  # noqa: PLC0415 - an optional dependency
 
     return _Trusted(RedisExampleDatabase(Redis.from_url(url.text), key_prefix=f"fencepost-{target_name}:".encode()))
 

@@ -83,7 +83,9 @@ def traced(process: Fork, syscalls: Iterable[str], *options: str) -> Iterator[IO
     """
     process.receive()  # Message.READY
     command = ["strace", "-f", "-p", str(process.pid), "-e", f"trace={syscall_set(syscalls)}", *options]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as strace:  # noqa: S603
+    with subprocess.Popen(  # noqa: S603 - our own command
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as strace:
         assert strace.stdout is not None  # noqa: S101 - for mypy
         assert strace.stderr is not None  # noqa: S101 - for mypy
         try:
