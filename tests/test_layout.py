@@ -26,8 +26,8 @@ LAYERS = [
     {"violations"},
     {"problems", "public_tools"},
     {"timeline", "results", "histories", "program"},
-    {"model", "failpoints", "notices", "host"},
-    {"errors", "patching", "settings", "stats", "text"},
+    {"model", "failpoints", "notices", "host", "diagnostics"},
+    {"errors", "kinds", "patching", "settings", "stats", "text"},
 ]
 """From top to bottom. A part of the package may import itself, and the parts in lower layers."""
 

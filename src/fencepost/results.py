@@ -10,6 +10,7 @@ from dataclasses import asdict, dataclass, field, replace
 from enum import Enum, StrEnum, auto
 from typing import Any, Self
 
+from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError
 from fencepost.stats import Stat, Stats
 from fencepost.text import one_line, printable_lines
@@ -131,10 +132,24 @@ class StateRow:
     expected: str
 
 
+class Reproduction(Enum):
+    """What happened when Fencepost ran a reproducer."""
+
+    CONFIRMED = auto()
+    """It showed the bug."""
+    NOT_SHOWN = auto()
+    """It ran, but did not show the bug."""
+    NOT_RUN = auto()
+
+
 @dataclass(frozen=True, kw_only=True)
 class Finding:
     """The evidence for a violation, beyond the message and the reproducer of its ``Result``."""
 
+    diagnostic: Diagnostic | None = None
+    reproduction: Reproduction = Reproduction.NOT_RUN
+    reproduction_detail: str = ""
+    """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
     title: str | None = None
     """The message as the title of a bug report: "f() returns 1 instead of 2". If None, the message is used."""
     severity: int = TOP_SEVERITY
@@ -160,6 +175,8 @@ class Finding:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
         return replace(
             self,
+            diagnostic=self.diagnostic and self.diagnostic.printable(),
+            reproduction_detail=one_line(self.reproduction_detail),
             title=one_line(self.title) if self.title else None,
             script=printable_lines(self.script),
             timeline=[TimelineRow(row.client, one_line(row.text)) for row in self.timeline],
@@ -167,11 +184,17 @@ class Finding:
         )
 
     def to_json(self) -> JsonObject:
-        return asdict(self) | {"files": {name: content.hex() for name, content in self.files.items()}}
+        return asdict(self) | {
+            "diagnostic": self.diagnostic and self.diagnostic.to_json(),
+            "reproduction": self.reproduction.name,
+            "files": {name: content.hex() for name, content in self.files.items()},
+        }
 
     @classmethod
     def from_json(cls, data: JsonObject) -> Self:
         decoded = {
+            "diagnostic": data["diagnostic"] and Diagnostic.from_json(data["diagnostic"]),
+            "reproduction": Reproduction[data["reproduction"]],
             "clauses": [Citation(**clause) for clause in data["clauses"]],
             "timeline": [TimelineRow(**row) for row in data["timeline"]],
             "state": [StateRow(**row) for row in data["state"]],

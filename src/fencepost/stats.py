@@ -13,10 +13,12 @@ class Stat:
     """One thing that checks count, such as ``Stat("tasks cancelled")``."""
 
     key: str
-    """The key in ``verdict.json``, which must never change. It is also the label that follows the count."""
+    """The key in ``verdict.json``, which must never change."""
     _: KW_ONLY
+    plural: str | None = None
+    """The label that follows the count, such as "kill points". By default it is the key."""
     singular: str | None = None
-    """The label for a count of 1. By default it is the key, with the final "s" of its first word removed."""
+    """The label for a count of 1. By default it is the plural, with the final "s" of its first word removed."""
     is_trial: bool = True
     """Whether a count above zero shows that the check tried something."""
     is_share: bool = False
@@ -24,21 +26,22 @@ class Stat:
 
     def label(self, count: int) -> str:
         """Return the words that follow this count."""
+        plural = self.plural or self.key
         if count != 1:
-            return self.key
+            return plural
         if self.singular:
             return self.singular
-        noun, space, rest = self.key.partition(" ")
+        noun, space, rest = plural.partition(" ")
         return noun.removesuffix("s") + space + rest
 
 
 TOTAL = Stat("of", is_trial=False)
 """How many scenarios or steps there were to choose from."""
 
-SCENARIOS = Stat("situations", is_trial=False, is_share=True)
+SCENARIOS = Stat("situations", plural="scenarios", is_trial=False, is_share=True)
 """The scenarios that were set up. This does not show that anything was tried, since a call may have no failpoint."""
 
-STEPS = Stat("steps", is_share=True)
+STEPS = Stat("steps", plural="model transitions", singular="model transition", is_share=True)
 """The transitions of the model that were compared with the target."""
 
 

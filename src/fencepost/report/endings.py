@@ -1,8 +1,10 @@
 """Builds the results of checks that end without a ``Violation``: a pass, a timeout, a hang, an exit or an error."""
 
+from fencepost.diagnostics import Diagnostic
 from fencepost.engine.context import CheckContext, Coverage
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.guard.callers import raising_line
+from fencepost.kinds import Kind, Trigger
 from fencepost.report.findings import citations
 from fencepost.results import Check, Finding, Result, Status
 from fencepost.stats import SCENARIOS
@@ -55,7 +57,11 @@ def exit_message(error: BaseException | None = None) -> str:
 def fatal_call(message: str, target: Target | None, check: Check) -> Result:
     """Return the result of a call that hung or ended its process. No fault excuses that, so it is always a failure."""
     clauses = (target.clauses_on(check.part) or target.clauses_on(check.technique)) if target else ()
-    finding = Finding(clauses=citations(clauses), followed_variant=check.variants[-1] if check.variants else None)
+    finding = Finding(
+        diagnostic=Diagnostic(kind=Kind.HANG, trigger=Trigger.NONE, message=message),
+        clauses=citations(clauses),
+        followed_variant=check.variants[-1] if check.variants else None,
+    )
     return Result(Status.FAILED, message, finding=finding)
 
 

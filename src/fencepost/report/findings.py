@@ -3,6 +3,8 @@
 import inspect
 from collections.abc import Sequence
 
+from fencepost.diagnostics import Diagnostic
+from fencepost.kinds import Kind, Trigger
 from fencepost.model.history import Operation
 from fencepost.model.linearizability import final_states
 from fencepost.report.changed_results import ChangedResults
@@ -54,6 +56,7 @@ def result_of_violation(violation: Violation, target: Target, check: Check, *, w
     steps = [changed_results.restore_step(step) for step in violation.steps]
     lanes = writer_for(target).lanes(steps)
     finding = Finding(
+        diagnostic=Diagnostic(kind=Kind.WRONG_RESULT, trigger=Trigger.NONE, message=message),
         title=as_title(message),
         clauses=citations(clauses),
         timeline=[TimelineRow(None if client == NO_CLIENT else client, text) for client, text in lanes],

@@ -8,7 +8,9 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError, Unsupported
+from fencepost.kinds import Kind, Trigger
 from fencepost.notices import post_internal_error
 from fencepost.report import endings
 from fencepost.report.findings import citations
@@ -122,6 +124,7 @@ class WorkerSuite(Suite):
 def _result_of(finding: WorkerFinding) -> Result:
     is_warning = finding.severity is Severity.LEFTOVER
     details = Finding(
+        diagnostic=Diagnostic(kind=Kind.JOB_LOST, trigger=Trigger.KILL, message=finding.headline),
         severity=int(finding.severity),
         clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
         script=finding.script,

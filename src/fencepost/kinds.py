@@ -1,0 +1,114 @@
+"""The kinds of bug that Fencepost reports, how severe each is, and what it takes to trigger one.
+
+The values of ``Kind`` and ``Severity`` are public: they appear in ``verdict.json`` and on the command line.
+"""
+
+from enum import Enum, StrEnum, auto
+
+
+class Severity(StrEnum):
+    """How much damage a kind of bug does, from most to least."""
+
+    HIGH = "high"
+    """Data is lost, damaged or duplicated, or a call returns a wrong result."""
+    MEDIUM = "medium"
+    """Work stops or is delayed, but no data is known to be wrong."""
+    LOW = "low"
+    """Resources are wasted."""
+
+    @property
+    def rank(self) -> int:
+        """A sort key that puts the most severe first."""
+        return list(Severity).index(self)
+
+
+class Kind(StrEnum):
+    """What went wrong. A specific kind needs evidence in the recorded history; without it, a general one is used."""
+
+    # Concurrent calls
+    LOST_UPDATE = "lost-update"
+    """A call reads, another call writes, and the first one overwrites that write."""
+    CHECK_THEN_ACT = "check-then-act"
+    """A call acts on something that it read earlier, although another call has changed it since."""
+    INCONSISTENT_READ = "inconsistent-read"
+    """A call reads twice, and another call writes in between."""
+    RACE_CONDITION = "race-condition"
+    """General: concurrent calls do something that no sequential order of them does."""
+
+    # A fault during or after a call
+    PARTIAL_WRITE = "partial-write"
+    """A call is not atomic: a part of its writes stays after a fault, or a concurrent call sees that part."""
+    ACKNOWLEDGED_WRITE_LOST = "acknowledged-write-lost"
+    """A call reports success, but its write is not stored."""
+    DUPLICATE_WRITE = "duplicate-write"
+    """One call takes effect twice."""
+    LOCK_NOT_RELEASED = "lock-not-released"
+    """A lock is still held, or a transaction still open, after its call has ended."""
+    FAILED_RECOVERY = "failed-recovery"
+    """General: after a fault, a call or the stored state is wrong."""
+
+    # Any call
+    WRONG_RESULT = "wrong-result"
+    """General: without any fault or concurrency, a call or the stored state differs from the model."""
+    CHANGED_RESULT = "changed-result"
+    """The results differ from the baseline that ``--keep`` saved."""
+    CONTRACT_VIOLATION = "contract-violation"
+    """A solution of an exercise violates a clause of its contract."""
+    HANG = "hang"
+    """A call does not return."""
+    PROCESS_EXIT = "process-exit"
+    """A call, or a worker, exits its process unexpectedly."""
+    RESOURCE_LEAK = "resource-leak"
+    """A task, a thread or a server session is still running after all handles have been closed."""
+
+    # Whole workers
+    JOB_LOST = "job-lost"
+    """A job never runs to completion."""
+    JOB_DUPLICATED = "job-duplicated"
+    """A job runs more often than the queue guarantees."""
+    JOB_DELAYED = "job-delayed"
+    """A job stays claimed by a worker that is not running it."""
+    SLOW_SHUTDOWN = "slow-shutdown"
+    """A worker is still running when the grace period after its stop signal ends."""
+    LEFTOVER_DATA = "leftover-data"
+    """All jobs have completed, but the storage still shows one as pending."""
+
+    @property
+    def severity(self) -> Severity:
+        match self:
+            case Kind.RESOURCE_LEAK | Kind.LEFTOVER_DATA:
+                return Severity.LOW
+            case Kind.LOCK_NOT_RELEASED | Kind.HANG | Kind.PROCESS_EXIT | Kind.JOB_DELAYED | Kind.SLOW_SHUTDOWN:
+                return Severity.MEDIUM
+            case _:
+                return Severity.HIGH
+
+    @property
+    def is_general(self) -> bool:
+        """Whether this kind only says in which circumstances something went wrong."""
+        return self in (Kind.RACE_CONDITION, Kind.FAILED_RECOVERY, Kind.WRONG_RESULT)
+
+
+class Trigger(Enum):
+    """What must happen for a bug to show, roughly from the most common event in production to the rarest."""
+
+    NONE = auto()
+    CONCURRENCY = auto()
+    """Another process, thread or task makes a call at the same time."""
+    LOCK_TIMEOUT = auto()
+    """Another connection holds a lock for longer than the call waits."""
+    MIXED_VERSIONS = auto()
+    """Two versions of the code share the storage, as during a deployment."""
+    FORK = auto()
+    CANCELLATION = auto()
+    """An asyncio task is cancelled."""
+    SIGNAL = auto()
+    """A signal other than SIGINT arrives, such as SIGTERM at a deployment, and its handler runs."""
+    KILL = auto()
+    CONNECTION_LOSS = auto()
+    """The connection to the server breaks, or the server restarts."""
+    PAUSE = auto()
+    """A process is suspended for a long time."""
+    IO_ERROR = auto()
+    CTRL_C = auto()
+    POWER_LOSS = auto()
