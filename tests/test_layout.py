@@ -18,6 +18,7 @@ LAYERS = [
     {"exercises", "workers"},
     {"techniques"},
     {"report"},
+    {"diagnosis", "explain"},
     {"reproducer", "engine"},
     {"target"},
     {"storage"},
