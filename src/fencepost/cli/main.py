@@ -1,4 +1,4 @@
-"""Parses the command line, runs a command, and turns whatever ends it into an exit status.
+"""Parses the command line, runs a command, and turns its outcome into an exit status.
 
 Nothing heavy may be imported here: ``--help`` must be quick, and a platform that cannot import the engine must get as
 far as the message that says so.
@@ -25,11 +25,11 @@ SIGNAL_EXIT_BASE = 128  # a shell reports death by signal N as the status 128 + 
 
 
 class Terminated(KeyboardInterrupt):
-    """Raised on SIGTERM, so that the time limit of a CI job ends a command in the same orderly way as Ctrl-C."""
+    """Raised on SIGTERM, so that the time limit of a CI job stops a command as cleanly as Ctrl-C does."""
 
 
 def main() -> int:
-    """Run the command in ``sys.argv``. An error never gives the status 1, which is reserved for findings."""
+    """Run the command in ``sys.argv``. An error never exits with status 1, which is reserved for findings."""
     command, arguments, config = parse_command_line(sys.argv[1:])
     _prepare_process()
     try:

@@ -29,19 +29,22 @@ USAGE_ERROR = 2  # the exit status of argparse
 TYPO_SIMILARITY = 0.8  # the default of difflib, 0.6, would take valid options of pytest for typos of ours
 
 GATE_EPILOG = """\
-examples:
-  fencepost gate my_queue.py            try everything
-  fencepost gate my_queue.py -x         end at the first bug
-  fencepost gate my_queue.py -k kill    only the checks with "kill" in their names
-  fencepost gate                        the files that pyproject.toml names
+Other options are passed to pytest. Use -v to print each reproducer in full.
 
-Exit status: 0 valid, 1 invalid, 2 unknown. Options of pytest work too.
-The files are imported and run, thousands of times. Connections to your own
-database servers are refused, but this is not a sandbox."""
+examples:
+  fencepost gate check_queue.py           run all checks
+  fencepost gate check_queue.py -x        stop at the first failure
+  fencepost gate check_queue.py -k kill   run the checks that match "kill"
+  fencepost gate                          check the files in [tool.fencepost]
+
+Fencepost imports each check file and calls its functions thousands of times.
+It refuses connections to your own database servers, but it is not a sandbox.
+
+Exit status: 0 valid, 1 invalid, 2 unknown."""
 
 
 class Parser(argparse.ArgumentParser):
-    """Reports a mistake in one line without the usage, and remembers its arguments, which argparse keeps private."""
+    """Reports an error in one line without the usage, and records its arguments, which argparse keeps private."""
 
     def __init__(self, **keywords: Any) -> None:
         self.arguments: dict[str, argparse.Action] = {}
@@ -67,7 +70,7 @@ class Command:
     add_arguments: Callable[[Parser], None]
     make_options: Callable[[argparse.Namespace, ProjectConfig], object]
     help: str
-    description: str | None = None
+    description: str
     epilog: str
     needs_linux: bool = True
     takes_pytest_options: bool = False
@@ -75,10 +78,10 @@ class Command:
 
 # argparse quotes the names of these two functions, as in "invalid number value: 'x'".
 def number(text: str) -> float:
-    """Parse a finite number above zero."""
+    """Parse a finite number greater than zero."""
     value = float(text)
     if not 0 < value < math.inf:
-        raise argparse.ArgumentTypeError("must be above 0")
+        raise argparse.ArgumentTypeError("must be a finite number greater than 0")
     return value
 
 
@@ -89,18 +92,21 @@ def jobs(text: str) -> int:
 
 def _add_gate_arguments(parser: Parser) -> None:
     add = parser.add_argument
-    add("files", nargs="*", metavar="FILE", help="your model and the functions that do it; also FILE::CHECK")
-    add("--worker", metavar="PATH", help="a solution of the exercise with the lease queue")
-    add("--client", metavar="PATH", help="a solution of the exercise with the event stream")
-    add(
-        "--keep", action="store_true", help="of a file without a model: write what it answers beside it, to be compared"
-    )
+    add("files", nargs="*", metavar="FILE", help="a check file, or FILE::CHECK to run a single check")
+    add("--worker", metavar="PATH", help="check PATH as a solution to the lease queue exercise")
+    add("--client", metavar="PATH", help="check PATH as a solution to the event stream exercise")
+    add("--keep", action="store_true", help="save the results of a file without a model as a baseline for later runs")
     _add_run_options(parser)
 
 
 def _add_replay_arguments(parser: Parser) -> None:
-    add = parser.add_argument
-    add("folder", nargs="?", default=DEFAULT_RESULTS, metavar="DIR", help="the report of the run that failed")
+    parser.add_argument(
+        "folder",
+        nargs="?",
+        default=DEFAULT_RESULTS,
+        metavar="DIR",
+        help=f"results directory of the failed run (default: {DEFAULT_RESULTS})",
+    )
     _add_run_options(parser)
     parser.set_defaults(files=[], worker=None, client=None, keep=False)  # the rest of ``GateOptions``
 
@@ -108,82 +114,88 @@ def _add_replay_arguments(parser: Parser) -> None:
 def _add_run_options(parser: Parser) -> None:
     """Add the options that ``gate`` and ``replay`` share."""
     add = parser.add_argument
-    add("-k", dest="keyword", metavar="WORDS", help='only checks with these in their names: "kill or claim"')
-    add("-x", dest="exit_first", action="store_true", help="end at the first failure")
+    add("-k", dest="keyword", metavar="EXPR", help='run only the checks whose names match, e.g. "kill or claim"')
+    add("-x", dest="exit_first", action="store_true", help="stop at the first failure")
     add(
         "-n",
         dest="jobs",
         type=jobs,
         default="auto",
         metavar="N",
-        help="so many checks at a time; by default one for each core",
+        help="number of checks to run in parallel (default: one per CPU)",
     )
-    add("--seed", type=int, help="decides every random choice; by default a new one")
-    add("--effort", type=number, metavar="N", help="try N times as much of what is chosen at random")
-    add("--strict", action="store_true", help="count advice as a broken promise")
+    add("--seed", type=int, help="random seed (default: that of the previous run if it failed, otherwise a new one)")
+    add("--effort", type=number, metavar="N", help="multiply the number of random trials by N (default: 1)")
+    add("--strict", action="store_true", help="treat warnings as failures")
     add(
         "--known",
         action="append",
         default=[],
         metavar="NAME",
-        help="FILE::TECHNIQUE finds a bug that is no news, until it is gone",
+        help="mark FILE::TECHNIQUE as a known failure, and fail if it starts passing; may be repeated",
     )
-    add("--pin", action="store_true", help="print what was found as known bugs, for pyproject.toml")
-    add("--examples", metavar="PLACE", help="where Hypothesis keeps failing programs: a folder or redis://HOST")
+    add("--pin", action="store_true", help="print the failures as a [tool.fencepost.known] table for pyproject.toml")
     add(
-        "--database",
-        metavar="URL",
-        help="a server of PostgreSQL or Redis, for what needs one; by default a new one is started",
+        "--examples",
+        metavar="DIR|URL",
+        help="directory or redis:// URL where Hypothesis saves failing call sequences (default: in the results "
+        "directory)",
     )
-    add("--issue", action="store_true", help="print each failure as an issue for the library's authors")
+    add("--database", metavar="URL", help="PostgreSQL or Redis server to use (default: start a temporary one)")
+    add("--issue", action="store_true", help="print each failure as a bug report in Markdown")
     _add_results_option(parser)
 
 
 def _add_draft_arguments(parser: Parser) -> None:
-    parser.add_argument("name", metavar="MODULE:CLASS", help="such as diskcache:Cache")
+    parser.add_argument("name", metavar="MODULE:CLASS", help="the class to check, e.g. diskcache:Cache")
 
 
 def _add_file_argument(parser: Parser) -> None:
-    parser.add_argument("file", type=Path, metavar="FILE", help="what to judge, as for `fencepost gate`")
+    parser.add_argument("file", type=Path, metavar="FILE", help="a check file")
 
 
 def _add_chaos_arguments(parser: Parser) -> None:
     add = parser.add_argument
     _add_file_argument(parser)
-    add("--minutes", type=number, default=1, metavar="M", help="how long; 1 if nothing is said")
-    add("--seed", type=int, help="the first seed; each batch takes the next one")
-    add("--technique", action="append", help="only this one; may be given several times")
-    add("--cluster", metavar="URL", help="the scheduler of a dask cluster that does the work, as tcp://HOST:8786")
+    add("--minutes", type=number, default=1, metavar="M", help="duration in minutes (default: 1)")
+    add("--seed", type=int, help="first random seed; later ones count up from it (default: chosen at random)")
+    add("--technique", action="append", metavar="NAME", help="run only this technique; may be repeated")
+    add("--cluster", metavar="URL", help="run on the Dask cluster with this scheduler, e.g. tcp://HOST:8786")
     _add_results_option(parser)
 
 
 def _add_bench_arguments(parser: Parser) -> None:
     add = parser.add_argument
-    add("files", nargs="+", type=Path, metavar="FILE", help="what to measure, as for `fencepost gate`")
-    add("--seconds", type=number, default=5, metavar="S", help="how long for each file; 5 if not given")
-    add("--folder", default=".", metavar="DIR", help="on which disk; by default that of this folder")
+    add("files", nargs="+", type=Path, metavar="FILE", help="a check file; the others are compared with the first")
+    add("--seconds", type=number, default=5, metavar="S", help="duration per file in seconds (default: 5)")
+    add("--folder", default=".", metavar="DIR", help="directory on the disk to measure (default: current directory)")
     add(
         "--durable",
         action="store_true",
-        help="with SQLite settings that keep what has returned, also after a power cut; "
-        "a file with POWER_CUT = 'durable' keeps its own settings",
+        help="force SQLite settings under which every commit survives a power loss, "
+        "except in files that set POWER_CUT = 'durable'",
     )
 
 
 def _add_judge_arguments(parser: Parser) -> None:
     add = parser.add_argument
-    add("history", type=Path, help="events in JSON or EDN, or a Jepsen log")
+    add("history", type=Path, metavar="HISTORY", help="a file of events in JSON or EDN, or a Jepsen log")
     add("--timeout", type=number, default=60, metavar="S", help="give up after S seconds (default: 60)")
     add(
         "--model",
         default="register",
         metavar="NAME",
-        help="register, store, or a file that defines MODEL; register if nothing is said",
+        help="'register', 'store', or a Python file that defines MODEL (default: register)",
     )
 
 
 def _add_results_option(parser: Parser) -> None:
-    parser.add_argument("--results", default=DEFAULT_RESULTS, metavar="DIR", help="where the report is written")
+    parser.add_argument(
+        "--results",
+        default=DEFAULT_RESULTS,
+        metavar="DIR",
+        help=f"directory to write the reports to (default: {DEFAULT_RESULTS})",
+    )
 
 
 def _add_network_options(parser: Parser) -> None:
@@ -192,12 +204,12 @@ def _add_network_options(parser: Parser) -> None:
         action="append",
         default=[],
         metavar="HOST[:PORT]",
-        help="let the code under test connect there, even if it is a database; may be given several times",
+        help="allow the code under test to connect to this host, even if it is a database server; may be repeated",
     )
     parser.add_argument(
         "--block-network",
         action="store_true",
-        help="refuse every other outgoing connection, instead of warning",
+        help="refuse all other outgoing connections instead of warning about them",
     )
 
 
@@ -206,7 +218,8 @@ GATE = Command(
     module="fencepost.cli.gate",
     add_arguments=_add_gate_arguments,
     make_options=GateOptions.from_arguments,
-    help="look for bugs, and say valid, invalid or unknown",
+    help="check files for race conditions and crash bugs",
+    description="Check files for race conditions and crash bugs, and print a verdict.",
     epilog=GATE_EPILOG,
     takes_pytest_options=True,
 )
@@ -217,9 +230,9 @@ COMMANDS = (
         module="fencepost.cli.replay",
         add_arguments=_add_replay_arguments,
         make_options=ReplayOptions.from_arguments,
-        help="run again what failed, with the same random choices",
-        description="Run again each check that failed, with its seed; also what has failed in CI.",
-        epilog="Exit status: 0 all are right now, 1 some still fail.",
+        help="rerun the checks that failed, with the same seed",
+        description="Rerun the checks that failed in an earlier run, locally or in CI, with the same seed.",
+        epilog="Exit status: 0 all checks pass, 1 some still fail, 2 unknown.",
         takes_pytest_options=True,
     ),
     Command(
@@ -227,36 +240,37 @@ COMMANDS = (
         module="fencepost.cli.draft",
         add_arguments=_add_draft_arguments,
         make_options=DraftOptions.from_arguments,
-        help="write a first file for a class, and see what it answers",
-        description="Write a draft of the file that `fencepost gate` needs, and show what the class answers.",
-        epilog="Nothing is judged. Exit status: 0 there is a draft, 2 there is none.",
+        help="generate a draft check file for a class",
+        description="Generate a draft check file for a class, and show what its methods return. No checks are run.",
+        epilog="Exit status: 0 the draft was written, 2 it could not be written.",
     ),
     Command(
         name="explore",
         module="fencepost.cli.explore",
         add_arguments=_add_file_argument,
         make_options=ExploreOptions.from_arguments,
-        help="see what a model promises, and which options it should have",
-        description="See what a model promises; and with which options of LeaseQueue a file keeps that.",
-        epilog="Exit status: 0 every invariant holds, 1 one is broken, 2 the file has no model.",
+        help="show what the model of a check file guarantees",
+        description="Show what the model of a check file guarantees. "
+        "For a LeaseQueue, also find the options that match the code under test.",
+        epilog="Exit status: 0 all invariants hold, 1 an invariant is violated, 2 the model cannot be explored.",
     ),
     Command(
         name="chaos",
         module="fencepost.cli.chaos",
         add_arguments=_add_chaos_arguments,
         make_options=ChaosOptions.from_arguments,
-        help="kill, stall and race real processes for minutes or hours",
-        description="Kill, stall and race real processes, again and again with new random choices, on every core.",
-        epilog="Exit status: 0 nothing found, 1 a broken promise, 2 no answer, 130 interrupted.",
+        help="kill, pause and race real processes for minutes or hours",
+        description="Kill, pause and race real processes on all CPUs, with a new seed for each batch of checks.",
+        epilog="Exit status: 0 valid, 1 invalid, 2 unknown, 130 interrupted.",
     ),
     Command(
         name="bench",
         module="fencepost.cli.bench",
         add_arguments=_add_bench_arguments,
         make_options=BenchOptions.from_arguments,
-        help="measure how long each operation takes, several files side by side",
-        description="Measure how long calls take that change something. The files take turns, with the same programs.",
-        epilog="The others are compared with the first. Exit status: 0, or 2 if a file cannot be measured.",
+        help="measure and compare the latency of operations",
+        description="Measure the latency of calls that write. The files take turns running the same call sequences.",
+        epilog="Exit status: 0 success, 2 a file cannot be measured.",
         needs_linux=False,
     ),
     Command(
@@ -264,16 +278,16 @@ COMMANDS = (
         module="fencepost.cli.judge",
         add_arguments=_add_judge_arguments,
         make_options=JudgeOptions.from_arguments,
-        help="judge a history that was recorded elsewhere, as by Jepsen",
-        description="Say whether an order of the calls in a history explains all replies: if it is linearizable.",
-        epilog="Exit status: 0 there is one, 1 there is none, 2 the history cannot be read or the search timed out.",
+        help="check a recorded history for linearizability",
+        description="Check whether a history recorded by another tool, such as Jepsen, is linearizable.",
+        epilog="Exit status: 0 linearizable, 1 not linearizable, 2 the history is unreadable or the search gave up.",
         needs_linux=False,
     ),
 )
 
 
 def parse_command_line(words: Sequence[str]) -> tuple[Command, argparse.Namespace, ProjectConfig]:
-    """Parse the words that follow ``fencepost``. Exit on a mistake, and after ``--help`` or ``--version``.
+    """Parse the words that follow ``fencepost``. Exit on a usage error, and after ``--help`` or ``--version``.
 
     The attribute ``unrecognized`` of the namespace holds the words that are left for pytest.
     """
@@ -289,7 +303,7 @@ def parse_command_line(words: Sequence[str]) -> tuple[Command, argparse.Namespac
     config = _config_for(command, subparsers[GATE.name])
     subparser.set_defaults(**config.defaults)
     arguments, unrecognized = parser.parse_known_args(words)
-    _reject_unknown_options(command, subparser, unrecognized)
+    _reject_unknown_arguments(command, subparser, unrecognized)
     arguments.unrecognized = unrecognized
     return command, arguments, config
 
@@ -298,7 +312,8 @@ def _build_parsers() -> tuple[Parser, dict[str, Parser]]:
     """Return the top-level parser, and the parser of each command by name."""
     parser = Parser(
         prog="fencepost",
-        description="Find what crashes, races, interrupts and edge times break in code that uses a database.",
+        description="Find race conditions and crash bugs in code that uses files, SQLite, PostgreSQL or Redis.",
+        epilog="Run 'fencepost COMMAND --help' for the options of a command.",
     )
     parser.set_defaults(results=DEFAULT_RESULTS)  # a command without --results still logs its internal errors
     group = parser.add_subparsers(title="commands", required=True, metavar="COMMAND")
@@ -319,7 +334,7 @@ def _build_parsers() -> tuple[Parser, dict[str, Parser]]:
 
 
 def _exit_without_command(parser: Parser, words: Sequence[str]) -> NoReturn:
-    """Handle a first word that is not a command: ``--help``, ``--version``, or a mistake."""
+    """Handle a first word that is not a command: ``--help``, ``--version``, or a usage error."""
     # Added only here, because looking up the version would slow down every command.
     parser.add_argument("--version", action="version", version=f"%(prog)s {metadata.version('fencepost')}")
     parser.parse_known_args(words)
@@ -334,20 +349,14 @@ def _config_for(command: Command, gate_parser: Parser) -> ProjectConfig:
     return config if command is GATE else config.shared()
 
 
-def _reject_unknown_options(command: Command, parser: Parser, unrecognized: Sequence[str]) -> None:
-    """Exit if there is an option that the command does not have, unless it may well be one of pytest's."""
-    for word in unrecognized:
-        if not word.startswith("-"):
-            continue
-        option = word.partition("=")[0]
-        if similar := get_close_matches(option, _suggestions(parser), n=1, cutoff=TYPO_SIMILARITY):
+def _reject_unknown_arguments(command: Command, parser: Parser, unrecognized: Sequence[str]) -> None:
+    """Exit if there is an argument that the command does not take, unless it may be meant for pytest."""
+    options = [word.partition("=")[0] for word in unrecognized if word.startswith("-")]
+    own_options = [name for name in parser.arguments if name.startswith("-")]
+    for option in options:
+        if similar := get_close_matches(option, own_options, n=1, cutoff=TYPO_SIMILARITY):
             parser.error(messages.unknown_option(option, suggestion=similar[0]))
         if not command.takes_pytest_options:
             parser.error(messages.unknown_option(option))
-
-
-def _suggestions(parser: Parser) -> set[str]:
-    """Return the names to suggest for a typo: this command's arguments, and the options of ``gate`` and ``replay``."""
-    run_parser = Parser()
-    _add_run_options(run_parser)
-    return {*parser.arguments, *run_parser.arguments}
+    if unrecognized and not command.takes_pytest_options:
+        parser.error(f"unexpected argument {unrecognized[0]!r}")
