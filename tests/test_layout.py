@@ -26,9 +26,9 @@ LAYERS = [
     {"guard"},
     {"violations"},
     {"problems", "public_tools"},
-    {"timeline", "results", "histories", "program"},
+    {"timeline", "results", "histories"},
     {"model", "failpoints", "notices", "host", "diagnostics"},
-    {"errors", "kinds", "patching", "settings", "stats", "text"},
+    {"errors", "kinds", "patching", "program", "settings", "stats", "text"},
 ]
 """From top to bottom. A part of the package may import itself, and the parts in lower layers."""
 

@@ -1,0 +1,103 @@
+"""Finds the frames of the code under test in a stack, so that a finding can name the user's own lines.
+
+This runs for every statement, and also while a profiler counts the C functions that a call uses. So it calls no Python
+function outside this module: the profiler would take that for a part of the call.
+"""
+
+import os
+import sys
+from collections.abc import Iterable, Iterator
+from types import FrameType, TracebackType
+from typing import NamedTuple
+
+STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
+INSTALLED_PACKAGES = "-packages" + os.sep
+"""Part of the path of every installed library, whether in site-packages or in Debian's dist-packages."""
+
+PLUMBING = frozenset(
+    {
+        *("aiofiles", "aiosqlite", "anyio", "apsw", "asgiref", "asyncpg", "django", "greenlet", "peewee", "pg8000"),
+        *("psycopg", "psycopg2", "psycopg_pool", "redis", "sqlalchemy", "sqlmodel", "time_machine", "valkey"),
+    }
+)
+"""Drivers, ORMs and the like. They execute statements on behalf of their callers, whose lines say more."""
+
+SHIPPED_PROGRAMS = frozenset({"fencepost.client", "fencepost.worker", "fencepost.worker_postgres"})
+"""These are code under test, although they are installed as a part of Fencepost."""
+
+
+class CallSite(NamedTuple):
+    """A line that a frame was executing."""
+
+    path: str
+    line: int
+    function: str
+
+
+CallStack = tuple[CallSite, ...]
+"""The call sites in the code under test, innermost first."""
+
+_is_under_test_by_path: dict[str, bool] = {}
+
+
+def call_stack(frame: FrameType | None = None) -> CallStack:
+    """Return the call sites that led to this frame, by default to the caller."""
+    sites = []
+    frame = frame or sys._getframe(1)  # noqa: SLF001 - documented
+    while frame is not None:
+        if is_under_test(frame):
+            sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
+        elif sites and frame.f_globals.get("__package__") == "fencepost.engine":
+            break  # the engine made this call, and any code under test further out belongs to another one
+        frame = frame.f_back
+    return tuple(sites)
+
+
+def raising_stack(error: BaseException) -> CallStack:
+    """Return the call sites through which an exception has passed."""
+    return _sites(_traceback_positions(error.__traceback__))
+
+
+def awaiting_stack(coroutine: object) -> CallStack:
+    """Return the call sites at which a suspended coroutine waits."""
+    return _sites(_awaiting_positions(coroutine))
+
+
+def is_under_test(frame: FrameType) -> bool:
+    """Return False for a frame of Fencepost, the standard library, generated code or ``PLUMBING``."""
+    path = frame.f_code.co_filename
+    result = _is_under_test_by_path.get(path)
+    if result is None:
+        result = _is_under_test(path, str(frame.f_globals.get("__name__")))
+        _is_under_test_by_path[path] = result
+    return result
+
+
+def _is_under_test(path: str, module: str) -> bool:
+    package = module.partition(".")[0]
+    if package == "fencepost":
+        return module in SHIPPED_PROGRAMS
+    if INSTALLED_PACKAGES in path:
+        return package not in PLUMBING
+    return not path.startswith(("<", STANDARD_LIBRARY))
+
+
+def _sites(outermost_first: Iterable[tuple[FrameType, int]]) -> CallStack:
+    sites = []
+    for frame, line in outermost_first:
+        if is_under_test(frame):
+            sites.append(CallSite(frame.f_code.co_filename, line, frame.f_code.co_qualname))
+    return tuple(reversed(sites))
+
+
+def _traceback_positions(traceback: TracebackType | None) -> Iterator[tuple[FrameType, int]]:
+    while traceback is not None:
+        yield traceback.tb_frame, traceback.tb_lineno
+        traceback = traceback.tb_next
+
+
+def _awaiting_positions(awaitable: object) -> Iterator[tuple[FrameType, int]]:
+    # A chain of awaits consists of coroutines and generators. It ends at a future, which has no frame.
+    while frame := getattr(awaitable, "cr_frame", None) or getattr(awaitable, "gi_frame", None):
+        yield frame, frame.f_lineno
+        awaitable = getattr(awaitable, "cr_await", None) or getattr(awaitable, "gi_yieldfrom", None)
