@@ -1,4 +1,4 @@
-"""agno 3.1: what agents remember, in the files of JsonDb."""
+"""agno 3.1: user memories stored in the files of a JsonDb."""
 
 from agno.db.json import JsonDb
 from agno.db.schemas import UserMemory

@@ -1,4 +1,4 @@
-"""aiohttp-client-cache 0.15: the SQLite file that keeps its answers."""
+"""aiohttp-client-cache 0.15: the SQLite backend that stores cached responses."""
 
 from aiohttp_client_cache.backends.sqlite import SQLiteCache
 

@@ -1,4 +1,4 @@
-"""alembic 1.20: a migration that makes two tables in SQLite."""
+"""alembic 1.20: a migration that creates two tables in SQLite."""
 
 import tempfile
 from pathlib import Path
@@ -15,7 +15,7 @@ with create_engine(context.config.get_main_option("sqlalchemy.url")).connect() a
     with context.begin_transaction():
         context.run_migrations()
 """
-FIRST = """
+MIGRATION = """
 import sqlalchemy as sa
 from alembic import op
 
@@ -28,7 +28,7 @@ def upgrade():
 SCRIPTS = tempfile.TemporaryDirectory()
 (Path(SCRIPTS.name) / "versions").mkdir()
 (Path(SCRIPTS.name) / "env.py").write_text(ENV)
-(Path(SCRIPTS.name) / "versions" / "1.py").write_text(FIRST)
+(Path(SCRIPTS.name) / "versions" / "1.py").write_text(MIGRATION)
 
 ALONE = True
 

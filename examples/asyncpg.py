@@ -1,4 +1,4 @@
-"""asyncpg 0.32: transactions on one connection, as of a worker that takes one job after another."""
+"""asyncpg 0.32: consecutive transactions on one connection, as in a worker that processes one job at a time."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -31,7 +31,7 @@ SHARED = False
 
 async def open(url: str) -> asyncpg.Connection:
     con = await asyncpg.connect(url)
-    # If two make it at once, PostgreSQL has three ways to say so.
+    # PostgreSQL can raise any of these errors when two sessions create the table concurrently.
     with suppress(asyncpg.DuplicateTableError, asyncpg.DuplicateObjectError, asyncpg.UniqueViolationError):
         await con.execute("CREATE TABLE IF NOT EXISTS jobs (name text)")
     return con

@@ -1,4 +1,4 @@
-"""awscli 1.46: what `aws configure set` does with the file of credentials."""
+"""awscli 1.46: how ``aws configure set`` updates the credentials file."""
 
 import configparser
 

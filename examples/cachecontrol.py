@@ -1,4 +1,4 @@
-"""cachecontrol 0.15: pages in SeparateBodyFileCache, saved and found as its controller does it."""
+"""cachecontrol 0.15: SeparateBodyFileCache, written and read in the same way as by the cache controller."""
 
 from cachecontrol.caches import SeparateBodyFileCache
 

@@ -1,4 +1,4 @@
-"""cachelib 0.17: a lock in FileSystemCache, which ends after 50 s at the latest."""
+"""cachelib 0.17: a lock built on FileSystemCache that expires after 50 s."""
 
 from collections.abc import Iterator
 
@@ -8,7 +8,7 @@ from fencepost import Call, Model
 
 
 class Lock(Model):
-    """How many hold it: nobody or one."""
+    """The state is the number of holders: 0 or 1."""
 
     empty = 0
 

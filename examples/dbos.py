@@ -1,4 +1,4 @@
-"""dbos 3.9: its system database on SQLite: workflows are enqueued, started, recovered and finished, with steps."""
+"""dbos 3.9: its SQLite system database. Workflows with steps are enqueued, started, recovered and finished."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -10,7 +10,7 @@ from sqlalchemy import event
 
 from fencepost import Call, LeaseQueue
 
-_sys_db.retriable_sqlite_exception = lambda _: False  # otherwise a call waits for a lock without end
+_sys_db.retriable_sqlite_exception = lambda _: False  # otherwise, a call retries forever on a locked database
 
 
 class Workflows(LeaseQueue):

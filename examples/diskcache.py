@@ -1,4 +1,4 @@
-"""diskcache 5.6: one entry of a Cache that several processes use, with a text that is kept in a file."""
+"""diskcache 5.6: one entry of a Cache that several processes share. The value is stored in a separate file."""
 
 from collections.abc import Iterator
 
@@ -30,7 +30,7 @@ class Entry(Model):
 
 
 MODEL = Entry()
-POWER_CUT = "nothing"  # it does not sync the files of large values
+POWER_CUT = "nothing"  # diskcache does not sync the files that hold large values
 
 
 def open(path: str) -> Cache:

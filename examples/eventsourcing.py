@@ -1,4 +1,4 @@
-"""eventsourcing 9.5: the recorder of an application's events in SQLite. Of two writers of a version, one is refused."""
+"""eventsourcing 9.5: the SQLite application recorder, which rejects a second event with the same version."""
 
 from collections.abc import Iterator
 from itertools import combinations
@@ -9,7 +9,7 @@ from eventsourcing.sqlite import SQLiteApplicationRecorder, SQLiteDatastore
 
 from fencepost import Call, Model, Raised
 
-Events = tuple[tuple[int, int], ...]  # the number of an aggregate, and the version of it
+Events = tuple[tuple[int, int], ...]  # (aggregate number, version) pairs
 
 
 class Recorder(Model):
@@ -28,7 +28,7 @@ class Recorder(Model):
         return state + events, tuple(range(len(state) + 1, len(state + events) + 1))
 
     def select_events(self, state: Events, aggregate: int) -> tuple[Events, object]:
-        return state, tuple(sorted(version for each, version in state if each == aggregate))
+        return state, tuple(sorted(version for number, version in state if number == aggregate))
 
     def select_notifications(self, state: Events, start: int) -> tuple[Events, object]:
         return state, tuple((id_, version) for id_, (_, version) in enumerate(state, 1) if id_ >= start)
@@ -48,8 +48,8 @@ def close(recorder: SQLiteApplicationRecorder) -> None:
 
 
 def insert_events(recorder: SQLiteApplicationRecorder, events: Events) -> object:
-    numbers = recorder.insert_events([StoredEvent(UUID(int=each), version, "", b"") for each, version in events])
-    return tuple(numbers or ())
+    ids = recorder.insert_events([StoredEvent(UUID(int=number), version, "", b"") for number, version in events])
+    return tuple(ids or ())
 
 
 def select_events(recorder: SQLiteApplicationRecorder, aggregate: int) -> object:
@@ -57,4 +57,4 @@ def select_events(recorder: SQLiteApplicationRecorder, aggregate: int) -> object
 
 
 def select_notifications(recorder: SQLiteApplicationRecorder, start: int) -> object:
-    return tuple((each.id, each.originator_version) for each in recorder.select_notifications(start, limit=10))
+    return tuple((event.id, event.originator_version) for event in recorder.select_notifications(start, limit=10))

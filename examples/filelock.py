@@ -1,4 +1,4 @@
-"""filelock 4.7: ReadWriteLock, on SQLite. It guards a number that is read and written in two steps."""
+"""filelock 4.7: the SQLite-based ReadWriteLock, protecting a counter that is read and written in separate steps."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ from filelock import ReadWriteLock
 from fencepost import Call, Model, Raised
 
 
-class Number(Model):
+class Counter(Model):
     empty = 0
     probes = (Call("read"),)
 
@@ -18,8 +18,8 @@ class Number(Model):
         if state < 5:
             yield Call("add")
 
-    def excused(self, call: Call, reply: object) -> bool:
-        return super().excused(call, reply) or reply == Raised("Timeout")
+    def excused(self, call: Call, result: object) -> bool:
+        return super().excused(call, result) or result == Raised("Timeout")
 
     def add(self, state: int) -> tuple[int, int]:
         return state + 1, state + 1
@@ -28,7 +28,7 @@ class Number(Model):
         return state, state
 
 
-MODEL = Number()
+MODEL = Counter()
 
 
 def open(path: str) -> ReadWriteLock:

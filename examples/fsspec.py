@@ -1,4 +1,4 @@
-"""fsspec 2026.9: simplecache, which keeps remote files on the disk."""
+"""fsspec 2026.9: simplecache, which caches remote files on disk."""
 
 import fsspec
 from fsspec import AbstractFileSystem
@@ -11,5 +11,5 @@ def open(path: str) -> AbstractFileSystem:
     return fsspec.filesystem("simplecache", fs=REMOTE, cache_storage=path, skip_instance_cache=True)
 
 
-def read(files: AbstractFileSystem) -> bytes:
-    return files.cat("/file")
+def read(filesystem: AbstractFileSystem) -> bytes:
+    return filesystem.cat("/file")

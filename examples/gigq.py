@@ -1,4 +1,4 @@
-"""gigq 0.5: a worker claims, runs and completes jobs; here the three are called one by one."""
+"""gigq 0.5: a worker claims, runs and completes jobs. This file calls those steps separately."""
 
 import logging
 from functools import partial
@@ -14,7 +14,7 @@ logging.disable(logging.CRITICAL)
 
 
 def open(path: str) -> Worker:
-    """With a connection of its own, as in another process: gigq keeps one for each thread."""
+    """Return a worker with its own connection, as in a separate process. gigq normally shares one per thread."""
     db_utils._thread_local.__dict__.clear()
     worker = Worker(path)
     worker.queue = JobQueue(path)
@@ -23,23 +23,23 @@ def open(path: str) -> Worker:
     return worker
 
 
-def close(q: Worker) -> None:
-    q.connection.close()
+def close(worker: Worker) -> None:
+    worker.connection.close()
 
 
-def put(q: Worker, job: str) -> None:
-    q.queue.submit(Job(name=job, function=print, timeout=LEASE_S, max_attempts=99))
+def put(worker: Worker, job: str) -> None:
+    worker.queue.submit(Job(name=job, function=print, timeout=LEASE_S, max_attempts=99))
 
 
-def claim(q: Worker) -> tuple[str, Any] | None:
-    q._check_for_timeouts()
-    job = q._claim_job()
+def claim(worker: Worker) -> tuple[str, Any] | None:
+    worker._check_for_timeouts()
+    job = worker._claim_job()
     return job and (job["name"], job)
 
 
-def ack(q: Worker, job: Any) -> None:
-    q._complete_job(job["id"], job["execution_id"], JobStatus.COMPLETED)
+def ack(worker: Worker, job: Any) -> None:
+    worker._complete_job(job["id"], job["execution_id"], JobStatus.COMPLETED)
 
 
-def nack(q: Worker, job: Any) -> None:
-    q._complete_job(job["id"], job["execution_id"], JobStatus.PENDING)
+def nack(worker: Worker, job: Any) -> None:
+    worker._complete_job(job["id"], job["execution_id"], JobStatus.PENDING)

@@ -1,4 +1,4 @@
-"""huey 3.5: the storage of SqliteHuey. A task is forgotten when it is handed out."""
+"""huey 3.5: the storage behind SqliteHuey. A task is deleted when it is dequeued."""
 
 from huey.storage import SqliteStorage
 

@@ -1,4 +1,4 @@
-"""huey 3.5: SqliteHuey's scheduler puts the tasks that are due into the queue."""
+"""huey 3.5: SqliteHuey's scheduler, which moves due tasks to the queue."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -43,20 +43,20 @@ def open(path: str) -> SqliteHuey:
     return huey
 
 
-def close(q: SqliteHuey) -> None:
-    q.storage.close()
+def close(huey: SqliteHuey) -> None:
+    huey.storage.close()
 
 
-def plan(q: SqliteHuey, name: str) -> None:
-    q.add_schedule(q.remind.s(name, delay=60))
+def plan(huey: SqliteHuey, name: str) -> None:
+    huey.add_schedule(huey.remind.s(name, delay=60))
 
 
-def tick(q: SqliteHuey) -> None:
-    at_once = Event()
-    at_once.set()
-    Scheduler(q, at_once, interval=1, periodic=False).loop(datetime(2100, 1, 1))  # noqa: DTZ001 - as huey has it
+def tick(huey: SqliteHuey) -> None:
+    stop_flag = Event()
+    stop_flag.set()
+    Scheduler(huey, stop_flag, interval=1, periodic=False).loop(datetime(2100, 1, 1))  # noqa: DTZ001 - huey uses naive datetimes
 
 
-def take(q: SqliteHuey) -> str | None:
-    task = q.dequeue()
+def take(huey: SqliteHuey) -> str | None:
+    task = huey.dequeue()
     return task and task.args[0]

@@ -1,4 +1,4 @@
-"""huggingface_hub 2.8: `login`, and the tokens that it keeps."""
+"""huggingface_hub 2.8: ``login`` and the tokens that it stores."""
 
 import os
 
@@ -6,7 +6,7 @@ import huggingface_hub
 from huggingface_hub import constants, hf_api
 from huggingface_hub.utils import get_stored_tokens
 
-hf_api.whoami = lambda token: {"name": "me", "auth": {"accessToken": {"displayName": token}}}  # asks no server
+hf_api.whoami = lambda token: {"name": "me", "auth": {"accessToken": {"displayName": token}}}  # avoid the network
 
 
 def open(path: str) -> str:

@@ -1,4 +1,4 @@
-"""hyperopt 0.3: a search that goes on after an interruption, as its trials are kept in a file."""
+"""hyperopt 0.3: a search that saves its trials to a file, so that it can resume after an interruption."""
 
 from hyperopt import fmin, hp, rand
 

@@ -1,4 +1,4 @@
-"""An inbox takes each delivery once and adds up what was delivered: a system of one's own, with its model."""
+"""An inbox that accepts each delivery once and sums the quantities: an example of a check file with its own model."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from fencepost import Call, Model, Raised
 
-# --- what it promises -------------------------------------------------------------------------------------------------
+# --- The model --------------------------------------------------------------------------------------------------------
 
 
 class State(NamedTuple):
@@ -33,7 +33,7 @@ class Inbox(Model):
 
 MODEL = Inbox()
 
-# --- the real thing ---------------------------------------------------------------------------------------------------
+# --- The code under test ----------------------------------------------------------------------------------------------
 
 
 def open(path: str) -> sqlite3.Connection:

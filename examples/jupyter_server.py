@@ -1,4 +1,4 @@
-"""jupyter-server 2.21: settings that notebooks and extensions keep."""
+"""jupyter-server 2.21: the settings that notebooks and extensions store."""
 
 from jupyter_server.config_manager import BaseJSONConfigManager
 

@@ -1,4 +1,4 @@
-"""keyrings.alt 5.0: passwords in a file."""
+"""keyrings.alt 5.0: passwords stored in a file."""
 
 from keyrings.alt.file import PlaintextKeyring
 

@@ -1,4 +1,4 @@
-"""kombu 5.7: a SimpleQueue on SQLite, Celery's broker sqla+sqlite:///. A message is forgotten when it is handed out."""
+"""kombu 5.7: a SimpleQueue on Celery's ``sqla+sqlite://`` broker. A message is consumed as soon as it is delivered."""
 
 from queue import Empty
 
@@ -12,7 +12,7 @@ MODEL = LeaseQueue(acks=False)
 
 
 def open(path: str) -> SimpleQueue:
-    Channel._engines.clear()  # as in another process: kombu keeps an engine for each address
+    Channel._engines.clear()  # kombu caches one engine per URL; act like a separate process
     connection = Connection(f"sqla+sqlite:///{path}", transport_options={"connect_args": {"timeout": 0}})
     return connection.SimpleQueue("queue", no_ack=True)
 

@@ -1,4 +1,4 @@
-"""kombu 5.7: Celery's transport on a folder of files."""
+"""kombu 5.7: Celery's filesystem transport."""
 
 import os
 from queue import Empty
@@ -9,7 +9,7 @@ from kombu.transport.filesystem import Transport
 
 
 def open(path: str) -> SimpleQueue:
-    Transport.global_state.clear()  # it remembers the queues of the last folder
+    Transport.global_state.clear()  # kombu remembers the queues of the previous directory
     os.makedirs(path, exist_ok=True)
     options = dict.fromkeys(("data_folder_in", "data_folder_out", "control_folder"), path)
     return Connection("filesystem://", transport_options=options).SimpleQueue("jobs")

@@ -1,4 +1,4 @@
-"""kombu 5.7: Celery's transport on Redis. Whatever happens to a worker, each message must still be there."""
+"""kombu 5.7: Celery's Redis transport. No message may be lost, whatever happens to a worker."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -11,7 +11,7 @@ from kombu.simple import SimpleQueue
 from fencepost import Call, Model
 
 
-class Kept(Model):
+class MessageCount(Model):
     empty = 0
 
     def actions(self, state: int) -> Iterator[Call]:
@@ -25,7 +25,7 @@ class Kept(Model):
         return state, None
 
 
-MODEL = Kept()
+MODEL = MessageCount()
 
 
 def open(url: str) -> SimpleQueue:
@@ -33,7 +33,7 @@ def open(url: str) -> SimpleQueue:
 
 
 def close(q: SimpleQueue) -> None:
-    """As a worker that dies: otherwise it gives back what it has taken."""
+    """Drop the connection like a worker that dies. A normal close would restore the unacknowledged messages."""
     q.channel.connection.client.collect()
 
 

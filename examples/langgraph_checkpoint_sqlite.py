@@ -1,4 +1,4 @@
-"""langgraph-checkpoint-sqlite 3.1: SqliteSaver. A thread has a checkpoint here, and the pending writes of a task."""
+"""langgraph-checkpoint-sqlite 3.1: SqliteSaver, with one checkpoint and one task's pending writes per thread."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ class Saver(Model):
         return state, (2 * (f"writes {thread}" in state) if f"checkpoint {thread}" in state else None)
 
     def delete_thread(self, state: tuple[str, ...], thread: str) -> tuple[tuple[str, ...], None]:
-        return tuple(each for each in state if not each.endswith(thread)), None
+        return tuple(entry for entry in state if not entry.endswith(thread)), None
 
 
 MODEL = Saver()

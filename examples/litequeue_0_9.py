@@ -1,4 +1,4 @@
-"""litequeue 0.9, for Python 3.11 and older: whoever looks for late messages puts them back."""
+"""litequeue 0.9, for Python 3.11 and older. Each claim first requeues expired messages."""
 
 from litequeue import LiteQueue, Message
 
@@ -16,8 +16,8 @@ def put(q: LiteQueue, job: str) -> None:
 
 
 def claim(q: LiteQueue) -> tuple[str, Message] | None:
-    for late in q.list_locked(threshold_seconds=30):
-        q.retry(late.message_id)
+    for expired in q.list_locked(threshold_seconds=30):
+        q.retry(expired.message_id)
     message = q.pop()
     return message and (message.data, message)
 

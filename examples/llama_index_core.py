@@ -1,4 +1,4 @@
-"""llama-index-core 0.14: an index that is saved in a file."""
+"""llama-index-core 0.14: a vector index that is persisted to a file."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""optuna 5.1: processes enqueue, ask for and tell the trials of one study, in RDBStorage on SQLite."""
+"""optuna 5.1: ``enqueue_trial``, ``ask`` and ``tell`` on one study, in RDBStorage on SQLite."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Trials(Model):
 
 
 MODEL = Trials()
-ALONE = True  # its FAQ advises against SQLite where several processes optimise
+ALONE = True  # Optuna's FAQ advises against SQLite for parallel optimization
 
 
 def open(path: str) -> optuna.Study:

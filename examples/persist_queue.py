@@ -1,4 +1,4 @@
-"""persist-queue 1.1: SQLiteAckQueue. An item that was not acknowledged comes back when the queue is opened again."""
+"""persist-queue 1.1: SQLiteAckQueue. An unacknowledged item is redelivered when the queue is reopened."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""persist-queue 1.1: FIFOSQLiteQueue. One of the items is None, by which many a program tells its workers to end."""
+"""persist-queue 1.1: FIFOSQLiteQueue. One item is None, which many programs use to tell their workers to stop."""
 
 from persistqueue import Empty, FIFOSQLiteQueue
 

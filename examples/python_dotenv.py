@@ -1,4 +1,4 @@
-"""python-dotenv 1.2: settings in a file .env."""
+"""python-dotenv 1.2: settings in a ``.env`` file."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""python-telegram-bot 22.8: what a bot knows of its users, in the file of PicklePersistence."""
+"""python-telegram-bot 22.8: user data stored by PicklePersistence."""
 
 from telegram.ext import PicklePersistence
 

@@ -1,4 +1,4 @@
-"""queuelib 1.10: FifoSQLiteQueue, which is to be used by one program at a time."""
+"""queuelib 1.10: FifoSQLiteQueue, which supports only one process at a time."""
 
 from queuelib.queue import FifoSQLiteQueue
 

@@ -1,4 +1,4 @@
-"""redis-py 8.2: a list of jobs, by the client that `Redis(host, port)` makes."""
+"""redis-py 8.2: a list of jobs, accessed through a ``Redis(host, port)`` client."""
 
 from urllib.parse import urlsplit
 
@@ -6,8 +6,8 @@ import redis
 
 
 def open(url: str) -> redis.Redis:
-    where = urlsplit(url)
-    return redis.Redis(where.hostname, where.port, int(where.path[1:] or 0), decode_responses=True)
+    parts = urlsplit(url)
+    return redis.Redis(parts.hostname, parts.port, int(parts.path[1:] or 0), decode_responses=True)
 
 
 def put(con: redis.Redis, job: str) -> None:

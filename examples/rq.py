@@ -1,4 +1,4 @@
-"""rq 3.1: jobs are enqueued, fail, and are requeued. Whatever happens, each must still be found somewhere."""
+"""rq 3.1: jobs are enqueued, fail and are requeued. Every job must always be in a queue or a registry."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -13,8 +13,8 @@ from fencepost import Call, Model
 State = tuple[int, int]
 
 
-class Kept(Model):
-    """How many jobs wait, and how many have failed."""
+class JobCounts(Model):
+    """The state is the number of queued jobs and the number of failed jobs."""
 
     empty: State = (0, 0)
 
@@ -36,7 +36,7 @@ class Kept(Model):
         return sum(state)
 
 
-MODEL = Kept()
+MODEL = JobCounts()
 
 
 def open(url: str) -> Queue:
@@ -60,7 +60,7 @@ def fail(q: Queue) -> None:
 
 def requeue(q: Queue) -> None:
     for job in q.failed_job_registry.get_job_ids()[:1]:
-        with suppress(InvalidJobOperation):  # somebody else has done so
+        with suppress(InvalidJobOperation):  # another client has already requeued the job
             q.failed_job_registry.requeue(job)
 
 

@@ -1,4 +1,4 @@
-"""saq 0.26: its queue on Redis. Whatever happens to its processes, each job must still be in one of its lists."""
+"""saq 0.26: the Redis queue. Every job must stay in one of its lists, whatever happens to the processes."""
 
 from collections.abc import Iterator
 
@@ -12,8 +12,8 @@ STORAGE = "redis"
 State = tuple[str, ...]
 
 
-class Kept(Model):
-    """Workers take jobs and die; somebody sweeps: he puts back what takes too long."""
+class JobStatuses(Model):
+    """Workers start jobs and die. A sweep requeues the jobs that have exceeded their timeout."""
 
     empty: State = ()
 
@@ -40,7 +40,7 @@ class Kept(Model):
         return len(state)
 
 
-MODEL = Kept()
+MODEL = JobStatuses()
 
 
 async def open(url: str) -> RedisQueue:

@@ -1,4 +1,4 @@
-"""SQLAlchemy's AsyncEngine with aiosqlite, as the requests of a web service share it."""
+"""SQLAlchemy's AsyncEngine with aiosqlite, as shared by the requests of a web service."""
 
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncEngine, create_async_engine

@@ -1,4 +1,4 @@
-"""sqlitedict 2.1: one entry of a SqliteDict, with a commit after each change. One program uses it at a time."""
+"""sqlitedict 2.1: one entry of a SqliteDict, committed after each change and used by one process at a time."""
 
 from collections.abc import Iterator
 
@@ -27,7 +27,7 @@ class Entry(Model):
 
 
 MODEL = Entry()
-POWER_CUT = "nothing"  # it sets synchronous=OFF
+POWER_CUT = "nothing"  # sqlitedict sets synchronous=OFF
 ALONE = True
 
 

@@ -1,4 +1,4 @@
-"""tinydb 4.9: a file of documents, used by one program at a time."""
+"""tinydb 4.9: a document database in a JSON file, used by one process at a time."""
 
 from tinydb import TinyDB
 

@@ -1,11 +1,18 @@
-"""agno 3.1.10: the first start of an agent is killed. Its JsonDb cannot be used any more.
+"""agno 3.1.10: JsonDb becomes unusable if the process is killed during its first use.
 
-To the authors:
+What happens:
+    If the process is killed while JsonDb uses a table for the first time, every later call raises JSONDecodeError until
+    the table's file is deleted by hand.
 
-    Thank you for Agno! When a table of JsonDb is used for the first time, its file is created, and then `[]` is written
-    into it. If the process is killed in between, the file stays empty, and each later call raises JSONDecodeError,
-    until somebody deletes it by hand. This script shows it. `return []` without making the file would be enough, as the
-    first writer makes it whole.
+Cause:
+    JsonDb creates the file and then writes `[]` to it. A kill between the two steps leaves the file empty.
+
+Reproduction:
+    This script kills a child process as soon as the file appears, and then reads the table. It repeats this until the
+    read fails.
+
+Suggested fix:
+    Return `[]` without creating the file. The first write then creates the complete file.
 """
 
 import json
@@ -21,21 +28,21 @@ from agno.db.json import JsonDb
 logging.disable()
 
 
-def memories(path):
+def read_memories(path):
     return JsonDb(path).get_user_memories(user_id="me")
 
 
-memories(tempfile.mkdtemp())  # imports what it needs
-for number in range(1, 100_000):
+read_memories(tempfile.mkdtemp())  # trigger lazy imports before forking
+for attempt in range(1, 100_000):
     path = tempfile.mkdtemp()
-    if (process := os.fork()) == 0:
-        memories(path)
+    if (pid := os.fork()) == 0:
+        read_memories(path)
         os._exit(0)
     while not os.listdir(path) and time.sleep(0) is None:
         pass
-    os.kill(process, signal.SIGKILL)
-    os.waitpid(process, 0)
+    os.kill(pid, signal.SIGKILL)
+    os.waitpid(pid, 0)
     try:
-        memories(path), memories(path)
+        read_memories(path), read_memories(path)
     except json.JSONDecodeError as error:
-        raise SystemExit(f"killed process {number}; any later call: {error}")
+        raise SystemExit(f"attempt {attempt}: after the kill, reading the table fails: {error}")

@@ -1,10 +1,20 @@
-"""agno 3.1.10: two agents with one JsonDb remember something at the same time, and one of the two forgets it.
+"""agno 3.1.10: concurrent writes to a JsonDb lose memories.
 
-To the authors:
+What happens:
+    Two processes that share a JsonDb, such as two workers of a web server, overwrite each other's memories and
+    sessions. No error is raised.
 
-    Thank you for Agno! JsonDb reads a table, changes it, and writes all of it. Two processes (two workers of a web
-    server) lose each other's memories and sessions, without an error. This script shows it; #7479 is the same on
-    PostgreSQL. A `fcntl.flock` on a file beside the table, from the reading to the writing, would order them.
+Cause:
+    JsonDb reads a table, modifies it and writes the whole table back, without a lock.
+
+Reproduction:
+    This script saves 100 memories in each of two processes, and counts how many are stored.
+
+Suggested fix:
+    Hold `fcntl.flock` on a lock file next to the table from the read to the write.
+
+Related:
+    #7479 reports the same problem on PostgreSQL.
 """
 
 import multiprocessing
@@ -28,4 +38,4 @@ if __name__ == "__main__":
         agent.start()
     for agent in agents:
         agent.join()
-    print("200 memories were saved,", len(JsonDb(path).get_user_memories(user_id="me")), "are there")
+    print("saved 200 memories;", len(JsonDb(path).get_user_memories(user_id="me")), "are stored")

@@ -1,11 +1,19 @@
-"""aiohttp-client-cache 0.15.0: the first request times out while the cache is opened. Each later one fails, too.
+"""aiohttp-client-cache 0.15.0: if the first request times out while the cache is opening, all later requests fail.
 
-To the authors:
+What happens:
+    If the first request is cancelled while SQLiteCache connects (by a timeout or a client disconnect), every later
+    request raises "RuntimeError: threads can only be started once".
 
-    Thank you for aiohttp-client-cache! SQLiteCache awaits its aiosqlite connection at the first request. If this
-    request is cancelled there (a time-out, a client that hangs up), aiosqlite ends the thread of the connection. Each
-    later request awaits the same connection again, and raises "RuntimeError: threads can only be started once". This
-    script shows it. A new `aiosqlite.connect(...)` after a connection that did not open would help.
+Cause:
+    SQLiteCache awaits its aiosqlite connection during the first request. On cancellation, aiosqlite stops the
+    connection's thread. Later requests await the same connection object again.
+
+Reproduction:
+    This script starts a local HTTP server, cancels the first request as soon as the connection's thread is running, and
+    sends two more requests.
+
+Suggested fix:
+    If the connection fails to open, replace it with a new `aiosqlite.connect(...)`.
 """
 
 import asyncio
@@ -33,13 +41,13 @@ async def main():
             await asyncio.sleep(0)
         first.cancel()
         await asyncio.wait([first])
-        print("first: cancelled", first.cancelled())
+        print("first request cancelled:", first.cancelled())
         for _ in range(2):
             try:
-                print("later:", await (await session.get(url)).text())
+                print("later request:", await (await session.get(url)).text())
             except RuntimeError as error:
-                print("later:", repr(error))
-    await asyncio.sleep(0.5)  # until the thread has ended
+                print("later request:", repr(error))
+    await asyncio.sleep(0.5)  # let the connection's thread exit
     await runner.cleanup()
 
 

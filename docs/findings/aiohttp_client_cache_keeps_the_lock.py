@@ -1,11 +1,20 @@
-"""aiohttp-client-cache 0.15.0: a request is cancelled while its answer is saved. No other process can save any more.
+"""aiohttp-client-cache 0.15.0: cancelling a request while its response is being saved leaves the cache locked.
 
-To the authors:
+What happens:
+    Every other process that shares the cache fails with "database is locked" until this process writes again.
 
-    Thank you for aiohttp-client-cache! SQLiteCache writes, and then commits. If the request is cancelled in between, or
-    the commit meets a reader and raises "database is locked", the transaction stays open. Each other process that
-    shares the cache then raises "database is locked", as in #330, until this one writes again. This script shows it.
-    `isolation_level=None` for aiosqlite.connect commits each write at once, and the problem is gone.
+Cause:
+    SQLiteCache executes a write and then commits. The transaction stays open if the request is cancelled between the
+    two, or if a reader blocks the commit and it raises "database is locked".
+
+Reproduction:
+    This script cancels a write once its transaction has started, and then tries to write from another process.
+
+Suggested fix:
+    Pass `isolation_level=None` to `aiosqlite.connect`, so that each write commits immediately.
+
+Related:
+    #330 reports the same error.
 """
 
 import asyncio
@@ -15,7 +24,7 @@ import tempfile
 
 from aiohttp_client_cache.backends.sqlite import SQLiteCache
 
-OTHER = "import sqlite3, sys; sqlite3.connect(sys.argv[1], timeout=2).execute('DELETE FROM `aiohttp-cache`')"
+OTHER_WRITER = "import sqlite3, sys; sqlite3.connect(sys.argv[1], timeout=2).execute('DELETE FROM `aiohttp-cache`')"
 
 
 async def main(path):
@@ -28,11 +37,11 @@ async def main(path):
         task.cancel()
         await asyncio.wait([task])
         if task.cancelled() and cache._connection.in_transaction:
-            other = subprocess.run([sys.executable, "-c", OTHER, path], capture_output=True, text=True)
-            print("cancelled; another process, 2 s later:", other.stderr.splitlines()[-1])
+            other = subprocess.run([sys.executable, "-c", OTHER_WRITER, path], capture_output=True, text=True)
+            print("after the cancellation, another process waits 2 s and fails:", other.stderr.splitlines()[-1])
             break
     else:
-        print("not seen")
+        print("not reproduced")
     await cache.close()
 
 

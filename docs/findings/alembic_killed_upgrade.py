@@ -1,13 +1,23 @@
-"""alembic 1.20.1 on SQLite: the process is killed during an upgrade. From then on, each upgrade fails.
+"""alembic 1.20.1: on SQLite, killing the process during an upgrade makes all later upgrades fail.
 
-To the authors:
+What happens:
+    If the process is killed during a migration (for example, in a container that starts too slowly), every later
+    `alembic upgrade head` fails with "table already exists" until the database is repaired by hand.
 
-    Thank you for Alembic! On SQLite, the tables of a migration are committed one by one, and its version at the end. If
-    the process is killed in between (a container that starts too slowly), the next `alembic upgrade head` says "table
-    already exists", and so does each later one, until somebody repairs the database by hand. Users meet this as in
-    #1553. This script shows it. `transactional_ddl=True` mends it, together with the two events of SQLAlchemy that send
-    a real BEGIN (`isolation_level = None` at "connect", `exec_driver_sql("BEGIN")` at "begin"): I have tried it. Could
-    `alembic init` write them for SQLite?
+Cause:
+    On SQLite, each table that a migration creates is committed separately, and the new version is recorded only at the
+    end.
+
+Reproduction:
+    This script kills an upgrade after it has created the first of two tables, and then runs the upgrade twice more.
+
+Suggested fix:
+    Have `alembic init` generate the following for SQLite: `transactional_ddl=True`, and the two SQLAlchemy event
+    handlers that emit a real BEGIN (`isolation_level = None` on "connect", and `exec_driver_sql("BEGIN")` on "begin").
+    This combination was tested and fixes the problem.
+
+Related:
+    Users have run into this in #1553.
 """
 
 import multiprocessing
@@ -27,7 +37,7 @@ with create_engine(context.config.get_main_option("sqlalchemy.url")).connect() a
     with context.begin_transaction():
         context.run_migrations()
 """
-FIRST = """
+MIGRATION = """
 import sqlalchemy as sa
 from alembic import op
 
@@ -39,21 +49,21 @@ def upgrade():
 """
 
 
-def upgrade(folder):
+def upgrade(directory):
     config = Config()
-    config.set_main_option("script_location", f"{folder}/scripts")
+    config.set_main_option("script_location", f"{directory}/scripts")
     config.set_main_option("path_separator", "os")
-    config.set_main_option("sqlalchemy.url", f"sqlite:///{folder}/app.db")
+    config.set_main_option("sqlalchemy.url", f"sqlite:///{directory}/app.db")
     command.upgrade(config, "head")
 
 
 if __name__ == "__main__":
-    folder = pathlib.Path(tempfile.mkdtemp())
-    (folder / "scripts" / "versions").mkdir(parents=True)
-    (folder / "scripts" / "env.py").write_text(ENV)
-    (folder / "scripts" / "versions" / "1.py").write_text(FIRST)
-    con = sqlite3.connect(folder / "app.db", timeout=60)
-    process = multiprocessing.Process(target=upgrade, args=(folder,))
+    directory = pathlib.Path(tempfile.mkdtemp())
+    (directory / "scripts" / "versions").mkdir(parents=True)
+    (directory / "scripts" / "env.py").write_text(ENV)
+    (directory / "scripts" / "versions" / "1.py").write_text(MIGRATION)
+    con = sqlite3.connect(directory / "app.db", timeout=60)
+    process = multiprocessing.Process(target=upgrade, args=(directory,))
     process.start()
     while not con.execute("SELECT count(*) FROM sqlite_master WHERE name = 'user'").fetchone()[0]:
         pass
@@ -61,7 +71,7 @@ if __name__ == "__main__":
     process.join()
     for _ in range(2):
         try:
-            upgrade(folder)
+            upgrade(directory)
             print("upgraded")
         except Exception as error:
             print(str(error).splitlines()[0])

@@ -1,13 +1,18 @@
-"""arq 0.28.0: the server closes a connection while a job is enqueued. No error comes, and there is no such job.
+"""arq 0.28.0: enqueue_job silently drops the job if the connection breaks.
 
-Give it the URL of an empty Redis database.
+What happens:
+    If the connection breaks while `enqueue_job` is watching the job's key, the call returns None without raising an
+    error, and the job is not enqueued.
 
-To the authors:
+Cause:
+    redis-py reports the broken connection as WatchError, which arq interprets as "a job with this ID already exists".
 
-    Thank you for arq! If the connection breaks while `enqueue_job` watches its key, redis-py raises WatchError. arq
-    takes it for "a job with this id exists", and returns None. So the caller believes that all is well, and there is no
-    such job. This script shows it with a server that closes connections. To ask `await self.exists(job_key)` before
-    `return None`, and to raise the error if there is no such key, would help.
+Reproduction:
+    This script enqueues 3,000 jobs while repeatedly making the server close its client connections. It counts the
+    errors, the None results and the queued jobs. Pass the URL of an empty Redis database as the argument.
+
+Suggested fix:
+    Before `return None`, check `await self.exists(job_key)`, and re-raise the error if the key does not exist.
 """
 
 import asyncio
@@ -27,19 +32,19 @@ async def close_connections(url):
 
 
 async def main(url):
-    q, returned, errors = await create_pool(RedisSettings.from_dsn(url)), [], 0
-    closing = asyncio.create_task(close_connections(url))
+    pool, results, errors = await create_pool(RedisSettings.from_dsn(url)), [], 0
+    closer = asyncio.create_task(close_connections(url))
     for _ in range(JOBS):
         try:
-            returned.append(await q.enqueue_job("work"))
+            results.append(await pool.enqueue_job("work"))
         except redis.RedisError:
             errors += 1
-    closing.cancel()
-    await asyncio.wait([closing])
+    closer.cancel()
+    await asyncio.wait([closer])
     print(
-        f"{JOBS} jobs: {errors} errors, {returned.count(None)} times None, {await q.zcard('arq:queue')} jobs are there"
+        f"{JOBS} calls: {errors} raised, {results.count(None)} returned None, {await pool.zcard('arq:queue')} jobs queued"
     )
-    await q.aclose()
+    await pool.aclose()
 
 
 asyncio.run(main(sys.argv[1]))

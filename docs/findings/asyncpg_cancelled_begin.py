@@ -1,14 +1,22 @@
-"""asyncpg 0.32.0: a task is cancelled while its transaction begins. What the connection commits later is lost.
+"""asyncpg 0.32.0: cancelling a task during BEGIN silently loses all later transactions on the connection.
 
-Give it the URL of a database in which it may make a table.
+What happens:
+    After a task is cancelled while `Transaction.start` waits for BEGIN, every later `async with con.transaction()` on
+    that connection succeeds, but nothing is ever committed.
 
-To the authors:
+Cause:
+    The server has started the transaction, and `_top_xact` remains set. Each later transaction is therefore only a
+    savepoint inside the abandoned one.
 
-    Thank you for asyncpg! If a task is cancelled while `Transaction.start` waits for BEGIN, the server has begun a
-    transaction, and `_top_xact` stays set. Each later `async with con.transaction()` on this connection is then only a
-    savepoint in it: it returns, and nothing is ever committed. SQLAlchemy lost data by it
-    (sqlalchemy/sqlalchemy#13381). This script shows it. In `start`, after a BaseException, `con._top_xact = None` and a
-    ROLLBACK (or `con.terminate()`) would help.
+Reproduction:
+    This script cancels a task right after it sends BEGIN, inserts a row in a second transaction, and reads the table
+    from another connection. Pass the URL of a PostgreSQL database in which it may create a table as the argument.
+
+Suggested fix:
+    In `start`, catch BaseException, set `con._top_xact = None`, and send ROLLBACK (or call `con.terminate()`).
+
+Related:
+    This caused data loss in SQLAlchemy: sqlalchemy/sqlalchemy#13381.
 """
 
 import asyncio
@@ -27,12 +35,12 @@ async def main(url):
             await con.execute("INSERT INTO jobs VALUES ($1)", name)
 
     task = asyncio.create_task(put("first"))
-    await asyncio.sleep(0)  # it has sent BEGIN, and waits
+    await asyncio.sleep(0)  # the task has sent BEGIN and is waiting for the response
     task.cancel()
     with contextlib.suppress(asyncio.CancelledError):
         await task
-    await put("second")  # returns
-    print("others see", await other.fetch("SELECT * FROM jobs"))
+    await put("second")  # appears to succeed
+    print("rows visible to another connection:", await other.fetch("SELECT * FROM jobs"))
 
 
 asyncio.run(main(sys.argv[1]))

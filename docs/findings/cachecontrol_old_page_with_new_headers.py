@@ -1,12 +1,22 @@
-"""cachecontrol 0.15.0: a process is killed while it saves a page. From then on, the old page has the new headers.
+"""cachecontrol 0.15.0: killing a process while it caches a response leaves the old body with the new headers.
 
-To the authors:
+What happens:
+    The cache pairs the new ETag with the old body. Every later request revalidates with that ETag, receives "304 Not
+    Modified", and returns the stale body until the page changes again.
 
-    Thank you for CacheControl! SeparateBodyFileCache replaces the headers first, and then the body. If the process is
-    killed in between, the new ETag stands with the old body. Each later request asks the server with this ETag, is told
-    "304 Not Modified", and returns the old body, until the page changes again. This script shows it with a server of
-    its own. #324 is about the same two files, and #465 puts them under one lock; a hash of the body beside the headers
-    would find this case, too.
+Cause:
+    SeparateBodyFileCache replaces the headers first and the body second. A kill between the two steps leaves them
+    inconsistent.
+
+Reproduction:
+    This script starts a local HTTP server, kills a client as soon as it has replaced the headers file, and requests the
+    page again.
+
+Suggested fix:
+    Store a hash of the body with the headers, so that a mismatch can be detected.
+
+Related:
+    #324 concerns the same two files, and #465 puts them under one lock.
 """
 
 import http.server
@@ -25,44 +35,47 @@ version = 1
 
 class Page(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        same = self.headers["If-None-Match"] == f'"{version}"'
-        self.send_response(304 if same else 200)
+        unchanged = self.headers["If-None-Match"] == f'"{version}"'
+        self.send_response(304 if unchanged else 200)
         self.send_header("ETag", f'"{version}"')
         self.send_header("Cache-Control", "max-age=0")
-        self.send_header("Content-Length", "0" if same else str(SIZE))
+        self.send_header("Content-Length", "0" if unchanged else str(SIZE))
         self.end_headers()
-        if not same:
+        if not unchanged:
             self.wfile.write(f"{version} ".encode().ljust(SIZE))
 
     def log_message(self, *_):
         pass
 
 
-def get(url, folder):
-    answer = CacheControl(requests.Session(), SeparateBodyFileCache(folder)).get(url)
-    return f"ETag {answer.headers['ETag']}, and the page of version {answer.text.partition(' ')[0]}"
+def get(url, directory):
+    response = CacheControl(requests.Session(), SeparateBodyFileCache(directory)).get(url)
+    return f"ETag {response.headers['ETag']} with the body of version {response.text.partition(' ')[0]}"
 
 
-def headers(folder):
-    """The file that has them now: a new one is moved onto its name."""
+def headers_inode(directory):
+    """Return the inode of the headers file, which changes each time the file is replaced."""
     return next(
-        os.stat(f"{at}/{name}").st_ino for at, _, names in os.walk(folder) for name in names if f"{name}.body" in names
+        os.stat(f"{parent}/{name}").st_ino
+        for parent, _, names in os.walk(directory)
+        for name in names
+        if f"{name}.body" in names
     )
 
 
 if __name__ == "__main__":
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
     threading.Thread(target=server.serve_forever, daemon=True).start()
-    url, folder = f"http://127.0.0.1:{server.server_port}/", tempfile.mkdtemp()
-    get(url, folder)
+    url, directory = f"http://127.0.0.1:{server.server_port}/", tempfile.mkdtemp()
+    get(url, directory)
     for version in range(2, 100):
-        before = headers(folder)
-        process = multiprocessing.get_context("spawn").Process(target=get, args=(url, folder))
+        before = headers_inode(directory)
+        process = multiprocessing.get_context("spawn").Process(target=get, args=(url, directory))
         process.start()
-        while headers(folder) == before:
+        while headers_inode(directory) == before:
             pass
         process.kill()
         process.join()
-        if f"version {version}" not in get(url, folder):
-            print(get(url, folder))
+        if f"version {version}" not in get(url, directory):
+            print(get(url, directory))
             break

@@ -1,13 +1,21 @@
-"""celery 5.7.0: SIGTERM comes just after a task has gone to the pool. The worker needs 30 s to stop, with nothing to do.
+"""celery 5.7.0: a warm shutdown takes 30 s if SIGTERM arrives just after a task is sent to the pool.
 
-Give it the URL of a Redis database: it is emptied.
+What happens:
+    The worker takes 30 s to exit although it has no work left. By then Kubernetes kills it, before it has restored its
+    messages.
 
-To the authors:
+Cause:
+    During a warm shutdown, `AsynPool.flush` discards the jobs that have not been accepted yet. A child process may
+    already have received such a job, and runs it. Because the job cache is empty, the parent never reads the result,
+    and the child waits for 30 s in billiard's `_ensure_messages_consumed`.
 
-    Thank you for Celery! At a warm shutdown, `AsynPool.flush` discards the jobs that are not accepted yet. A child may
-    already have such a job, and runs it. As the cache is empty, nobody reads its result, and it waits for 30 s in
-    billiard's `_ensure_messages_consumed`. Kubernetes kills the worker by then, before it has restored its messages.
-    This script shows it. To read the queues of the children until they have ended, also with an empty cache, would help.
+Reproduction:
+    This script delays the start of the child process, as on a busy machine, sends SIGTERM just after the worker
+    receives a task, and measures the time until shutdown. Pass the URL of a Redis database as the argument. WARNING:
+    the script deletes all keys in that database.
+
+Suggested fix:
+    Keep reading the children's queues until the children have exited, even if the cache is empty.
 """
 
 import os
@@ -27,28 +35,28 @@ received = []
 
 
 @app.task
-def nothing():
+def noop():
     pass
 
 
-def late(*given, loop=Worker.workloop, **named):  # a busy machine: the child is a moment late with its first task
+def delayed_workloop(*args, loop=Worker.workloop, **kwargs):  # simulates a child that starts slowly
     time.sleep(5)
-    return loop(*given, **named)
+    return loop(*args, **kwargs)
 
 
-Worker.workloop = late
+Worker.workloop = delayed_workloop
 
 
 @signals.task_received.connect
-def deployment(**_):
+def send_sigterm(**_):
     received.append(time.monotonic())
     threading.Timer(0.5, os.kill, [os.getpid(), signal.SIGTERM]).start()
 
 
 @signals.worker_shutdown.connect
-def over(**_):
-    print(f"it has stopped after {time.monotonic() - received[0]:.0f} s", file=sys.__stdout__)
+def report_shutdown(**_):
+    print(f"the worker stopped after {time.monotonic() - received[0]:.0f} s", file=sys.__stdout__)
 
 
-nothing.delay()
+noop.delay()
 app.worker_main(["--quiet", "worker", "--concurrency=1", "--without-mingle"])

@@ -1,11 +1,18 @@
-"""diskcache 5.6.3: while no file can be opened, Deque.popleft throws away every large item and says that none is left.
+"""diskcache 5.6.3: Deque.popleft discards all large items when the process runs out of file descriptors.
 
-To the authors:
+What happens:
+    In a process that cannot open any more files (EMFILE), `Deque.popleft` deletes every item that is stored in a file,
+    and then reports that the deque is empty.
 
-    Thank you for diskcache! `Cache.pull` and `Deque.popleft` delete the row of an item, and then read its file. They
-    take each IOError for "somebody else has deleted it", and go on with the next item. So a process that can open no
-    more files (EMFILE) throws away every large item, and says that the deque is empty. This script shows it. `except
-    FileNotFoundError:` in place of `except IOError:` would help.
+Cause:
+    `Cache.pull` and `Deque.popleft` delete an item's row and then read its file. They treat any IOError as "another
+    client deleted the item", and continue with the next one.
+
+Reproduction:
+    This script stores 10 large items, uses up all file descriptors, and calls `popleft` once.
+
+Suggested fix:
+    Replace `except IOError:` with `except FileNotFoundError:`.
 """
 
 import os
@@ -18,16 +25,16 @@ queue = Deque(directory=tempfile.mkdtemp())
 queue.extend(str(number) * 40_000 for number in range(10))
 print(len(queue), "items")
 resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100))
-files = []
+descriptors = []
 try:
     while True:
-        files.append(os.open("/dev/null", os.O_RDONLY))
+        descriptors.append(os.open("/dev/null", os.O_RDONLY))
 except OSError as error:
     print(error)
 try:
     queue.popleft()
 except IndexError as error:
     print("popleft:", error)
-for file in files:
-    os.close(file)
+for descriptor in descriptors:
+    os.close(descriptor)
 print(len(queue), "items")

@@ -1,11 +1,18 @@
-"""diskcache 5.6.3: one Ctrl-C during Cache.set can leave its transaction open; then no process can write any more.
+"""diskcache 5.6.3: Ctrl-C during Cache.set can leave the database locked.
 
-To the authors:
+What happens:
+    The transaction stays open, and no other process can write until this one exits or writes again.
 
-    Thank you for diskcache! `Cache._transact` sends BEGIN IMMEDIATE before its `try`. A Ctrl-C that comes right then
-    leaves the transaction open, and no other process can write until this one ends or writes again. This script shows
-    it, after some hundred interrupts. To begin within the `try`, so that its `except BaseException` sends the ROLLBACK,
-    would help.
+Cause:
+    `Cache._transact` executes BEGIN IMMEDIATE before its `try` block, so a KeyboardInterrupt right after that statement
+    skips the rollback.
+
+Reproduction:
+    This script interrupts `set` at random times until a transaction is left open, which takes a few hundred attempts.
+    It then tries to write from another process.
+
+Suggested fix:
+    Move the BEGIN into the `try` block, so that the existing `except BaseException` handler rolls back.
 """
 
 import random
@@ -16,13 +23,15 @@ import tempfile
 
 from diskcache import Cache
 
-OTHER = "import sys, diskcache; c = diskcache.Cache(sys.argv[1], timeout=5); input(print('open', flush=True)); c.set('key', 1)"
-signal.signal(signal.SIGALRM, signal.default_int_handler)  # the alarm is our Ctrl-C
+OTHER_WRITER = "import sys, diskcache; c = diskcache.Cache(sys.argv[1], timeout=5); input(print('open', flush=True)); c.set('key', 1)"
+signal.signal(signal.SIGALRM, signal.default_int_handler)  # SIGALRM raises KeyboardInterrupt, like Ctrl-C
 cache = Cache(tempfile.mkdtemp(), timeout=5)
-other = subprocess.Popen([sys.executable, "-c", OTHER, cache.directory], text=True, stdin=-1, stdout=-1, stderr=-1)
-other.stdout.readline()  # it has opened the cache
+other = subprocess.Popen(
+    [sys.executable, "-c", OTHER_WRITER, cache.directory], text=True, stdin=-1, stdout=-1, stderr=-1
+)
+other.stdout.readline()  # wait until the other process has opened the cache
 attempt = 0
-while not cache._con.in_transaction:  # looks only whether it is time to ask the other process
+while not cache._con.in_transaction:  # private API, used only to decide when to stop
     attempt += 1
     try:
         signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-4, 1e-3))
@@ -30,5 +39,5 @@ while not cache._con.in_transaction:  # looks only whether it is time to ask the
             cache.set("key", attempt)
     except KeyboardInterrupt:
         pass
-print("after Ctrl-C number", attempt, "another process:", *other.communicate("\n")[1].splitlines()[-1:])
+print("after interrupt", attempt, "another process fails:", *other.communicate("\n")[1].splitlines()[-1:])
 cache.set("key", "mine")

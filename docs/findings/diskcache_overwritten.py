@@ -1,11 +1,20 @@
-"""diskcache 5.6.3: a large value that is always there is missing for whoever reads while another process replaces it.
+"""diskcache 5.6.3: Cache.get misses a large value while another process is replacing it.
 
-To the authors:
+What happens:
+    `get` returns the default although the key exists the whole time.
 
-    Thank you for diskcache! `Cache.get` reads the row, and then opens the file of a large value. If another process has
-    replaced the value in between, the file is gone, and `get` returns the default, though the key was there all the
-    time; #258 looks like it. This script shows it. To read the row once more after a FileNotFoundError, and to return
-    the default only if there is no row, would help.
+Cause:
+    `Cache.get` reads the row and then opens the file that holds the value. If another process replaces the value
+    between the two steps, that file no longer exists.
+
+Reproduction:
+    This script reads one key for 5 s while another process keeps overwriting it, and counts the misses.
+
+Suggested fix:
+    After a FileNotFoundError, read the row again, and return the default only if the row is gone.
+
+Related:
+    #258 looks like the same bug.
 """
 
 import multiprocessing
@@ -29,4 +38,4 @@ if __name__ == "__main__":
     while time.time() < end:
         count += 1
         missing += cache.get("key") is None
-    print(f"{missing} of {count} reads found nothing")
+    print(f"{missing} of {count} reads returned None")

@@ -1,11 +1,20 @@
-"""django-tasks-db 0.13.0: SIGTERM comes just after the worker has taken a job. The job is `RUNNING` for ever.
+"""django-tasks-db 0.13.0: SIGTERM just after a task is claimed leaves the task RUNNING forever.
 
-To the authors:
+What happens:
+    The worker exits without running the task. The task stays RUNNING, and no other worker picks it up.
 
-    Thank you for django-tasks-db! The worker claims a task, commits, and only then sets `running_task = True`. If
-    SIGTERM comes in between, `shutdown` believes that nothing runs, and calls `sys.exit(0)`: the task is RUNNING for
-    ever, and nobody does it. #61 is about a moment just before it. This script shows it. `self.running_task = True`
-    before the claim, and `False` if there was no task, would help.
+Cause:
+    The worker claims a task, commits, and only then sets `running_task = True`. If SIGTERM arrives in between,
+    `shutdown` assumes that no task is running and calls `sys.exit(0)`.
+
+Reproduction:
+    This script sends SIGTERM right after the commit, runs a second worker, and prints the task's status.
+
+Suggested fix:
+    Set `self.running_task = True` before the claim, and reset it to False if there was no task.
+
+Related:
+    #61 concerns a window just before this one.
 """
 
 import os
@@ -29,29 +38,29 @@ from django_tasks import task
 
 
 @task()
-def letter():
-    print("the letter is sent")
+def send_email():
+    print("email sent")
 
 
-def work(interrupted):
+def run_worker(interrupted):
     if os.fork() == 0:
-        if interrupted:  # as Kubernetes does at a deployment
+        if interrupted:  # send SIGTERM, as Kubernetes does during a deployment
             commit = DatabaseWrapper._commit
 
-            def committed(self):
+            def commit_then_sigterm(self):
                 commit(self)
                 os.kill(os.getpid(), signal.SIGTERM)
 
-            DatabaseWrapper._commit = committed
+            DatabaseWrapper._commit = commit_then_sigterm
         call_command("db_worker", batch=not interrupted, interval=0.1, startup_delay=False)
         os._exit(0)
-    print("the worker ends with", os.waitstatus_to_exitcode(os.wait()[1]))
+    print("the worker exited with status", os.waitstatus_to_exitcode(os.wait()[1]))
 
 
 call_command("migrate", verbosity=0)
-letter.enqueue()
+send_email.enqueue()
 connection.close()
-work(interrupted=True)
-work(interrupted=False)  # a new one: it finds nothing to do
+run_worker(interrupted=True)
+run_worker(interrupted=False)  # a new worker finds nothing to do
 with connection.cursor() as cursor:
-    print(cursor.execute("SELECT status FROM django_tasks_database_dbtaskresult").fetchall())  # RUNNING, for ever
+    print(cursor.execute("SELECT status FROM django_tasks_database_dbtaskresult").fetchall())  # still RUNNING

@@ -1,13 +1,20 @@
-"""dramatiq 2.2.1: the connection breaks while a worker fetches a message. Nobody does it as long as that worker lives.
+"""dramatiq 2.2.1: messages are stranded if the connection breaks while a worker fetches them.
 
-Give it the URL of a Redis database: it is emptied.
+What happens:
+    If the response to `fetch` is lost, the fetched messages are not processed for as long as that worker keeps running.
 
-To the authors:
+Cause:
+    The messages are already in the worker's set of acks, but the worker never received them. It reconnects and keeps
+    sending heartbeats, so maintenance does not requeue them until it has exited.
 
-    Thank you for Dramatiq! If the answer to `fetch` is lost, the messages are in the worker's set of acks, but the
-    worker has never seen them. It connects again, and its heartbeat goes on, so no maintenance brings them back until
-    it has ended. This script shows it. After a connection error, to requeue those of its own acks that the worker does
-    not hold would help.
+Reproduction:
+    This script raises ConnectionError in place of the response that carries the first message, and then sends a second
+    message. Only the second one is processed. Pass the URL of a Redis database as the argument. WARNING: the script
+    deletes all keys in that database.
+
+Suggested fix:
+    After a connection error, requeue the messages that are in the worker's set of acks but that the worker does not
+    hold.
 """
 
 import sys
@@ -19,25 +26,25 @@ from dramatiq.brokers.redis import RedisBroker
 
 broker = RedisBroker(url=sys.argv[1], maintenance_chance=1_000_000, heartbeat_timeout=2000)
 broker.client.flushdb()
-done, read = [], redis.Connection.read_response
+processed, read = [], redis.Connection.read_response
 
 
 @dramatiq.actor(broker=broker)
-def letter(name):
-    done.append(name)
+def record(name):
+    processed.append(name)
 
 
-def breaks_once(con, *given, **named):
-    if "first" in str(answer := read(con, *given, **named)):
+def drop_first_response(con, *args, **kwargs):
+    if "first" in str(response := read(con, *args, **kwargs)):
         redis.Connection.read_response = read
         raise redis.ConnectionError("Connection closed by server.")
-    return answer
+    return response
 
 
-letter.send("first")
-redis.Connection.read_response = breaks_once
+record.send("first")
+redis.Connection.read_response = drop_first_response
 dramatiq.Worker(broker).start()
 time.sleep(5)
-letter.send("second")
+record.send("second")
 time.sleep(10)
-print("done:", done)
+print("processed:", processed)

@@ -1,11 +1,17 @@
-"""Ctrl-C when SQLite has answered BEGIN: from then on, this process can neither write events nor read them.
+"""eventsourcing 9.5.6: Ctrl-C just after BEGIN leaves the SQLite recorder unusable.
 
-To the authors:
+What happens:
+    After the interrupt, the process can neither write nor read events.
 
-    Thank you for eventsourcing! `SQLiteTransaction.__enter__` sends BEGIN. If a Ctrl-C comes before it has returned,
-    `__exit__` is never called, and the transaction stays open: from then on, this process can neither write events nor
-    read them. This script shows it. `except BaseException: self.connection.rollback(); raise` around the BEGIN would
-    help.
+Cause:
+    `SQLiteTransaction.__enter__` executes BEGIN. If KeyboardInterrupt is raised before `__enter__` returns, `__exit__`
+    is never called, and the transaction stays open.
+
+Reproduction:
+    This script raises SIGINT as soon as the BEGIN returns, and then tries to write and read events.
+
+Suggested fix:
+    Wrap the BEGIN in a `try` block with `except BaseException: self.connection.rollback(); raise`.
 """
 
 import signal

@@ -1,12 +1,20 @@
-"""filelock 4.7.0, ReadWriteLock: after a Ctrl-C at one moment of a release, this process gets no such lock any more.
+"""filelock 4.7.0: Ctrl-C while a ReadWriteLock is being released can deadlock all later acquisitions.
 
-To the authors:
+What happens:
+    Every later attempt to acquire a ReadWriteLock in the same process blocks forever, regardless of its timeout. The
+    window is narrow: 6,000 randomly timed interrupts did not hit it.
 
-    Thank you for filelock! In `drain`, `while self._releases and self._lock.acquire(blocking=False):` stands before its
-    `try`. If a Ctrl-C comes between the two, nobody releases this lock of the process, and each later ReadWriteLock
-    waits for ever, whatever its timeout. That is rare: 6,000 interrupts by chance did not hit it. This script sends a
-    real SIGINT just there. To begin the `try` before the `acquire`, and to release there if this thread owns the lock
-    (an RLock knows it), would help.
+Cause:
+    In `drain`, `while self._releases and self._lock.acquire(blocking=False):` comes before the `try` block. A
+    KeyboardInterrupt between the two leaves this process-wide lock held.
+
+Reproduction:
+    This script raises a real SIGINT at exactly that point, and then acquires a lock with a timeout of 1 s in another
+    thread.
+
+Suggested fix:
+    Move the `acquire` into the `try` block, and release the lock on the way out if this thread owns it (an RLock tracks
+    its owner).
 """
 
 import signal
@@ -23,18 +31,20 @@ def ctrl_c(frame, event, function):
         signal.raise_signal(signal.SIGINT)
 
 
-def use(folder):
-    with ReadWriteLock(f"{folder}/lock.db", timeout=1, is_singleton=False).read_lock():
-        print("got it")
+def acquire_and_release(directory):
+    with ReadWriteLock(f"{directory}/lock.db", timeout=1, is_singleton=False).read_lock():
+        print("acquired")
 
 
-folder = tempfile.mkdtemp()
-use(folder)
+directory = tempfile.mkdtemp()
+acquire_and_release(directory)
 try:
     sys.setprofile(ctrl_c)
-    use(folder)
+    acquire_and_release(directory)
 except KeyboardInterrupt:
-    later = threading.Thread(target=use, args=(folder,), daemon=True)
-    later.start()
-    later.join(10)
-    print("after the Ctrl-C, with a timeout of 1 s:", "it still waits after 10 s" if later.is_alive() else "right")
+    thread = threading.Thread(target=acquire_and_release, args=(directory,), daemon=True)
+    thread.start()
+    thread.join(10)
+    print(
+        "after the Ctrl-C, with a timeout of 1 s:", "still blocked after 10 s" if thread.is_alive() else "not blocked"
+    )

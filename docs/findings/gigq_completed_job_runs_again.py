@@ -1,11 +1,18 @@
-"""gigq 0.5.1: a job that is completed goes back to pending and runs again, because a stale worker reports late.
+"""gigq 0.5.1: a late failure from a stale worker makes a completed job run again.
 
-To the authors:
+What happens:
+    When a job exceeds its timeout, a second worker reruns and completes it. If the first worker then fails, the
+    completed job goes back to pending and runs once more.
 
-    Thank you for gigq! If a job takes longer than its timeout, another worker does it again, and completes it. When the
-    first one then fails, its `UPDATE jobs ... WHERE id = ?` sets the completed job to pending, and it runs once more.
-    This script shows it. `AND worker_id = ? AND status = 'running'` in the UPDATEs that a worker makes at the end of a
-    job would help.
+Cause:
+    The first worker's `UPDATE jobs ... WHERE id = ?` does not check that the worker still owns the job.
+
+Reproduction:
+    In this script, worker A exceeds the timeout and fails after worker B has completed the job. The script prints the
+    job's status after each step.
+
+Suggested fix:
+    Add `AND worker_id = ? AND status = 'running'` to the UPDATE statements that a worker executes at the end of a job.
 """
 
 import logging
@@ -23,25 +30,25 @@ def work(log):
     run = os.path.getsize(log)
     if run == 1:
         time.sleep(2)
-        raise ConnectionError("the late one fails")
+        raise ConnectionError("the stale worker fails")
     return f"result of run {run}"
 
 
-def one(db):
+def process_one(db):
     Worker(db).process_one()
 
 
 if __name__ == "__main__":
     logging.disable(50)
-    d = tempfile.mkdtemp()
-    db, log = f"{d}/jobs.db", f"{d}/log"
+    directory = tempfile.mkdtemp()
+    db, log = f"{directory}/jobs.db", f"{directory}/log"
     queue = JobQueue(db)
     job = queue.submit(Job(name="j", function=work, params={"log": log}, timeout=1))
-    a = mp.Process(target=one, args=(db,))
-    a.start()
+    worker_a = mp.Process(target=process_one, args=(db,))
+    worker_a.start()
     time.sleep(1.3)
-    one(db)  # B
-    print("after B:     ", queue.get_status(job)["status"], queue.get_status(job)["result"])
-    a.join()
-    print("after late A:", queue.get_status(job)["status"], queue.get_status(job)["result"])
-    print("B asks again:", Worker(db).process_one(), "- runs in all:", os.path.getsize(log))
+    process_one(db)  # worker B
+    print("after B completes:", queue.get_status(job)["status"], queue.get_status(job)["result"])
+    worker_a.join()
+    print("after A fails:    ", queue.get_status(job)["status"], queue.get_status(job)["result"])
+    print("B polls again:", Worker(db).process_one(), "- total runs:", os.path.getsize(log))

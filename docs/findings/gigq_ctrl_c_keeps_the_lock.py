@@ -1,10 +1,16 @@
-"""gigq 0.5.1: after a Ctrl-C while a worker looks for a job, it keeps the write lock, and nobody else can submit one.
+"""gigq 0.5.1: Ctrl-C while a worker polls for a job leaves the database locked.
 
-To the authors:
+What happens:
+    No other client can submit a job until the interrupted process exits.
 
-    Thank you for gigq! A Ctrl-C while a worker looks for a job leaves its EXCLUSIVE transaction open, and nobody else
-    can submit a job until this process ends. This script shows it. `except BaseException: conn.rollback(); raise` after
-    the BEGIN in `Worker._claim_job` would help.
+Cause:
+    `Worker._claim_job` does not roll back its EXCLUSIVE transaction on KeyboardInterrupt.
+
+Reproduction:
+    This script interrupts `_claim_job` repeatedly until another connection cannot get the write lock.
+
+Suggested fix:
+    Guard the code after the BEGIN in `Worker._claim_job` with `except BaseException: conn.rollback(); raise`.
 """
 
 import logging
@@ -18,7 +24,7 @@ logging.disable(50)
 path = tempfile.mkdtemp() + "/jobs.db"
 JobQueue(path).submit(Job(name="j", function=print))
 worker = Worker(path)
-signal.signal(signal.SIGALRM, signal.default_int_handler)  # the alarm is our Ctrl-C
+signal.signal(signal.SIGALRM, signal.default_int_handler)  # SIGALRM raises KeyboardInterrupt, like Ctrl-C
 for attempt in range(1, 5000):
     try:
         signal.setitimer(signal.ITIMER_REAL, 0.001 + attempt % 100 * 1e-5)
@@ -29,4 +35,4 @@ for attempt in range(1, 5000):
     try:
         sqlite3.connect(path, timeout=1).execute("BEGIN IMMEDIATE")
     except sqlite3.OperationalError as error:
-        raise SystemExit(f"after Ctrl-C number {attempt}, another process: {error}")
+        raise SystemExit(f"after interrupt {attempt}, another connection fails: {error}")

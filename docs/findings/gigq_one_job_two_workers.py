@@ -1,11 +1,19 @@
-"""gigq 0.5.1: jobs left by a dead worker are reclaimed by two workers at once, and one job runs in both.
+"""gigq 0.5.1: two workers that reclaim timed-out jobs can run the same job concurrently.
 
-To the authors:
+What happens:
+    A job that was left behind by a dead worker runs in two workers at once. The README says that only one worker runs a
+    given job at a time.
 
-    Thank you for gigq! Its README says that only one worker runs a given job at a time. But `_check_for_timeouts` reads
-    the late jobs, and then takes each of them back by `UPDATE ... WHERE id = ?`. If another worker has begun such a job
-    again in between, it is taken away from him, and runs twice at once. This script shows it. `AND started_at = ?`,
-    with the value that was read, would help.
+Cause:
+    `_check_for_timeouts` selects the timed-out jobs and then resets each one with `UPDATE ... WHERE id = ?`. If another
+    worker has restarted one of them in between, the job is reset while it is running.
+
+Reproduction:
+    This script kills six workers in the middle of their jobs, waits for the timeout, and starts two workers at once. It
+    checks a log for overlapping runs of the same job.
+
+Suggested fix:
+    Add `AND started_at = ?` to the UPDATE, with the value that was selected.
 """
 
 import logging
@@ -19,9 +27,9 @@ import time
 from gigq import Job, JobQueue, Worker
 
 
-def work(number, log, die):
-    if os.path.exists(die):
-        os.kill(os.getpid(), signal.SIGKILL)  # the first worker is killed in the middle of the job
+def work(number, log, kill_marker):
+    if os.path.exists(kill_marker):
+        os.kill(os.getpid(), signal.SIGKILL)  # the first worker dies in the middle of the job
     with open(log, "a") as f:
         f.write(f"begin {number} {os.getpid()}\n")
     time.sleep(0.2)  # far less than the timeout of 1 s
@@ -29,11 +37,11 @@ def work(number, log, die):
         f.write(f"end {number} {os.getpid()}\n")
 
 
-def dying(db):
+def process_one(db):
     Worker(db).process_one()
 
 
-def working(db, start):
+def process_all(db, start):
     worker = Worker(db)
     start.wait()
     while worker.process_one():
@@ -43,31 +51,33 @@ def working(db, start):
 if __name__ == "__main__":
     logging.disable(50)
     for attempt in range(1, 21):
-        d = tempfile.mkdtemp()
-        db, log, die = f"{d}/jobs.db", f"{d}/log", f"{d}/die"
-        open(die, "w").close()
+        directory = tempfile.mkdtemp()
+        db, log, kill_marker = f"{directory}/jobs.db", f"{directory}/log", f"{directory}/die"
+        open(kill_marker, "w").close()
         open(log, "w").close()
         queue = JobQueue(db)
         for n in range(6):
-            queue.submit(Job(name=str(n), function=work, params={"number": n, "log": log, "die": die}, timeout=1))
+            queue.submit(
+                Job(name=str(n), function=work, params={"number": n, "log": log, "kill_marker": kill_marker}, timeout=1)
+            )
         queue.close()
         for _ in range(6):
-            p = mp.Process(target=dying, args=(db,))
-            p.start()
-            p.join()
-        os.remove(die)
+            process = mp.Process(target=process_one, args=(db,))
+            process.start()
+            process.join()
+        os.remove(kill_marker)
         time.sleep(1.2)
         start = mp.Barrier(2)
-        two = [mp.Process(target=working, args=(db, start)) for _ in range(2)]
-        [p.start() for p in two]
-        [p.join() for p in two]
+        workers = [mp.Process(target=process_all, args=(db, start)) for _ in range(2)]
+        [process.start() for process in workers]
+        [process.join() for process in workers]
         running = {}
         for line in open(log):
-            what, n, pid = line.split()
-            if what == "begin":
+            event, n, pid = line.split()
+            if event == "begin":
                 if n in running:
-                    sys.exit(f"try {attempt}: job {n} runs in process {running[n]} and in {pid} at the same time")
+                    sys.exit(f"attempt {attempt}: job {n} ran concurrently in processes {running[n]} and {pid}")
                 running[n] = pid
             elif running.get(n) == pid:
                 del running[n]
-    print("not seen in 20 tries")
+    print("not reproduced in 20 attempts")

@@ -1,11 +1,18 @@
-"""huey 3.5.5, SqliteHuey: after a Ctrl-C while a task is put in, the consumers are locked out.
+"""huey 3.5.5: Ctrl-C while SqliteHuey enqueues a task leaves the database locked.
 
-To the authors:
+What happens:
+    An EXCLUSIVE transaction stays open, and consumers are locked out until this process uses the queue again or exits.
+    This affects processes that survive a Ctrl-C, such as a notebook or a server that shuts down gracefully.
 
-    Thank you for huey! `BaseSqlStorage.db` rolls back after an Exception, and KeyboardInterrupt is none. So a Ctrl-C
-    while a task is put in leaves an EXCLUSIVE transaction open, and the consumers are locked out until this process
-    uses the queue again or ends (a notebook, or a server that shuts down in order). This script shows it. `except
-    BaseException:` in place of `except Exception:` would help.
+Cause:
+    `BaseSqlStorage.db` rolls back on Exception, and KeyboardInterrupt is not a subclass of Exception.
+
+Reproduction:
+    This script interrupts an enqueue loop until a transaction is left open. It then dequeues from another process, and
+    enqueues once more.
+
+Suggested fix:
+    Replace `except Exception:` with `except BaseException:`.
 """
 
 import os
@@ -32,13 +39,13 @@ for attempt in range(1, 200):
     except KeyboardInterrupt:
         pass
     if huey.storage.conn.in_transaction:
-        print("interrupt", attempt, "has left a transaction open; another process that wants a task:")
+        print("interrupt", attempt, "left a transaction open; dequeuing from another process:")
         code = f"from huey import SqliteHuey\nSqliteHuey(filename={huey.storage.filename!r}, timeout=1, create_tables=False).storage.dequeue()"
         os.system(f"{sys.executable} -c '{code.replace(chr(39), chr(34))}' 2>&1 | tail -1")
         try:
             hello(2)
         except Exception as error:
-            print("and the next task of this one is not enqueued:", error)
+            print("the next enqueue in this process also fails:", error)
         break
 else:
-    print("not seen")
+    print("not reproduced")

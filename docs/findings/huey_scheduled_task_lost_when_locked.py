@@ -1,13 +1,23 @@
-"""huey 3.5.5, SqliteHuey: scheduled tasks are lost while somebody else writes for longer than the busy timeout.
+"""huey 3.5.5: SqliteHuey loses scheduled tasks if the database is locked for longer than the busy timeout.
 
-To the authors:
+What happens:
+    If another client holds the write lock for longer than the timeout, `enqueue` raises "database is locked". The
+    scheduler logs the error, and the task is no longer in any table. Tasks are also lost if the consumer is killed at
+    this point.
 
-    Thank you for huey! With SqliteHuey, the scheduler removes all due tasks from the schedule, commits, and then
-    enqueues them one by one. If somebody else writes for longer than the timeout, `enqueue` raises "database is
-    locked", the scheduler logs it, and the task is in no table any more. #915 described it for 3.4.0, and it is so in
-    3.5.5. The same happens if the consumer is killed there. This script shows it. To move them in one transaction
-    (`INSERT INTO task ... SELECT ... FROM schedule`, then DELETE) would help; `add_to_schedule` after a failed
-    `enqueue` would help with the lock.
+Cause:
+    The scheduler removes all due tasks from the schedule, commits, and then enqueues them one by one.
+
+Reproduction:
+    This script schedules 1,000 tasks, takes the write lock as soon as they leave the schedule, and counts the lost
+    tasks. The optional argument is the busy timeout in seconds (default: 0.5).
+
+Suggested fix:
+    Move the tasks in one transaction (`INSERT INTO task ... SELECT ... FROM schedule`, then DELETE). Calling
+    `add_to_schedule` after a failed `enqueue` would cover the lock timeout, but not the kill.
+
+Related:
+    #915 describes this for 3.4.0. It still happens in 3.5.5.
 """
 
 import datetime
@@ -22,9 +32,9 @@ from huey import SqliteHuey
 
 logging.disable(50)
 signal.alarm(120)
-wait = float(sys.argv[1]) if sys.argv[1:] else 0.5  # the default of SqliteHuey is 5 s: run it with 5
+busy_timeout = float(sys.argv[1]) if sys.argv[1:] else 0.5  # pass 5 to use SqliteHuey's default
 path = tempfile.mkdtemp() + "/huey.db"
-huey, ran, N = SqliteHuey(filename=path, timeout=wait), [], 1000
+huey, ran, TASKS = SqliteHuey(filename=path, timeout=busy_timeout), [], 1000
 
 
 @huey.task()
@@ -33,7 +43,7 @@ def remind(n):
 
 
 eta = datetime.datetime.now() + datetime.timedelta(seconds=15)
-for n in range(N):
+for n in range(TASKS):
     remind.schedule(args=(n,), eta=eta)
 consumer = huey.create_consumer(workers=1, periodic=False, scheduler_interval=1)
 consumer.start()
@@ -41,15 +51,15 @@ while huey.pending_count():
     time.sleep(0.05)
 print("scheduled", huey.scheduled_count())
 
-con = sqlite3.connect(path, isolation_level=None, timeout=20)  # a report, an import, a VACUUM: one long write
+con = sqlite3.connect(path, isolation_level=None, timeout=20)  # stands in for a long report, import or VACUUM
 while con.execute("SELECT count(*) FROM schedule").fetchone()[0]:
     pass
 con.execute("BEGIN IMMEDIATE")
-time.sleep(2.4 * wait)
+time.sleep(2.4 * busy_timeout)
 con.execute("COMMIT")
 before = None
 while before != (before := (len(ran), huey.scheduled_count(), huey.pending_count())):
-    time.sleep(2 + wait)  # until it rests
-left = huey.scheduled_count() + huey.pending_count()
-print("ran", len(set(ran)), "- still in the schedule or the queue", left, "- lost", N - len(set(ran)) - left)
+    time.sleep(2 + busy_timeout)  # wait until the counts stop changing
+remaining = huey.scheduled_count() + huey.pending_count()
+print("ran", len(set(ran)), "- still scheduled or queued", remaining, "- lost", TASKS - len(set(ran)) - remaining)
 consumer.stop(graceful=True)

@@ -1,12 +1,23 @@
-"""huggingface_hub 2.8.0: several processes log in at once, as in distributed training. Some of them fail.
+"""huggingface_hub 2.8.0: concurrent login calls fail or lose stored tokens.
 
-To the authors:
+What happens:
+    When several processes log in at once, as in distributed training, some raise "ValueError: Token ... not found".
+    Stored tokens can also be lost.
 
-    Thank you for huggingface_hub! `login` empties the file of the tokens, writes it, and reads it back. If another
-    process looks in between, it raises "ValueError: Token ... not found", or writes the file without the tokens that it
-    did not see, and these are lost. clemsgrs/slide2vec#307 met it with one `login` for each GPU. This script shows it,
-    with a server of its own. To write to a temporary file and `os.replace` it, in `_write_secret`, would mend the
-    error; a lock (filelock is there already) in `_save_token` would keep all tokens.
+Cause:
+    `login` truncates the token file, writes it, and reads it back. A process that reads the file in between either
+    fails to find its token, or rewrites the file without the tokens that it did not see.
+
+Reproduction:
+    This script starts a local stand-in for the Hub, logs in 100 times from each of four processes, and counts the
+    failures.
+
+Suggested fix:
+    In `_write_secret`, write to a temporary file and `os.replace` it, which fixes the error. To prevent lost tokens,
+    also hold a lock in `_save_token` (filelock is already a dependency).
+
+Related:
+    clemsgrs/slide2vec#307 ran into this with one `login` per GPU.
 """
 
 import http.server
@@ -16,12 +27,12 @@ import os
 import tempfile
 import threading
 
-ANSWER = {"type": "user", "name": "me", "auth": {"accessToken": {"role": "read", "displayName": "training"}}}
+WHOAMI_RESPONSE = {"type": "user", "name": "me", "auth": {"accessToken": {"role": "read", "displayName": "training"}}}
 
 
 class Hub(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        body = json.dumps(ANSWER).encode()
+        body = json.dumps(WHOAMI_RESPONSE).encode()
         self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
@@ -53,7 +64,7 @@ if __name__ == "__main__":
         rank.start()
     for rank in ranks:
         rank.join()
-    found = []
+    failures = []
     while not errors.empty():
-        found.append(errors.get())
-    print(f"400 logins, {len(found)} failed:", *found[:1])
+        failures.append(errors.get())
+    print(f"400 logins, {len(failures)} failed:", *failures[:1])

@@ -1,11 +1,18 @@
-"""hyperopt 0.3.0: a search is killed while it saves its trials. It cannot be resumed, and all that was tried is lost.
+"""hyperopt 0.3.0: killing a search while it saves its trials destroys all of them.
 
-To the authors:
+What happens:
+    `trials_save_file` exists so that an interrupted search can be resumed. But if the process is killed during a save,
+    the next `fmin` raises EOFError or UnpicklingError, and all trials are lost.
 
-    Thank you for hyperopt! `trials_save_file` is there so that one can go on after an interruption. But fmin writes
-    over the only copy after each trial, and a process that is killed meanwhile leaves half a file: the next fmin raises
-    EOFError or UnpicklingError. This script shows it. To dump to `trials_save_file + ".new"`, and then
-    `os.replace(trials_save_file + ".new", trials_save_file)`, keeps the old copy until the new one is whole.
+Cause:
+    `fmin` overwrites the only copy of the file after each trial, so a kill leaves it truncated.
+
+Reproduction:
+    This script kills a search while the file is being rewritten, and then tries to resume it.
+
+Suggested fix:
+    Dump to `trials_save_file + ".new"`, and then call `os.replace(trials_save_file + ".new", trials_save_file)`. This
+    keeps the old copy until the new one is complete.
 """
 
 import multiprocessing
@@ -25,16 +32,16 @@ def size(path):
 
 
 if __name__ == "__main__":
-    path, whole = tempfile.mkdtemp() + "/trials", 0
-    while size(path) >= whole:
+    path, full_size = tempfile.mkdtemp() + "/trials", 0
+    while size(path) >= full_size:
         process = multiprocessing.Process(target=search, args=(path, 100_000))
         process.start()
-        while whole < 50_000 or size(path) >= whole:  # until it saves again
-            whole = max(whole, size(path))
+        while full_size < 50_000 or size(path) >= full_size:  # wait for a save to truncate the file
+            full_size = max(full_size, size(path))
         process.kill()
         process.join()
-    print(f"{whole:,} bytes were saved, {size(path):,} are left")
+    print(f"the file shrank from {full_size:,} to {size(path):,} bytes")
     try:
         search(path, 100_000)
     except Exception as error:
-        print("the search cannot go on:", repr(error))
+        print("resuming the search fails:", repr(error))

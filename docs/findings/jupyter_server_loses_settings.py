@@ -1,11 +1,17 @@
-"""jupyter-server 2.21.3: two servers save a setting at the same time, and one of the two is lost.
+"""jupyter-server 2.21.3: concurrent configuration updates lose settings.
 
-To the authors:
+What happens:
+    When one user runs two servers (two notebooks, or JupyterLab and an extension), settings that were just saved
+    disappear. No error is raised.
 
-    Thank you for Jupyter! BaseJSONConfigManager.update reads the file, and then writes all of it. With two servers of
-    one user (two notebooks, or JupyterLab beside an extension), settings that were just saved are gone, without an
-    error. This script shows it. `fcntl.flock` on the file from `get` to `set`, and `os.replace` of a new one, would
-    help.
+Cause:
+    `BaseJSONConfigManager.update` reads the file and then rewrites all of it, without a lock.
+
+Reproduction:
+    This script saves 200 settings in each of two processes, and counts how many are stored.
+
+Suggested fix:
+    Hold `fcntl.flock` on the file from `get` to `set`, and write a new file and move it into place with `os.replace`.
 """
 
 import multiprocessing
@@ -14,16 +20,16 @@ import tempfile
 from jupyter_server.config_manager import BaseJSONConfigManager
 
 
-def save(folder, server):
+def save(directory, server):
     for number in range(200):
-        BaseJSONConfigManager(config_dir=folder).update("notebook", {f"{server}{number}": True})
+        BaseJSONConfigManager(config_dir=directory).update("notebook", {f"{server}{number}": True})
 
 
 if __name__ == "__main__":
-    folder = tempfile.mkdtemp()
-    servers = [multiprocessing.Process(target=save, args=(folder, server)) for server in "ab"]
+    directory = tempfile.mkdtemp()
+    servers = [multiprocessing.Process(target=save, args=(directory, server)) for server in "ab"]
     for server in servers:
         server.start()
     for server in servers:
         server.join()
-    print("400 settings were saved,", len(BaseJSONConfigManager(config_dir=folder).get("notebook")), "are there")
+    print("saved 400 settings;", len(BaseJSONConfigManager(config_dir=directory).get("notebook")), "are stored")

@@ -1,11 +1,20 @@
-"""keyrings.alt 5.0.2: two programs save passwords at the same time, and passwords of both are lost.
+"""keyrings.alt 5.0.2: concurrent writes to a file keyring lose passwords.
 
-To the authors:
+What happens:
+    When two processes save passwords at the same time, each overwrites passwords that the other has saved. A reader may
+    also find the file empty.
 
-    Thank you for keyrings.alt! The file keyrings (PlaintextKeyring and EncryptedKeyring) read all passwords, and then
-    write all of them again, without a lock. What another program has saved meanwhile is gone, and a reader may find an
-    empty file. This script shows it. A lock around `_write_config_value` and `delete_password`, and `os.replace` of a
-    new file, would help.
+Cause:
+    The file keyrings (PlaintextKeyring and EncryptedKeyring) read all passwords and then rewrite the whole file,
+    without a lock.
+
+Reproduction:
+    This script saves 100 passwords in each of two processes. It then counts how many are stored, or reports that the
+    file can no longer be parsed.
+
+Suggested fix:
+    Hold a lock around `_write_config_value` and `delete_password`, and write a new file and move it into place with
+    `os.replace`.
 """
 
 import configparser
@@ -28,15 +37,13 @@ if __name__ == "__main__":
     keyring = PlaintextKeyring()
     keyring.file_path = tempfile.mkdtemp() + "/keyring.cfg"
     keyring.set_password("bank", "me", "secret")
-    programs = [multiprocessing.Process(target=save, args=(keyring.file_path, name)) for name in ("mail", "pypi")]
-    for program in programs:
-        program.start()
-    for program in programs:
-        program.join()
+    processes = [multiprocessing.Process(target=save, args=(keyring.file_path, name)) for name in ("mail", "pypi")]
+    for process in processes:
+        process.start()
+    for process in processes:
+        process.join()
     try:
-        left = [keyring.get_password(name, str(user)) for name in ("mail", "pypi") for user in range(100)]
-        print(
-            f"200 new passwords were saved, {200 - left.count(None)} are there; bank: {keyring.get_password('bank', 'me')}"
-        )
+        stored = [keyring.get_password(name, str(user)) for name in ("mail", "pypi") for user in range(100)]
+        print(f"saved 200 passwords; {200 - stored.count(None)} are stored; bank: {keyring.get_password('bank', 'me')}")
     except configparser.Error as error:
-        print("no password can be read any more:", error)
+        print("the keyring is unreadable:", error)

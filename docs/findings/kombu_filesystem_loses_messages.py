@@ -1,10 +1,21 @@
-"""kombu 5.7.0, `filesystem://`: a worker takes a message that is not written yet, and it is lost.
+"""kombu 5.7.0: the filesystem transport loses a message that is consumed before it has been written.
 
-To the authors:
+What happens:
+    A consumer raises JSONDecodeError, and the message is lost.
 
-    Thank you for kombu! The transport on a folder creates the file of a message, and then writes it. A worker that
-    looks in between moves the empty file away, and raises JSONDecodeError. The message is nowhere any more. #1551 looks
-    like it. This script shows it. To write to a name that no worker looks for, and then `os.replace` it, would mend it.
+Cause:
+    The `filesystem://` transport creates a message's file and then writes to it. A consumer that polls between the two
+    steps moves the empty file away.
+
+Reproduction:
+    This script sends 5,000 messages from one process while another consumes them, and counts the received messages and
+    the errors.
+
+Suggested fix:
+    Write the message under a name that consumers ignore, and then rename it with `os.replace`.
+
+Related:
+    #1551 looks like the same bug.
 """
 
 import multiprocessing
@@ -16,32 +27,32 @@ from kombu import Connection
 COUNT = 5000
 
 
-def queue(folder):
-    places = {"data_folder_in": folder, "data_folder_out": folder, "control_folder": f"{folder}/control"}
-    return Connection("filesystem://", transport_options=places).SimpleQueue("jobs")
+def queue(directory):
+    options = {"data_folder_in": directory, "data_folder_out": directory, "control_folder": f"{directory}/control"}
+    return Connection("filesystem://", transport_options=options).SimpleQueue("jobs")
 
 
-def put(folder):
-    q = queue(folder)
+def put(directory):
+    q = queue(directory)
     for number in range(COUNT):
         q.put(number)
 
 
 if __name__ == "__main__":
-    folder = tempfile.mkdtemp()
-    q = queue(folder)
-    program = multiprocessing.Process(target=put, args=(folder,))
-    program.start()
-    got = errors = 0
+    directory = tempfile.mkdtemp()
+    q = queue(directory)
+    producer = multiprocessing.Process(target=put, args=(directory,))
+    producer.start()
+    received = errors = 0
     while True:
-        alive = program.is_alive()
+        alive = producer.is_alive()
         try:
             q.get(block=False).ack()
-            got += 1
+            received += 1
         except Empty:
             if not alive:
                 break
         except ValueError as error:
             errors += 1
             last = error
-    print(f"{COUNT} messages were sent, {got} came, {errors} times JSONDecodeError")
+    print(f"sent {COUNT} messages; {received} were received, {errors} raised JSONDecodeError")

@@ -1,11 +1,20 @@
-"""kombu 5.7.0: 4 processes use a new queue for the first time at once; the put of some of them fails.
+"""kombu 5.7.0: with the SQLAlchemy transport, concurrent first use of a queue raises IntegrityError.
 
-To the authors:
+What happens:
+    With `sqla+sqlite://`, when several processes use a new queue at the same time, some of them fail with "UNIQUE
+    constraint failed: kombu_queue.name".
 
-    Thank you for kombu! With `sqla+sqlite://`, several processes that use a queue for the first time at once all try to
-    add its row, and some of them get "UNIQUE constraint failed: kombu_queue.name" in place of a queue, as in
-    galaxyproject/galaxy#8897. This script shows it with 4 processes. To catch IntegrityError in `_get_or_create`, too,
-    and to look again after the rollback, would help.
+Cause:
+    Each process tries to insert the queue's row, and `_get_or_create` does not handle the conflict.
+
+Reproduction:
+    This script has 4 processes put a message on a new queue at once, repeats that 10 times, and counts the outcomes.
+
+Suggested fix:
+    Also catch IntegrityError in `_get_or_create`, and look the queue up again after the rollback.
+
+Related:
+    galaxyproject/galaxy#8897 reports the same error.
 """
 
 import collections
@@ -16,11 +25,11 @@ import tempfile
 from kombu import Connection
 
 
-def first(path, name, barrier, results):
-    (connection := Connection(f"sqla+sqlite:///{path}")).SimpleQueue("old")  # the tables are there
+def put_first_message(path, name, barrier, results):
+    (connection := Connection(f"sqla+sqlite:///{path}")).SimpleQueue("old")  # the tables already exist
     barrier.wait()
     try:
-        results.put(connection.SimpleQueue(name).put("a") or "done")
+        results.put(connection.SimpleQueue(name).put("a") or "ok")
     except Exception as error:
         results.put(str(error).splitlines()[0])
 
@@ -30,6 +39,8 @@ if __name__ == "__main__":
     Connection(f"sqla+sqlite:///{path}").SimpleQueue("old")
     results, barrier = spawn.Queue(), spawn.Barrier(4)
     for number in range(10):
-        processes = [spawn.Process(target=first, args=(path, f"new{number}", barrier, results)) for _ in range(4)]
+        processes = [
+            spawn.Process(target=put_first_message, args=(path, f"new{number}", barrier, results)) for _ in range(4)
+        ]
         [process.start() for process in processes] and [process.join() for process in processes]
     print(collections.Counter(results.get() for _ in range(40)))

@@ -1,11 +1,19 @@
-"""kombu 5.7.0: somebody reads the broker's file for 8 seconds; then nobody can use it until the worker is killed.
+"""kombu 5.7.0: with the SQLAlchemy transport, one slow reader locks the broker until the worker is killed.
 
-To the authors:
+What happens:
+    With `sqla+sqlite://`, if another client reads the database for longer than the timeout (a backup, or a query in the
+    `sqlite3` shell), no client can put or get messages until the worker is killed.
 
-    Thank you for kombu! With `sqla+sqlite://`, `_get` ends in `finally: self.session.commit()`. If somebody reads the
-    file for longer than the timeout (a backup, a look by `sqlite3`), this commit raises "database is locked", and the
-    transaction stays open: nobody can put or get anything until that worker is killed. This script shows it. A
-    `self.session.rollback()` if the commit fails, as in `_put`, would help.
+Cause:
+    `_get` ends with `finally: self.session.commit()`. The reader makes this commit raise "database is locked", and the
+    transaction stays open.
+
+Reproduction:
+    This script starts a worker and holds a read lock for 8 seconds. It then tries to put a message four times while the
+    worker is running, and once after killing it.
+
+Suggested fix:
+    Call `self.session.rollback()` if the commit fails, as `_put` does.
 """
 
 import os
@@ -33,9 +41,9 @@ reader = sqlite3.connect(path)
 rows = reader.execute("SELECT * FROM sqlite_master")
 next(rows), time.sleep(8), rows.close(), reader.close()
 for attempt in range(5):
-    worker.kill() if attempt == 4 else None  # the last time
+    worker.kill() if attempt == 4 else None  # before the last attempt
     try:
         Connection(f"sqla+sqlite:///{path}").SimpleQueue("queue").put("b")
-        print("put: done;", "the worker is killed" if attempt == 4 else "the worker lives")
+        print("put succeeded;", "the worker was killed" if attempt == 4 else "the worker is running")
     except Exception as error:
-        print("put:", str(error).splitlines()[0])
+        print("put failed:", str(error).splitlines()[0])

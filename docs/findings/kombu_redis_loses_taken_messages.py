@@ -1,13 +1,22 @@
-"""kombu 5.7.0 on Redis: workers are killed while they take messages, and some of these are lost.
+"""kombu 5.7.0: on Redis, a message is lost if the worker is killed while receiving it.
 
-Give it the URL of an empty Redis database.
+What happens:
+    The message ends up neither in the queue nor in `unacked`, even with `acks_late`.
 
-To the authors:
+Cause:
+    One command (BRPOP) removes the message from the queue, and a second command records it in `unacked`. A kill between
+    the two loses it.
 
-    Thank you for kombu! On Redis, a message is removed from the queue with one command (BRPOP), and noted in `unacked`
-    with the next one. If the worker is killed in between, the message is in neither of them, also with `acks_late`.
-    Users met it in celery/celery#7950. This script shows it. BLMOVE to a list of the worker, which is noted in
-    `unacked` afterwards and looked through at the next start, would help.
+Reproduction:
+    This script enqueues 2,000 messages, and kills consumers that never acknowledge until the queue is empty. It then
+    counts the messages in `unacked`. Pass the URL of an empty Redis database as the argument.
+
+Suggested fix:
+    Use BLMOVE to move the message to a per-worker list before recording it in `unacked`, and recover that list at the
+    next startup.
+
+Related:
+    Users have run into this in celery/celery#7950.
 """
 
 import multiprocessing
@@ -21,22 +30,22 @@ from kombu import Connection
 MESSAGES = 2000
 
 
-def take(url):
-    q = Connection(url).SimpleQueue("jobs")
+def consume(url):
+    queue = Connection(url).SimpleQueue("jobs")
     while True:
-        q.get()
+        queue.get()
 
 
 if __name__ == "__main__":
     url, killed = sys.argv[1], 0
-    con, q = redis.Redis.from_url(url), Connection(url).SimpleQueue("jobs")
+    con, queue = redis.Redis.from_url(url), Connection(url).SimpleQueue("jobs")
     for number in range(MESSAGES):
-        q.put(number)
+        queue.put(number)
     while con.llen("jobs"):
-        process = multiprocessing.Process(target=take, args=[url])
+        process = multiprocessing.Process(target=consume, args=[url])
         process.start()
         time.sleep(random.uniform(0.03, 0.1))
         process.kill()
         process.join()
         killed += 1
-    print(f"{killed} workers killed: {con.hlen('unacked')} of {MESSAGES} messages are there")
+    print(f"killed {killed} workers; {con.hlen('unacked')} of {MESSAGES} messages remain")

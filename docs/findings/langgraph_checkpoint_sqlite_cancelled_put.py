@@ -1,11 +1,21 @@
-"""langgraph-checkpoint-sqlite 3.1.2: a request is cancelled while it saves. No other process can save any more.
+"""langgraph-checkpoint-sqlite 3.1.2: cancelling AsyncSqliteSaver.aput leaves the database locked.
 
-To the authors:
+What happens:
+    If a request is cancelled while it saves a checkpoint (by a client disconnect or a timeout), all other connections
+    fail with "database is locked" until this one saves again.
 
-    Thank you for LangGraph! AsyncSqliteSaver.aput inserts, and then commits. If the task is cancelled in between (a
-    client that hangs up, a time-out), the transaction stays open, and each other connection says "database is locked"
-    until this one saves again. #8136 looks like it. This script shows it. `except BaseException: await
-    asyncio.shield(self.conn.rollback()); raise` around the two would help.
+Cause:
+    `AsyncSqliteSaver.aput` executes an INSERT and then commits. A cancellation between the two leaves the transaction
+    open.
+
+Reproduction:
+    This script cancels `aput` once its transaction has started, and then tries to write from another process.
+
+Suggested fix:
+    Wrap both steps in a `try` block with `except BaseException: await asyncio.shield(self.conn.rollback()); raise`.
+
+Related:
+    #8136 looks like the same bug.
 """
 
 import asyncio
@@ -17,13 +27,13 @@ import tempfile
 from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.checkpoint.sqlite.aio import AsyncSqliteSaver
 
-OTHER = "import sqlite3, sys; sqlite3.connect(sys.argv[1], timeout=2).execute('DELETE FROM writes')"
+OTHER_WRITER = "import sqlite3, sys; sqlite3.connect(sys.argv[1], timeout=2).execute('DELETE FROM writes')"
 
 
 async def main(path):
     async with AsyncSqliteSaver.from_conn_string(path) as saver:
         await saver.setup()
-        for steps in range(1, 100):
+        for _ in range(1, 100):
             save = saver.aput({"configurable": {"thread_id": "1", "checkpoint_ns": ""}}, empty_checkpoint(), {}, {})
             task = asyncio.create_task(save)
             while not saver.conn.in_transaction and not task.done():
@@ -31,10 +41,10 @@ async def main(path):
             task.cancel()
             await asyncio.wait([task])
             if task.cancelled() and saver.conn.in_transaction:
-                other = subprocess.run([sys.executable, "-c", OTHER, path], capture_output=True, text=True)
-                print("cancelled; another process, 2 s later:", other.stderr.splitlines()[-1])
+                other = subprocess.run([sys.executable, "-c", OTHER_WRITER, path], capture_output=True, text=True)
+                print("after the cancellation, another process waits 2 s and fails:", other.stderr.splitlines()[-1])
                 return
-    print("not seen")
+    print("not reproduced")
 
 
 asyncio.run(main(tempfile.mkdtemp() + "/checkpoints.db"))

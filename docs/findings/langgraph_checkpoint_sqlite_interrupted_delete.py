@@ -1,11 +1,17 @@
-"""Ctrl-C during SqliteSaver.delete_thread: the checkpoints are deleted, their pending writes stay in the file for good.
+"""langgraph-checkpoint-sqlite 3.1.2: Ctrl-C during SqliteSaver.delete_thread commits a partial delete.
 
-To the authors:
+What happens:
+    The thread's checkpoints are deleted, but their pending writes stay in the file permanently, including data that the
+    user asked to delete.
 
-    Thank you for LangGraph! `SqliteSaver.cursor` commits in its `finally`, also after an error. If a Ctrl-C comes in
-    the middle of `delete_thread`, the checkpoints are deleted, and their pending writes stay in the file for good, with
-    whatever the user has asked to delete. This script shows it. `except BaseException: self.conn.rollback(); raise`
-    before the commit would help.
+Cause:
+    `SqliteSaver.cursor` commits in its `finally` block, even after an exception.
+
+Reproduction:
+    This script interrupts `delete_thread` at varying times, until only one of the two tables has been cleared.
+
+Suggested fix:
+    Add `except BaseException: self.conn.rollback(); raise` before the commit.
 """
 
 import signal
@@ -18,7 +24,7 @@ from langgraph.checkpoint.sqlite import SqliteSaver
 thread = {"thread_id": "t", "checkpoint_ns": ""}
 signal.signal(signal.SIGALRM, lambda *_: signal.raise_signal(signal.SIGINT))
 for attempt in range(1, 2000):
-    with tempfile.TemporaryDirectory() as folder, SqliteSaver.from_conn_string(f"{folder}/c.db") as saver:
+    with tempfile.TemporaryDirectory() as directory, SqliteSaver.from_conn_string(f"{directory}/c.db") as saver:
         for _ in range(20):
             checkpoint = empty_checkpoint()
             saver.put({"configurable": thread}, checkpoint, {}, {})
@@ -27,8 +33,10 @@ for attempt in range(1, 2000):
             signal.setitimer(signal.ITIMER_REAL, attempt % 50 * 1e-5 + 1e-6)
             saver.delete_thread("t")
         except KeyboardInterrupt:
-            con = sqlite3.connect(f"{folder}/c.db")
-            left = [con.execute(f"SELECT count(*) FROM {table}").fetchone()[0] for table in ("checkpoints", "writes")]
-            if left not in ([0, 0], [20, 20]):
-                raise SystemExit(f"attempt {attempt}: {left[0]} checkpoints and {left[1]} writes are left")
+            con = sqlite3.connect(f"{directory}/c.db")
+            remaining = [
+                con.execute(f"SELECT count(*) FROM {table}").fetchone()[0] for table in ("checkpoints", "writes")
+            ]
+            if remaining not in ([0, 0], [20, 20]):
+                raise SystemExit(f"attempt {attempt}: {remaining[0]} checkpoints and {remaining[1]} writes remain")
         signal.setitimer(signal.ITIMER_REAL, 0)

@@ -1,11 +1,18 @@
-"""While one process deletes a thread, get_tuple in another returns its checkpoint without the pending writes.
+"""langgraph-checkpoint-sqlite 3.1.2: SqliteSaver.get_tuple can return a checkpoint without its pending writes.
 
-To the authors:
+What happens:
+    While another process deletes the thread, `get_tuple` can return the checkpoint without its pending writes. A graph
+    would then continue as if nothing were pending.
 
-    Thank you for LangGraph! `SqliteSaver.get_tuple` reads a checkpoint, and then its pending writes, in two
-    transactions. While another process deletes the thread, it can return the checkpoint without them, and a graph would
-    go on as if nothing were pending. This script shows it. A `BEGIN` before the first SELECT makes both see the same
-    state.
+Cause:
+    `SqliteSaver.get_tuple` reads the checkpoint and its pending writes in two separate transactions.
+
+Reproduction:
+    This script reads a thread 20,000 times while another process keeps creating and deleting it, and counts the
+    checkpoints that have no pending writes.
+
+Suggested fix:
+    Execute BEGIN before the first SELECT, so that both queries see the same snapshot.
 """
 
 import multiprocessing
@@ -19,7 +26,7 @@ thread = {"thread_id": "t", "checkpoint_ns": ""}
 
 def write_and_delete(path):
     with SqliteSaver.from_conn_string(path) as saver:
-        while True:  # the writes come first: there never is a checkpoint without them
+        while True:  # the writes are stored first, so the checkpoint never exists without them
             saver.put_writes({"configurable": thread | {"checkpoint_id": "1"}}, [("x", 1)], "task")
             saver.put({"configurable": thread}, empty_checkpoint() | {"id": "1"}, {}, {})
             saver.delete_thread("t")
@@ -29,7 +36,10 @@ if __name__ == "__main__":
     path = tempfile.mkdtemp() + "/c.db"
     multiprocessing.Process(target=write_and_delete, args=(path,), daemon=True).start()
     with SqliteSaver.from_conn_string(path) as saver:
-        found = [saver.get_tuple({"configurable": thread}) for _ in range(20000)]
+        results = [saver.get_tuple({"configurable": thread}) for _ in range(20000)]
     print(
-        sum(f is not None for f in found), "found,", sum(f is not None and not f.pending_writes for f in found), "torn"
+        sum(result is not None for result in results),
+        "checkpoints read,",
+        sum(result is not None and not result.pending_writes for result in results),
+        "without their pending writes",
     )

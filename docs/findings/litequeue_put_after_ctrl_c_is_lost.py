@@ -1,10 +1,19 @@
-"""litequeue 0.14: after a Ctrl-C in pop(), put() and done() answer as if all were well, and nothing of it is saved.
+"""litequeue 0.14: after Ctrl-C in pop, later writes appear to succeed but are never committed.
 
-To the authors:
+What happens:
+    The interrupted transaction stays open. Later calls to `put` and `done` join it and return normally, but are never
+    committed. No other client can write.
 
-    Thank you for litequeue! `LiteQueue.transaction` sends BEGIN before its `try`. A Ctrl-C that comes right then leaves
-    the transaction open: later calls of `put` and `done` join it, answer as if all were well, and are never committed,
-    and nobody else can write. This script shows it. To send BEGIN within the `try` would help.
+Cause:
+    `LiteQueue.transaction` executes BEGIN before its `try` block, so a KeyboardInterrupt right after that statement
+    skips the rollback.
+
+Reproduction:
+    This script interrupts `pop` until a transaction is left open. It then puts a message, tries to write from another
+    connection, and counts the stored messages.
+
+Suggested fix:
+    Move the BEGIN into the `try` block.
 """
 
 import os
@@ -14,25 +23,25 @@ import tempfile
 from litequeue import LiteQueue
 
 path = tempfile.mkdtemp() + "/q.db"
-q = LiteQueue(path)
+queue = LiteQueue(path)
 
-for attempt in range(1, 5000):  # a worker that polls, and a user who presses Ctrl-C
+for attempt in range(1, 5000):  # a polling worker, interrupted by Ctrl-C
     signal.signal(signal.SIGALRM, lambda *_: os.kill(os.getpid(), signal.SIGINT))
     signal.setitimer(signal.ITIMER_REAL, 0.002 + (attempt % 500) * 1e-6)
     try:
         while True:
-            q.pop()
+            queue.pop()
     except KeyboardInterrupt:
         pass
-    if q.conn.in_transaction:
+    if queue.conn.in_transaction:
         break
 else:
-    raise SystemExit("not seen")
+    raise SystemExit("not reproduced")
 
-print("interrupt", attempt, "- then, to shut down in order, put() returns", q.put("go on here").status)
+print("after interrupt", attempt, "put() returns status", queue.put("resume here").status)
 try:
     LiteQueue(path, timeout=1).put("x")
 except Exception as error:
-    print("another process:", error)
-q.close()
-print("messages in the file afterwards:", LiteQueue(path).qsize())
+    print("another connection fails:", error)
+queue.close()
+print("messages stored after close():", LiteQueue(path).qsize())

@@ -1,11 +1,20 @@
-"""llama-index-core 0.14.26: the process is killed while it saves an index. The old index is lost, too.
+"""llama-index-core 0.14.26: killing the process while it persists an index destroys the previous index too.
 
-To the authors:
+What happens:
+    The process leaves a truncated JSON file, and all embeddings have to be computed and paid for again.
 
-    Thank you for LlamaIndex! `persist` of SimpleVectorStore (and of SimpleKVStore) writes over the only copy of the
-    index, which takes a while. A process that is killed meanwhile leaves half a JSON file, and all embeddings must be
-    paid for again. This script shows it; somebody had it in #19696. To write to `persist_path + ".new"`, and then
-    `fs.mv(persist_path + ".new", persist_path)`, keeps the old index until the new one is whole.
+Cause:
+    `persist` in SimpleVectorStore (and in SimpleKVStore) overwrites the only copy of the index, which takes a while.
+
+Reproduction:
+    This script kills a process while it rewrites an index of 500 embeddings, and then tries to load the index.
+
+Suggested fix:
+    Write to `persist_path + ".new"`, and then call `fs.mv(persist_path + ".new", persist_path)`. This keeps the old
+    index until the new one is complete.
+
+Related:
+    A user ran into this in #19696.
 """
 
 import multiprocessing
@@ -26,16 +35,16 @@ if __name__ == "__main__":
     path, store = tempfile.mkdtemp() + "/vector_store.json", SimpleVectorStore()
     store.add([TextNode(id_=str(n), text="a text", embedding=[0.1] * 1536) for n in range(500)])
     store.persist(path)
-    whole = os.path.getsize(path)
-    while os.path.getsize(path) == whole:
+    full_size = os.path.getsize(path)
+    while os.path.getsize(path) == full_size:
         process = multiprocessing.Process(target=save, args=(path,))
         process.start()
-        while os.path.getsize(path) == whole:  # until it saves
+        while os.path.getsize(path) == full_size:  # wait for a save to truncate the file
             pass
         process.kill()
         process.join()
-    print(f"{whole:,} bytes were saved, {os.path.getsize(path):,} are left")
+    print(f"the file shrank from {full_size:,} to {os.path.getsize(path):,} bytes")
     try:
         print("embeddings:", len(SimpleVectorStore.from_persist_path(path).data.embedding_dict))
     except ValueError as error:
-        print("the index cannot be read any more:", error)
+        print("loading the index fails:", error)

@@ -1,28 +1,37 @@
-"""persist-queue 1.1.0, SQLiteAckQueue (and FIFOSQLiteQueue): an item that is None cannot be got; it is taken and gone.
+"""persist-queue 1.1.0: SQLiteAckQueue and FIFOSQLiteQueue consume a None item without returning it.
 
-To the authors:
+What happens:
+    Many programs put None on a queue to tell their workers to stop. `get` takes the row, but then raises Empty or
+    blocks forever. FIFOSQLiteQueue also deletes the item.
 
-    Thank you for persist-queue! An item that is None, by which many programs tell their workers to end, cannot be got
-    from SQLiteAckQueue and FIFOSQLiteQueue: `get` takes the row, sees None, and raises Empty, or waits for ever. With
-    FIFOSQLiteQueue the item is deleted as well. #79 has mended it for 0, but not for None. This script shows it. `_pop`
-    could return a marker of its own if there is no row, so that None is an item as any other.
+Cause:
+    `get` cannot distinguish an item that is None from the None that `_pop` returns when there is no row.
+
+Reproduction:
+    For each of the two classes, this script puts None and "next", and then calls `get`.
+
+Suggested fix:
+    Have `_pop` return a private sentinel when there is no row, so that None is an ordinary item.
+
+Related:
+    #79 fixed this for 0, but not for None.
 """
 
 import tempfile
 
 import persistqueue
 
-for make in (persistqueue.SQLiteAckQueue, persistqueue.FIFOSQLiteQueue):
-    q = make(tempfile.mkdtemp())
-    q.put(None)
-    q.put("next")
-    print(make.__name__, "size", q.qsize(), end=": ")
+for queue_class in (persistqueue.SQLiteAckQueue, persistqueue.FIFOSQLiteQueue):
+    queue = queue_class(tempfile.mkdtemp())
+    queue.put(None)
+    queue.put("next")
+    print(queue_class.__name__, "size", queue.qsize(), end=": ")
     try:
-        print("got", q.get(block=False))
+        print("got", queue.get(block=False))
     except persistqueue.Empty:
         print(
-            "get() says Empty, though 'next' waits; size now",
-            q.qsize(),
+            "get() raised Empty although 'next' is queued; size now",
+            queue.qsize(),
             "rows",
-            [(r["data"], r.get("status")) for r in q.queue()],
+            [(row["data"], row.get("status")) for row in queue.queue()],
         )

@@ -1,11 +1,19 @@
-"""persist-queue 1.1.0, SQLiteAckQueue: two processes on one directory get the same item.
+"""persist-queue 1.1.0: two processes that share a SQLiteAckQueue receive the same item.
 
-To the authors:
+What happens:
+    The same item is delivered to two processes. According to #132, multiple processes are not supported, but the README
+    does not say so.
 
-    Thank you for persist-queue! In #132 you say that several processes are not supported. The README does not say so,
-    and with SQLiteAckQueue two processes get the same item: at the start, `auto_resume` takes back what a living
-    process holds; and `get` selects and updates in two transactions. This script shows both. A sentence in the README
-    would help; `UPDATE ... WHERE status = ... RETURNING` would mend the second one.
+Cause:
+    There are two causes. (1) When the queue is opened, `auto_resume` requeues items that a running process still holds.
+    (2) `get` selects and updates an item in two separate transactions.
+
+Reproduction:
+    This script first opens the queue a second time while an item is held. It then drains 300 items from two processes,
+    and counts the duplicates.
+
+Suggested fix:
+    State the limitation in the README. `UPDATE ... WHERE status = ... RETURNING` would fix the second cause.
 """
 
 import collections
@@ -15,17 +23,17 @@ import tempfile
 import persistqueue
 
 
-def drain(path, start, out):
-    q = persistqueue.SQLiteAckQueue(path, auto_resume=False)
+def drain(path, start, results):
+    queue = persistqueue.SQLiteAckQueue(path, auto_resume=False)
     start.wait()
-    got = []
+    received = []
     try:
         while True:
-            d = q.get(block=False, raw=True)
-            got.append(d["data"])
-            q.ack(id=d["pqid"])
+            item = queue.get(block=False, raw=True)
+            received.append(item["data"])
+            queue.ack(id=item["pqid"])
     except persistqueue.Empty:
-        out.put(got)
+        results.put(received)
 
 
 if __name__ == "__main__":
@@ -36,13 +44,17 @@ if __name__ == "__main__":
     b = persistqueue.SQLiteAckQueue(path)
     print("1. A holds", held, "- B opens the queue and gets", b.get(block=False))
     path = tempfile.mkdtemp()
-    q = persistqueue.SQLiteAckQueue(path)
+    queue = persistqueue.SQLiteAckQueue(path)
     for n in range(300):
-        q.put(n)
-    q.close()
-    start, out = mp.Barrier(2), mp.Queue()
-    two = [mp.Process(target=drain, args=(path, start, out)) for _ in range(2)]
-    [p.start() for p in two]
-    got = out.get() + out.get()
-    [p.join() for p in two]
-    print("2. of 300 items,", sum(c > 1 for c in collections.Counter(got).values()), "were handed to both processes")
+        queue.put(n)
+    queue.close()
+    start, results = mp.Barrier(2), mp.Queue()
+    consumers = [mp.Process(target=drain, args=(path, start, results)) for _ in range(2)]
+    [process.start() for process in consumers]
+    received = results.get() + results.get()
+    [process.join() for process in consumers]
+    print(
+        "2. of 300 items,",
+        sum(count > 1 for count in collections.Counter(received).values()),
+        "were delivered to both processes",
+    )

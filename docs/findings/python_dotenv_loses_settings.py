@@ -1,10 +1,18 @@
-"""python-dotenv 1.2.4: two programs save settings in one .env at the same time, and half of them are lost.
+"""python-dotenv 1.2.4: concurrent set_key calls on one .env file lose settings.
 
-To the authors:
+What happens:
+    When two processes save settings at the same time, about half of them are lost. No error is raised. Two `dotenv set`
+    commands that a script runs in parallel are enough.
 
-    Thank you for python-dotenv! `set_key` reads the file, and then replaces it by a new one. What another program has
-    saved meanwhile is gone, without an error: two `dotenv set` in a script that runs things side by side are enough.
-    This script shows it. An exclusive `fcntl.flock` on a file beside it, held in `rewrite`, would order them.
+Cause:
+    `set_key` reads the file and then replaces it with a new one, which discards whatever another process saved in
+    between.
+
+Reproduction:
+    This script saves 200 settings in each of two processes, and counts how many are stored.
+
+Suggested fix:
+    In `rewrite`, hold an exclusive `fcntl.flock` on a lock file next to the .env file.
 """
 
 import multiprocessing
@@ -13,16 +21,16 @@ import tempfile
 from dotenv import dotenv_values, set_key
 
 
-def save(path, program):
+def save(path, prefix):
     for number in range(200):
-        set_key(path, f"{program}{number}", "value")
+        set_key(path, f"{prefix}{number}", "value")
 
 
 if __name__ == "__main__":
     path = tempfile.mkdtemp() + "/.env"
-    programs = [multiprocessing.Process(target=save, args=(path, program)) for program in "ab"]
-    for program in programs:
-        program.start()
-    for program in programs:
-        program.join()
-    print("400 settings were saved,", len(dotenv_values(path)), "are there")
+    processes = [multiprocessing.Process(target=save, args=(path, prefix)) for prefix in "ab"]
+    for process in processes:
+        process.start()
+    for process in processes:
+        process.join()
+    print("saved 400 settings;", len(dotenv_values(path)), "are stored")

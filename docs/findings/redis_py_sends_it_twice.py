@@ -1,13 +1,22 @@
-"""redis-py 8.2.1: the server is busy for longer than the time-out. One `rpush` puts the job into the list twice.
+"""redis-py 8.2.1: one rpush adds the item twice if the server is busy for longer than the timeout.
 
-Give it the URL of an empty Redis database.
+What happens:
+    A command that is not idempotent, such as RPUSH, INCR or XADD, takes effect more than once.
 
-To the authors:
+Cause:
+    By default, `Redis(host, port)` resends any command whose response does not arrive. A server that was merely slow
+    executes every copy.
 
-    Thank you for redis-py! `Redis(host, port)` sends a command again when no answer comes, also one that must not be
-    done twice, such as RPUSH, INCR or XADD. The server has only been slow, and does each of them. This script shows it:
-    a job is there twice. #3554 and #977 are about it. `retry=Retry(NoBackoff(), 0)` avoids it; a default that repeats
-    only what can be repeated, or a warning in the documentation of `Redis`, would help many.
+Reproduction:
+    This script keeps the server busy with a Lua script, calls `rpush` once with a timeout of 1 s, and prints the list.
+    Pass the URL of an empty Redis database as the argument.
+
+Suggested fix:
+    Retry only idempotent commands by default, or add a warning to the documentation of `Redis`. As a workaround, pass
+    `retry=Retry(NoBackoff(), 0)`.
+
+Related:
+    #3554 and #977 discuss this.
 """
 
 import multiprocessing
@@ -26,13 +35,13 @@ if __name__ == "__main__":
     url = urlsplit(sys.argv[1])
     con = redis.Redis(url.hostname, url.port, int(url.path[1:] or 0), socket_timeout=1)
     con.ping()
-    script = multiprocessing.Process(target=keep_busy, args=(sys.argv[1],))
-    script.start()
+    blocker = multiprocessing.Process(target=keep_busy, args=(sys.argv[1],))
+    blocker.start()
     time.sleep(0.5)
     try:
         con.rpush("jobs", "send the invoice")
     except redis.RedisError as error:
         print(repr(error))
-    script.join()
+    blocker.join()
 
     print(con.lrange("jobs", 0, -1))

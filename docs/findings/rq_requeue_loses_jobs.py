@@ -1,12 +1,21 @@
-"""rq 3.1.0: processes are killed while they requeue failed jobs. Some of the jobs are in no queue and no registry then.
+"""rq 3.1.0: a failed job is lost if the process is killed while requeuing it.
 
-Give it the URL of an empty Redis database.
+What happens:
+    The job ends up in no queue and no registry.
 
-To the authors:
+Cause:
+    `FailedJobRegistry.requeue` removes the job from the registry with one command, and adds it to the queue with later
+    ones. A kill between them loses the job.
 
-    Thank you for RQ! `FailedJobRegistry.requeue` removes a job from the registry with one command, and adds it to the
-    queue with the next ones. If the process is killed in between, the job is in no queue and no registry any more.
-    #1955 speaks of it. This script shows it. To make the ZREM in the pipeline that enqueues the job would help.
+Reproduction:
+    This script creates 300 failed jobs, kills processes at random times while they requeue them, and counts the jobs
+    that reach the queue. Pass the URL of an empty Redis database as the argument.
+
+Suggested fix:
+    Execute the ZREM in the pipeline that enqueues the job.
+
+Related:
+    #1955 mentions this.
 """
 
 import logging
@@ -29,16 +38,16 @@ def requeue(url):
 
 if __name__ == "__main__":
     logging.disable()
-    q = Queue(connection=Redis.from_url(sys.argv[1]))
+    queue = Queue(connection=Redis.from_url(sys.argv[1]))
     for _ in range(JOBS):
-        q.enqueue("math.sqrt", -1)
-    SimpleWorker([q], connection=q.connection).work(burst=True)  # all fail
+        queue.enqueue("math.sqrt", -1)
+    SimpleWorker([queue], connection=queue.connection).work(burst=True)  # every job fails
     killed = 0
-    while q.failed_job_registry.get_job_ids():
+    while queue.failed_job_registry.get_job_ids():
         process = multiprocessing.Process(target=requeue, args=[sys.argv[1]])
         process.start()
         time.sleep(random.uniform(0.01, 0.03))
         process.kill()
         process.join()
         killed += 1
-    print(f"{killed} processes killed: {len(q.job_ids)} of {JOBS} jobs are there")
+    print(f"killed {killed} processes; {len(queue.job_ids)} of {JOBS} jobs remain")

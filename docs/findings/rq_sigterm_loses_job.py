@@ -1,12 +1,22 @@
-"""rq 3.1.0: SIGTERM comes just after the worker has taken a job from its list. The job never runs.
+"""rq 3.1.0: a job never runs if SIGTERM arrives just after the worker dequeues it.
 
-Give it the URL of a Redis database: it is emptied.
+What happens:
+    The job stays in the intermediate list. It is later removed from that list, and never runs.
 
-To the authors:
+Cause:
+    If SIGTERM arrives just after the worker has moved a job to the intermediate list, the worker exits without starting
+    the job or returning it to its queue.
 
-    Thank you for RQ! If SIGTERM comes just after a worker has moved a job to the intermediate list, he stops, and the
-    job stays there; later it is taken off the list, and never runs. #2236 is about it. This script shows it, as at a
-    deployment. Before the worker ends, to push a job that it has not begun back to its queue would help.
+Reproduction:
+    This script sends SIGTERM right after BLMOVE returns, as can happen during a deployment. It then runs a second
+    worker, and prints the intermediate list. Pass the URL of a Redis database as the argument. WARNING: the script
+    deletes all keys in that database.
+
+Suggested fix:
+    Before the worker exits, push any job that it has not started back onto its queue.
+
+Related:
+    #2236 discusses this.
 """
 
 import os
@@ -19,26 +29,26 @@ import rq
 url = sys.argv[1]
 con = redis.Redis.from_url(url)
 con.flushdb()
-rq.Queue(connection=con).enqueue(print, "the job is done")
+rq.Queue(connection=con).enqueue(print, "job ran")
 
 
-def work(interrupted):
+def run_worker(interrupted):
     if os.fork() == 0:
-        mine = redis.Redis.from_url(url)
-        if interrupted:  # as Kubernetes does at a deployment
-            take = mine.blmove
+        worker_con = redis.Redis.from_url(url)
+        if interrupted:  # send SIGTERM, as Kubernetes does during a deployment
+            blmove = worker_con.blmove
 
-            def taken(*arguments, **options):
-                job = take(*arguments, **options)
+            def blmove_then_sigterm(*args, **kwargs):
+                job = blmove(*args, **kwargs)
                 os.kill(os.getpid(), signal.SIGTERM)
                 return job
 
-            mine.blmove = taken
-        rq.Worker(["default"], connection=mine).work(burst=not interrupted)
+            worker_con.blmove = blmove_then_sigterm
+        rq.Worker(["default"], connection=worker_con).work(burst=not interrupted)
         os._exit(0)
-    print("the worker ends with", os.waitstatus_to_exitcode(os.wait()[1]))
+    print("the worker exited with status", os.waitstatus_to_exitcode(os.wait()[1]))
 
 
-work(interrupted=True)
-work(interrupted=False)  # a new one: it finds nothing to do
-print(con.lrange("rq:queue:default:intermediate", 0, -1))  # here it stays
+run_worker(interrupted=True)
+run_worker(interrupted=False)  # a new worker finds nothing to do
+print(con.lrange("rq:queue:default:intermediate", 0, -1))  # the job is stranded here

@@ -1,12 +1,18 @@
-"""rq 3.1.0: a worker with nothing to do needs a minute to stop. Kubernetes kills it after 30 s.
+"""rq 3.1.0: an idle worker can take a minute to shut down.
 
-Give it the URL of a Redis database.
+What happens:
+    The worker exits only after 60 s, although it has no work. Kubernetes kills it after 30 s.
 
-To the authors:
+Cause:
+    `Worker.unsubscribe` sends UNSUBSCRIBE and only then stops the pubsub thread. If that thread reads the response
+    first, it starts another 60 s wait, and the worker waits for it.
 
-    Thank you for RQ! `Worker.unsubscribe` sends UNSUBSCRIBE, and only then stops the pubsub thread. If that thread reads
-    the answer first, it begins to wait for another 60 s, and the worker ends only after that. This script shows it, with
-    a pause where a busy machine makes one. To call `pubsub_thread.stop()` before `unsubscribe()` would help.
+Reproduction:
+    This script adds a 10 ms pause after UNSUBSCRIBE, as on a busy machine, and measures how long a burst worker takes
+    to exit. Pass the URL of a Redis database as the argument.
+
+Suggested fix:
+    Call `pubsub_thread.stop()` before `unsubscribe()`.
 """
 
 import sys
@@ -16,12 +22,12 @@ import redis
 import rq
 
 
-def late(*given, unsubscribe=redis.client.PubSub.unsubscribe):
-    unsubscribe(*given)
+def slow_unsubscribe(*args, unsubscribe=redis.client.PubSub.unsubscribe):
+    unsubscribe(*args)
     time.sleep(0.01)
 
 
-redis.client.PubSub.unsubscribe = late
-began = time.monotonic()
+redis.client.PubSub.unsubscribe = slow_unsubscribe
+start = time.monotonic()
 rq.Worker(["nothing"], connection=redis.Redis.from_url(sys.argv[1])).work(burst=True)
-print(f"it has stopped after {time.monotonic() - began:.0f} s")
+print(f"the worker stopped after {time.monotonic() - start:.0f} s")

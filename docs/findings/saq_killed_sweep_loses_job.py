@@ -1,13 +1,19 @@
-"""saq 0.26.4 on Redis: a worker dies, and the one that sweeps up after it is stopped, too. The job never runs again.
+"""saq 0.26.4: on Redis, a stuck job is lost if the process that sweeps it is stopped.
 
-Give it the URL of an empty Redis database.
+What happens:
+    If a worker dies, and the process that sweeps its job is then stopped too, the job is in no list and never runs
+    again.
 
-To the authors:
+Cause:
+    `Queue.sweep` removes a stuck job from all lists (`abort`), waits up to 5 s for the dead worker to respond, and only
+    then requeues the job (`retry`).
 
-    Thank you for SAQ! `Queue.sweep` takes a stuck job out of all lists (`abort`), waits up to 5 s for an answer of the
-    dead worker, and only then puts the job back (`retry`). If the process that sweeps is stopped meanwhile, no list
-    knows the job, and it never runs again. This script shows it. To leave the job in `incomplete` until `retry` has put
-    it back would help.
+Reproduction:
+    This script kills a worker while it runs a job, and kills the sweeping process during that wait. It then prints the
+    size of each list, and sweeps again. Pass the URL of an empty Redis database as the argument.
+
+Suggested fix:
+    Keep the job in `incomplete` until `retry` has requeued it.
 """
 
 import asyncio
@@ -29,32 +35,34 @@ def sweep(url):
     asyncio.run(Queue.from_url(url).sweep())
 
 
-async def killed_once(happened, target, url):
+async def kill_when(condition, target, url):
     process = multiprocessing.Process(target=target, args=[url])
     process.start()
-    while not await happened():
+    while not await condition():
         await asyncio.sleep(0.01)
     process.kill()
     process.join()
 
 
 async def main(url):
-    q = Queue.from_url(url)
-    job = await q.enqueue("work", timeout=1, retries=9)
+    queue = Queue.from_url(url)
+    job = await queue.enqueue("work", timeout=1, retries=9)
 
-    async def runs():
-        return (await q.job(job.key)).status == "active"
+    async def is_active():
+        return (await queue.job(job.key)).status == "active"
 
     async def is_swept():
-        return not await q.count("active")
+        return not await queue.count("active")
 
-    await killed_once(runs, worker, url)
-    await asyncio.sleep(2.5)  # the job has taken too long
-    await killed_once(is_swept, sweep, url)
+    await kill_when(is_active, worker, url)
+    await asyncio.sleep(2.5)  # let the job exceed its timeout
+    await kill_when(is_swept, sweep, url)
     await asyncio.sleep(1)
-    print("queued, active, incomplete:", [await q.count(kind) for kind in ("queued", "active", "incomplete")])
-    print("later sweeps find", await q.sweep(lock=1), "and the job is", (await q.job(job.key)).status)
-    await q.disconnect()
+    print("queued, active, incomplete:", [await queue.count(kind) for kind in ("queued", "active", "incomplete")])
+    print(
+        "a later sweep finds", await queue.sweep(lock=1), "and the job's status is", (await queue.job(job.key)).status
+    )
+    await queue.disconnect()
 
 
 if __name__ == "__main__":

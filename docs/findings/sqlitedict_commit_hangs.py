@@ -1,10 +1,21 @@
-"""sqlitedict 2.1.0: if somebody reads for longer than 5 s, commit() never returns, even once he has finished.
+"""sqlitedict 2.1.0: commit() hangs forever after a lock timeout or a full disk.
 
-To the authors:
+What happens:
+    If another client reads the file for longer than 5 s, or the disk is full, `commit()` never returns, even after the
+    reader has finished.
 
-    Thank you for sqlitedict! If somebody reads the file for longer than 5 s, or the disk is full, the thread that
-    writes ends with an error, and `commit()` waits for ever for its answer, as in #108. This script shows it. To wait
-    by `res.get(timeout=1)` in a loop, and to raise the error once the thread is not alive any more, would help.
+Cause:
+    The writer thread exits with an error, and `commit()` keeps waiting for its response.
+
+Reproduction:
+    This script holds a read lock for 7 s while it calls `commit()`. After 30 s, it dumps the stack of the blocked call
+    and exits.
+
+Suggested fix:
+    Call `res.get(timeout=1)` in a loop, and raise the error once the thread is no longer alive.
+
+Related:
+    #108 reports this hang.
 """
 
 import faulthandler
@@ -20,7 +31,7 @@ with SqliteDict(path) as entries:
     entries.commit()
 reader = sqlite3.connect(path, check_same_thread=False)
 reader.execute("BEGIN")
-reader.execute("SELECT * FROM unnamed").fetchone()  # has a shared lock, as long as its transaction is open
+reader.execute("SELECT * FROM unnamed").fetchone()  # holds a shared lock until the transaction ends
 threading.Timer(7, reader.close).start()
 faulthandler.dump_traceback_later(30, exit=True)
 entries = SqliteDict(path)

@@ -1,12 +1,18 @@
-"""python-telegram-bot 22.8: the bot is killed while it saves. It forgets all its users, and does not start again.
+"""python-telegram-bot 22.8: killing a bot while PicklePersistence saves destroys its data and prevents a restart.
 
-To the authors:
+What happens:
+    If the bot is killed during a save (by a deployment, or because memory runs out), all user data, chat data and
+    conversations are lost. The next start raises "TypeError: Something went wrong unpickling".
 
-    Thank you for python-telegram-bot! PicklePersistence opens its only file with "wb", which empties it, and then
-    writes. If the bot is killed in between (a deployment, a full memory), all user data, chat data and conversations
-    are gone, and the next start raises "TypeError: Something went wrong unpickling". This script shows it. To write to
-    `self.filepath.with_suffix(".new")`, and then `os.replace` it onto `self.filepath`, keeps the old data until the new
-    ones are whole.
+Cause:
+    PicklePersistence opens its only file with mode "wb", which truncates it, and then writes the data.
+
+Reproduction:
+    This script kills a process while it saves the data of 100,000 users, and then tries to load the file.
+
+Suggested fix:
+    Write to `self.filepath.with_suffix(".new")`, and then move that file to `self.filepath` with `os.replace`. This
+    keeps the old data until the new file is complete.
 """
 
 import asyncio
@@ -27,7 +33,7 @@ async def bot(path):
     for user in range(100_000):
         persistence.user_data[user] = {"language": "en", "orders": [user]}
     while True:
-        await persistence.flush()  # as after each update
+        await persistence.flush()  # a bot saves like this after each update
 
 
 def run(path):
@@ -39,16 +45,16 @@ def size(path):
 
 
 if __name__ == "__main__":
-    path, whole = tempfile.mkdtemp() + "/bot.pickle", 0
-    while size(path) >= whole:
+    path, full_size = tempfile.mkdtemp() + "/bot.pickle", 0
+    while size(path) >= full_size:
         process = multiprocessing.Process(target=run, args=(path,))
         process.start()
-        while whole < 1_000_000 or size(path) >= whole:  # until it saves again
-            whole = max(whole, size(path))
+        while full_size < 1_000_000 or size(path) >= full_size:  # wait for a save to truncate the file
+            full_size = max(full_size, size(path))
         process.kill()
         process.join()
-    print(f"{whole:,} bytes were saved, {size(path):,} are left")
+    print(f"the file shrank from {full_size:,} to {size(path):,} bytes")
     try:
         print("users:", len(asyncio.run(load(path))[1]))
     except TypeError as error:
-        print("the next start:", error)
+        print("the next start fails:", error)

@@ -1,11 +1,21 @@
-"""tinydb 4.9.0: the process is killed while it removes documents. The file cannot be read any more.
+"""tinydb 4.9.0: killing the process while it removes documents corrupts the database file.
 
-To the authors:
+What happens:
+    Every later attempt to read the database raises "JSONDecodeError: Extra data".
 
-    Thank you for TinyDB! JSONStorage.write writes the new text over the old one, syncs, and then cuts off the rest. If
-    the process is killed in between, the end of the old text stays, and each later start raises "JSONDecodeError: Extra
-    data", as in #301. This script shows it. A new file that is then moved onto the old one by `os.replace` is always
-    whole.
+Cause:
+    `JSONStorage.write` overwrites the old contents in place, syncs, and then truncates the file. A kill before the
+    truncation leaves the tail of the old contents.
+
+Reproduction:
+    This script kills a process that keeps inserting and removing documents, and then reads the database. It repeats
+    this until the read fails.
+
+Suggested fix:
+    Write a new file, and move it over the old one with `os.replace`, so that the file is always complete.
+
+Related:
+    #301 reports the same error.
 """
 
 import json
@@ -34,7 +44,7 @@ if __name__ == "__main__":
         try:
             TinyDB(path).all()
         except json.JSONDecodeError as error:
-            print(f"killed {attempt} times, then: {error}")
+            print(f"attempt {attempt}: after the kill, reading the database fails: {error}")
             break
     else:
-        print("not seen")
+        print("not reproduced")

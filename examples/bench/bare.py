@@ -1,4 +1,4 @@
-"""A job as three bare statements, each with its commit: the least that a queue has to do."""
+"""A minimal queue as a baseline: each job takes three statements, each with its own commit."""
 
 import sqlite3
 import time

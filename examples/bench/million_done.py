@@ -1,8 +1,8 @@
-"""``shipped.py`` with a million jobs that are done in front of the others: how much slower it gets as they pile up."""
+"""``shipped.py`` with a million completed jobs ahead of the ready ones, to measure the slowdown as jobs pile up."""
 
 import sqlite3
 
-from shipped import MODEL, POWER_CUT, ack, claim, nack, put, worker  # noqa: F401 - as there
+from shipped import MODEL, POWER_CUT, ack, claim, nack, put, worker  # noqa: F401 - re-exported
 
 FILL = """WITH RECURSIVE number(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < ?)
 INSERT INTO jobs (id, qty, status, attempts, max_attempts, token, available_at, deadline)
@@ -10,12 +10,12 @@ SELECT n, 1, ?, 0, 3, 0, ?, 4000000000000 FROM number"""
 
 
 def open(path: str) -> sqlite3.Connection:
-    # Not a round million: so the first ready job stands last among the 512 neighbours that the index takes together.
-    return filled(path, 1_000_446, "done", 0)
+    # Slightly more than a million, so that the first ready job is the last of the 512 that the index groups together.
+    return open_prefilled(path, 1_000_446, "done", 0)
 
 
-def filled(path: str, *jobs: object) -> sqlite3.Connection:
-    """A queue that has so many jobs of this status, which are due at this time."""
+def open_prefilled(path: str, *parameters: object) -> sqlite3.Connection:
+    """Open a queue and insert jobs. The parameters are their number, their status, and the time when they are due."""
     con = worker.open_queue(path)
-    con.execute(FILL, jobs)
+    con.execute(FILL, parameters)
     return con

@@ -1,10 +1,10 @@
-"""How many jobs a second workers do on PostgreSQL, each a process of its own: the one that ships beside others.
+"""Compare the throughput of job queues on PostgreSQL, in jobs per second, with one process per worker.
 
-``shipped`` is worker_postgres.py. ``held`` and ``marked`` are the loops that people copy. ``held`` does each job
-within a transaction: if the worker dies, it is free again. ``marked`` marks it as running: then nobody takes it back.
-In the second half, a million jobs that are done precede the others.
+``shipped`` is worker_postgres.py. ``held`` and ``marked`` are two widely copied worker loops. ``held`` runs each job
+inside a transaction, so the job is released if the worker dies. ``marked`` marks the job as running, so it is never
+recovered if the worker dies. In the second half of the table, a million completed jobs precede the ready ones.
 
-It starts a temporary server, unless FENCEPOST_DATABASE has the URL of one.
+The script starts a temporary server, unless FENCEPOST_DATABASE is set to the URL of an existing one.
 """
 
 import argparse
@@ -31,29 +31,29 @@ from fencepost.storage.postgres.server import PostgresServer
 from fencepost.storage.resources import Resources
 
 procrastinate: Any = importlib.import_module("procrastinate")
-logging.getLogger("procrastinate").setLevel(logging.ERROR)  # it warns of an App in the file that is run
-READY = 200_000  # more jobs than the workers can do
+logging.getLogger("procrastinate").setLevel(logging.ERROR)  # it warns about an App defined in __main__
+READY = 200_000  # more jobs than the workers can finish
 DONE = 1_000_000
-ROUNDS = 3  # the systems take turns, so that a slow moment of the machine does not hit just one
+ROUNDS = 3  # the queues take turns, so that a temporary slowdown of the machine does not affect just one
 WORKER_COUNTS = (1, 4, 16)
 
 FILL = """INSERT INTO jobs (id, qty, status, attempts, max_attempts, token, available_at, deadline)
 SELECT n, 1, CASE WHEN n <= %s THEN 'done' ELSE 'pending' END, 0, 3, 0, 0, 2000000 FROM generate_series(1, %s) AS n"""
 
 
-def do_shipped(url: str) -> Generator[None]:
+def run_shipped(url: str) -> Generator[None]:
     con = worker_postgres.open_queue(url)
     while worker_postgres.run_once(con, "w", lambda: 1000, lambda _event: True, 1):
         yield
 
 
-FILL_COPIED = """INSERT INTO jobs (qty, status)
+FILL_SIMPLE = """INSERT INTO jobs (qty, status)
 SELECT 1, CASE WHEN n <= %s THEN 'done' ELSE 'ready' END FROM generate_series(1, %s) AS n"""
 FIRST = "status = 'ready' AND run_at <= now() ORDER BY run_at, id LIMIT 1 FOR UPDATE SKIP LOCKED"
-DONE_NOW = "UPDATE jobs SET status = 'done' WHERE id = %s"
+MARK_DONE = "UPDATE jobs SET status = 'done' WHERE id = %s"
 
 
-def make_copied(url: str) -> None:
+def create_simple_tables(url: str) -> None:
     with psycopg.connect(url) as con:
         con.execute(
             """CREATE TABLE jobs (id bigserial PRIMARY KEY, qty int NOT NULL, status text NOT NULL,
@@ -62,21 +62,21 @@ def make_copied(url: str) -> None:
         )
 
 
-def do_held(url: str) -> Generator[None]:
+def run_held(url: str) -> Generator[None]:
     con = psycopg.connect(url)
     while True:
         with con.transaction():
             ((job, _),) = con.execute(f"SELECT id, qty FROM jobs WHERE {FIRST}")  # noqa: S608
-            con.execute(DONE_NOW, (job,))
+            con.execute(MARK_DONE, (job,))
         yield
 
 
-def do_marked(url: str) -> Generator[None]:
+def run_marked(url: str) -> Generator[None]:
     con = psycopg.connect(url, autocommit=True)
     mark = "UPDATE jobs SET status = 'running', worker = %s, attempts = attempts + 1"
     while True:
         ((job, _),) = con.execute(f"{mark} WHERE id = (SELECT id FROM jobs WHERE {FIRST}) RETURNING id, qty", ("w",))  # noqa: S608
-        con.execute(DONE_NOW, (job,))
+        con.execute(MARK_DONE, (job,))
         yield
 
 
@@ -85,14 +85,14 @@ SELECT 'default', 'nothing', '{}', CASE WHEN n <= %s THEN 'succeeded' ELSE 'todo
 FROM generate_series(1, %s) AS n"""
 
 
-def make_procrastinate(url: str) -> None:
+def create_procrastinate_tables(url: str) -> None:
     app = procrastinate.App(connector=procrastinate.SyncPsycopgConnector(conninfo=url))
     with app.open():
         app.schema_manager.apply_schema()
 
 
-def do_procrastinate(url: str) -> Generator[None]:
-    """What its worker asks the database for each job; without all that it does besides."""
+def run_procrastinate(url: str) -> Generator[None]:
+    """Run only the queries that procrastinate's worker sends for each job, without the rest of its work."""
     app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=url, min_size=1, max_size=1))
     with asyncio.Runner() as runner:
         runner.run(app.open_async().__aenter__())
@@ -102,33 +102,35 @@ def do_procrastinate(url: str) -> Generator[None]:
             yield
 
 
-class System(NamedTuple):
+class Implementation(NamedTuple):
     """A queue to measure."""
 
     create_tables: Callable[[str], None]
     fill: LiteralString
-    """Inserts jobs. The parameters are how many are done, and how many there are in all."""
+    """Inserts jobs. The parameters are the number of completed jobs and the total number."""
     do_jobs: Callable[[str], Generator[None]]
     """Yields after each job."""
 
 
-SYSTEMS = {
-    "held": System(make_copied, FILL_COPIED, do_held),
-    "marked": System(make_copied, FILL_COPIED, do_marked),
-    "shipped": System(lambda url: worker_postgres.open_queue(url).close(), FILL, do_shipped),
-    "procrastinate": System(make_procrastinate, FILL_PROCRASTINATE, do_procrastinate),
+IMPLEMENTATIONS = {
+    "held": Implementation(create_simple_tables, FILL_SIMPLE, run_held),
+    "marked": Implementation(create_simple_tables, FILL_SIMPLE, run_marked),
+    "shipped": Implementation(lambda url: worker_postgres.open_queue(url).close(), FILL, run_shipped),
+    "procrastinate": Implementation(create_procrastinate_tables, FILL_PROCRASTINATE, run_procrastinate),
 }
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=3, metavar="S", help="how long each; 3 if not given")
+    parser.add_argument(
+        "--seconds", type=float, default=3, metavar="S", help="duration of each measurement (default: 3)"
+    )
     options = parser.parse_args()
-    print(f"{'workers':>7} {'done before':>12}" + "".join(f"{name:>20}" for name in SYSTEMS))
+    print(f"{'workers':>7} {'completed':>12}" + "".join(f"{name:>20}" for name in IMPLEMENTATIONS))
     with Resources() as resources:
         server = choose_server(resources)
         for done in (0, DONE):
-            urls = {name: prepare(server, name, done) for name in SYSTEMS}
+            urls = {name: prepare(server, name, done) for name in IMPLEMENTATIONS}
             for workers in WORKER_COUNTS:
                 first, *others = median_rates(urls, workers, options.seconds)
                 cells = [f"{first:.0f}", *(f"{other:.0f} ({other / first:.2f})" for other in others)]
@@ -142,21 +144,21 @@ def choose_server(resources: Resources) -> PostgresServer:
 
 
 def prepare(server: PostgresServer, name: str, done: int) -> str:
-    """Create a database with jobs that are done and others that are ready, and return its URL."""
+    """Create a database with completed and ready jobs, and return its URL."""
     database = f"fencepost_bench_{name}"  # the user's server may have databases with the shorter names
     with server.connect() as con:
         con.execute(f"DROP DATABASE IF EXISTS {database} WITH (FORCE)")
         con.execute(f"CREATE DATABASE {database}")
     url = replace(server.url, database=database).text
-    SYSTEMS[name].create_tables(url)
+    IMPLEMENTATIONS[name].create_tables(url)
     with psycopg.connect(url, autocommit=True) as con:
-        con.execute(SYSTEMS[name].fill, (done, done + READY))
+        con.execute(IMPLEMENTATIONS[name].fill, (done, done + READY))
         con.execute("VACUUM ANALYZE")
     return url
 
 
 def median_rates(urls: dict[str, str], workers: int, seconds: float) -> list[float]:
-    """Measure each system for so many seconds in all, and return its jobs per second."""
+    """Measure each queue for a total of ``seconds``, and return its median rate in jobs per second."""
     rates: dict[str, list[float]] = {name: [] for name in urls}
     for _ in range(ROUNDS):
         for name, url in urls.items():
@@ -165,7 +167,7 @@ def median_rates(urls: dict[str, str], workers: int, seconds: float) -> list[flo
 
 
 def rate(name: str, url: str, workers: int, seconds: float) -> float:
-    """Return how many jobs a second these workers do together."""
+    """Return the combined rate of the workers in jobs per second."""
     context = get_context("spawn")
     with context.Manager() as manager, ProcessPoolExecutor(workers, context) as pool:
         all_ready = manager.Barrier(workers)
@@ -174,8 +176,8 @@ def rate(name: str, url: str, workers: int, seconds: float) -> float:
 
 
 def work(name: str, url: str, all_ready: Barrier, seconds: float) -> int:
-    """Do jobs for so many seconds, and return how many."""
-    jobs = SYSTEMS[name].do_jobs(url)
+    """Process jobs for ``seconds``, and return how many were completed."""
+    jobs = IMPLEMENTATIONS[name].do_jobs(url)
     next(jobs)  # connects and warms up
     count = 0
     all_ready.wait()

@@ -1,4 +1,4 @@
-"""``worker.py``, called as any other queue of jobs."""
+"""``worker.py`` behind the same operations as the other queues."""
 
 import itertools
 import os

@@ -1,10 +1,17 @@
-"""kombu 5.7.0: after Ctrl-C in a get or a put, this queue object raises PendingRollbackError for ever.
+"""kombu 5.7.0: with the SQLAlchemy transport, Ctrl-C during a get or put breaks the queue object permanently.
 
-To the authors:
+What happens:
+    With `sqla+sqlite://`, after a Ctrl-C or a disk error during a get or put, every later call raises
+    PendingRollbackError.
 
-    Thank you for kombu! With `sqla+sqlite://`, a Ctrl-C or an error of the disk during a get or a put leaves the
-    session in a failed transaction, and each later call raises PendingRollbackError. This script shows it. `except
-    BaseException: self.session.rollback(); raise` in `_get` and `_put` would help.
+Cause:
+    The session is left in a failed transaction that is never rolled back.
+
+Reproduction:
+    This script interrupts a loop of puts and gets at random times, until the next three puts and three gets all fail.
+
+Suggested fix:
+    Add `except BaseException: self.session.rollback(); raise` to `_get` and `_put`.
 """
 
 import os
@@ -32,4 +39,4 @@ for attempt in range(1, 1000):
         except Exception as error:
             errors.append(type(error).__name__)
     if len(errors) == 6:
-        os._exit(print(f"Ctrl-C number {attempt}; the next 3 puts and gets:", *errors) or 1)
+        os._exit(print(f"after interrupt {attempt}, the next 3 puts and gets raise:", *errors) or 1)
