@@ -1,33 +1,33 @@
 name: Fencepost
-description: Find what crashes, races, interrupts and edge times break in code that keeps its state in a database
+description: Find race conditions and crash bugs in Python code that keeps state in files, SQLite, PostgreSQL or Redis
 branding:
   icon: shield
   color: green
 
 inputs:
   files:
-    description: what to judge, paths in your repository separated by spaces; they are imported and run, not sandboxed
+    description: Paths of the check files, separated by spaces. They are imported and run without a sandbox.
     required: true
   requirements:
-    description: what to install for them, as for pip, separated by spaces
+    description: Arguments for `pip install` that provide what the check files import, separated by spaces.
     default: ""
   arguments:
-    description: more options of `fencepost gate`, separated by spaces, such as --strict or --seed 7
+    description: Additional options for `fencepost gate`, separated by spaces, such as `--strict --seed 7`.
     default: ""
   python-version:
-    description: the Python that runs them, 3.11 or newer; that of your own steps stays as it is
+    description: The Python version for the checks, 3.11 or newer. Your other steps are not affected.
     default: "3.13"
   artifact:
-    description: the name of the artifact with the report; a matrix adds the job's index, other repeated uses need their own
+    description: The name of the results artifact. In a matrix, the job index is appended; otherwise, each use in a workflow needs its own name.
     default: fencepost
 
 outputs:
   verdict:
-    description: valid, invalid or unknown; empty if the gate did not start
+    description: The verdict, which is `valid`, `invalid` or `unknown`. Empty if the gate did not start.
     value: ${{ steps.gate.outputs.verdict }}
 
-# An input never stands in a script: it could end a quotation there. It goes by way of `env`.
-# Actions of others are pinned by commit, as a tag can be moved; .github/dependabot.yml keeps them fresh.
+# Inputs reach the scripts through `env`, because interpolating them would allow script injection.
+# Third-party actions are pinned by commit, because tags can be moved. Dependabot updates the pins.
 runs:
   using: composite
   steps:
@@ -43,7 +43,7 @@ runs:
         as_root=()
         [[ $(id -u) == 0 ]] || as_root=(sudo --non-interactive)
         "${as_root[@]}" sh -c 'apt-get update -q && apt-get install -qy --no-install-recommends strace' ||
-          echo "::warning::strace could not be installed: power_cut and syscalls will not be tried"
+          echo "::warning::could not install strace; the power_cut and syscalls checks will be skipped"
 
     - id: gate
       shell: bash
@@ -59,12 +59,13 @@ runs:
         read -r -d '' -a arguments <<< "$ARGUMENTS" || true
         results=$(mktemp -d "$RUNNER_TEMP/fencepost-XXXXXX")
         echo "results=$results" >> "$GITHUB_OUTPUT"
-        # setup-python sets this only together with PATH, and its Python cannot find libpython elsewhere without it.
+        # This Python needs the variable to find libpython, but setup-python sets it only with update-environment.
         LD_LIBRARY_PATH=$(dirname "$PYTHON")/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
         export LD_LIBRARY_PATH
         "$PYTHON" -m venv "$results/venv"
         "$results/venv/bin/pip" install --quiet "$FENCEPOST" "${requirements[@]}"
         status=0
+        # Do not redirect the output: the runner reads the annotations for findings from it.
         "$results/venv/bin/fencepost" gate "${files[@]}" --results "$results/report" "${arguments[@]}" || status=$?
         if [[ -f $results/report/summary.md ]]; then
           cat "$results/report/summary.md" >> "$GITHUB_STEP_SUMMARY"

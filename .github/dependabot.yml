@@ -1,4 +1,4 @@
-# The actions are pinned by commit; this proposes the newer ones.
+# Actions are pinned by commit. Dependabot proposes updates to the pins.
 version: 2
 updates:
   - package-ecosystem: github-actions

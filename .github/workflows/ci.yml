@@ -5,7 +5,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * 0" # on Sundays also an hour of chaos, and the whole exam
+    - cron: "17 3 * * 0" # weekly; adds the browser and soak jobs
   workflow_dispatch:
 
 permissions:
@@ -16,7 +16,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  # The README's two commands, to the letter: the verdict on the shipped two, then every test.
+  # Runs the README's two commands verbatim: the gate on worker.py and client.py, then the tests.
   test:
     name: Python ${{ matrix.python }}
     runs-on: ubuntu-latest
@@ -36,7 +36,7 @@ jobs:
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run -e gate
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run
 
-  # The action as another repository uses it.
+  # Uses the action as another repository would.
   action:
     runs-on: ubuntu-latest
     timeout-minutes: 15
@@ -48,6 +48,21 @@ jobs:
         with:
           files: examples/inbox.py
 
+  # Tests report.html. The runner image includes the browser and its driver.
+  browser:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.13"
+      - run: pip install tox-uv && tox run -e browser
+
+  # An hour of fault injection, then the full mutation tests.
   soak:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
