@@ -11,33 +11,38 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
+PAGES_WITHOUT_COMMANDS = ["CHANGELOG.md", "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"]
 
 CODE_BLOCK = re.compile(
     r"(?P<introduction>[^\n]*)\n\n(?P<fence>```+)(?P<language>\w+)\n(?P<text>.*?)^(?P=fence)$", re.MULTILINE | re.DOTALL
 )
 TRAILING_FILE_NAME = re.compile(r"`([\w.]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
-PROGRESS_LINE = re.compile(r"^(\d+ of \d+ checks, |importing, ).*\n", re.MULTILINE)
+PROGRESS_LINE = re.compile(r"^(\d+ of \d+ checks, |loading the check files).*\n", re.MULTILINE)
 RELATIVE_LINK = re.compile(r"\]\(([^)#:]+)\)")
 
 HOME = "/home/me"
 """What the pages show in place of the directory in which the commands run."""
 SETTINGS = "[tool.fencepost]\nn = 0\nseed = 1\n"
 """With these, the same bugs are found in the same order."""
+HIDDEN_VARIABLES = ("PYTEST_", "COV_", "GITHUB_", "FORCE_COLOR")
+"""Prefixes of the environment variables that would change the output of a command."""
 
 
 def regenerate(page, directory, effort_if_valid=1):
     """Return the page with the current output of the commands in its console blocks.
 
-    A code block whose introduction ends in a file name is first saved as that file. A block that shows the verdict
-    ``valid`` runs with ``effort_if_valid``, since it has no bug to find.
+    A code block whose introduction ends in a file name is saved as that file. A command sees the latest version above
+    it or, if there is none, the first version below it. A block that shows the verdict ``valid`` runs with
+    ``effort_if_valid``, since it has no bug to find.
     """
     (directory / "examples").symlink_to(ROOT / "examples")
+    for block in reversed(list(CODE_BLOCK.finditer(page))):
+        save_if_file(block, directory)
 
     def regenerate_block(block):
+        save_if_file(block, directory)
         text = block["text"]
-        if file_name := TRAILING_FILE_NAME.search(block["introduction"]):
-            (directory / file_name[1]).write_text(text)
         if block["language"] != "console":
             return block[0]
         effort = effort_if_valid if "verdict: valid" in text else 1
@@ -48,9 +53,14 @@ def regenerate(page, directory, effort_if_valid=1):
     return CODE_BLOCK.sub(regenerate_block, page)
 
 
+def save_if_file(block, directory):
+    if file_name := TRAILING_FILE_NAME.search(block["introduction"]):
+        (directory / file_name[1]).write_text(block["text"])
+
+
 def transcript(command, directory):
     """Run a shell command, and return it with its output. Progress lines depend on timing, and are left out."""
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "COV_"))}
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(HIDDEN_VARIABLES)}
     environment["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     environment["COLUMNS"] = "80"
     process = subprocess.run(  # noqa: S603 - a command from our own pages
@@ -80,7 +90,7 @@ def test_commands_print_what_the_page_shows(page, tmp_path):
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)
 
 
-@pytest.mark.parametrize("page", [*PAGES, "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"])
+@pytest.mark.parametrize("page", [*PAGES, *PAGES_WITHOUT_COMMANDS])
 def test_relative_links_point_to_existing_files(page):
     path = ROOT / page
     links = RELATIVE_LINK.findall(path.read_text())
