@@ -15,4 +15,4 @@ def test_an_option_of_another_command_is_not_suggested(tmp_path, option):
 
 def test_a_surplus_argument_is_rejected(tmp_path):
     process = fencepost(tmp_path, "explore", "one.py", "two.py")
-    assert (process.returncode, process.stderr) == (2, "fencepost explore: unexpected argument 'two.py'\n")
+    assert (process.returncode, process.stderr) == (2, "error: unexpected argument 'two.py'\n")

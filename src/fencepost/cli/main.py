@@ -77,4 +77,4 @@ def _raise_terminated(*_: object) -> NoReturn:
 
 
 def _print_error(message: str, *details: str) -> None:
-    print(one_line(f"fencepost: {message}"), *details, sep="\n")
+    print(one_line(f"error: {message}"), *details, sep="\n")

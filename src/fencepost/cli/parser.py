@@ -28,8 +28,13 @@ DEFAULT_RESULTS = "fencepost-results"
 USAGE_ERROR = 2  # the exit status of argparse
 TYPO_SIMILARITY = 0.8  # the default of difflib, 0.6, would take valid options of pytest for typos of ours
 
-GATE_EPILOG = """\
-Other options are passed to pytest. Use -v to print each reproducer in full.
+PYTEST_OPTIONS = """\
+other options are passed to pytest, including:
+  -v                    print each reproducer and known failure in full
+  --color yes|no|auto   whether to use color (default: auto)"""
+
+GATE_EPILOG = f"""\
+{PYTEST_OPTIONS}
 
 examples:
   fencepost gate check_queue.py           run all checks
@@ -57,7 +62,7 @@ class Parser(argparse.ArgumentParser):
         return action
 
     def error(self, message: str) -> NoReturn:
-        self.exit(USAGE_ERROR, f"{self.prog}: {one_line(message)}\n")
+        self.exit(USAGE_ERROR, f"error: {one_line(message)}\n")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -231,8 +236,8 @@ COMMANDS = (
         add_arguments=_add_replay_arguments,
         make_options=ReplayOptions.from_arguments,
         help="rerun the checks that failed, with the same seed",
-        description="Rerun the checks that failed in an earlier run, locally or in CI, with the same seed.",
-        epilog="Exit status: 0 all checks pass, 1 some still fail, 2 unknown.",
+        description="Rerun the checks that failed in an earlier local or CI run, with the same seed.",
+        epilog=f"{PYTEST_OPTIONS}\n\nExit status: 0 all checks pass, 1 some still fail, 2 unknown.",
         takes_pytest_options=True,
     ),
     Command(
