@@ -35,7 +35,7 @@ def worker():
         else:
             time.sleep(0.05)
 """
-"""Marks a job as taken, but never recovers the job of a worker that is gone."""
+"""Marks a job as taken, but never recovers the job of a dead worker."""
 
 PEEKING_WORKER = """
 PROMISE = "exactly once"
@@ -62,7 +62,7 @@ def worker():
             pass
         time.sleep(0 if row else 0.05)
 """
-"""Does a job without claiming it, under a time limit."""
+"""Runs a job without claiming it, under a time limit."""
 
 LEASING_WORKER = """
 PROMISE = {"killed": "exactly once"}
@@ -75,7 +75,7 @@ def worker():
         did(row[1])
         finish(con, row[0])
 """
-"""Leases a job by the clock of SQLite. SIGTERM ends it at once."""
+"""Leases a job by the clock of SQLite. SIGTERM terminates it immediately."""
 
 REDIS_QUEUE = """
 import os, select, time, psutil, redis
@@ -98,7 +98,7 @@ def worker():
         except redis.ConnectionError:
             pass
 """
-"""Removes a job from Redis before doing it."""
+"""Removes a job from Redis before running it."""
 
 
 def marking_worker(*on_start):

@@ -53,14 +53,14 @@ def test_a_row_that_comes_and_goes_at_startup_is_not_a_leftover(tmp_path):
     )
     outcome = run_fencepost(tmp_path, SQLITE_QUEUE + worker, "gate", "mine.py", "-k", "killed and INSERT")
     assert outcome.status == 0, outcome.output
-    assert "1 worker disturbed" in outcome.output
-    assert "is left" not in outcome.output
+    assert "1 fault injected" in outcome.output
+    assert "stored as unfinished" not in outcome.output
 
 
 def test_a_driver_that_is_not_intercepted_is_reported_as_skipped(tmp_path):
     queue = SQLITE_QUEUE.replace("sqlite3.connect", "__import__('_sqlite3').connect")
     outcome = run_fencepost(tmp_path, queue + LEASING_WORKER, "gate", "mine.py", "-k", "storage")
-    assert "no statement is seen" in outcome.output
+    assert "no statements were intercepted" in outcome.output
 
 
 def test_a_driver_that_is_imported_only_by_the_running_worker_is_intercepted(tmp_path):
@@ -72,8 +72,8 @@ def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_pat
     creates_table = 'connect().execute("CREATE TABLE created_by_the_import (id)")\n'
     with runner_for(tmp_path, SQLITE_QUEUE + creates_table + MARKING_WORKER) as runner:
         result = runner.run(Check("killed", "the start of job a #1"))
-    assert result.message == "job 'a' is never done"
-    assert result.reproducer[-1] == "# done: a 0 x, b 1 x"
+    assert result.message == "job 'a' is lost if the worker is killed while running the job"
+    assert "runs job 'b'" in [entry.text for entry in result.finding.diagnostic.timeline]
 
 
 def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path):
@@ -89,12 +89,13 @@ def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path
 @pytest.mark.parametrize(
     ("source", "message"),
     [
-        ("def worker(): pass", "although nobody disturbs the worker, job 'a' is never done"),
+        ("def worker(): pass", "mine.py: job 'a' did not complete in a fault-free run; the worker exits with status 0"),
         ("def worker(): sys.exit('no terminal')", "no terminal"),
-        ("def worker(): input()", "it ends with status 1 (it has said: EOFError"),
-        (MARKING_WORKER + "def put(job): 1 / 0", "put(job) or make() raises ZeroDivisionError"),
+        ("def worker(): input()", "exits with status 1 (last output: EOFError"),
+        (MARKING_WORKER + "def put(job): 1 / 0", "cannot enqueue the jobs: make() or put() failed: ZeroDivisionError"),
+        (marking_worker("did('a')"), "mine.py: job 'a' completed 2 times in a fault-free run"),
     ],
-    ids=["does nothing", "exits", "reads stdin", "put raises"],
+    ids=["does nothing", "exits", "reads stdin", "put raises", "runs a job twice"],
 )
 def test_a_worker_that_fails_without_any_fault_is_rejected_in_one_line(source, message, tmp_path):
     with pytest.raises(ConfigError) as error, runner_for(tmp_path, SQLITE_QUEUE + source):

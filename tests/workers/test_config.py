@@ -7,15 +7,15 @@ from tests.workers.check_files import MARKING_WORKER, PEEKING_WORKER, SQLITE_QUE
 
 VALID_FILE = SQLITE_QUEUE + MARKING_WORKER
 MISTAKES = {
-    "defines no put(job)": MARKING_WORKER,
-    "PROMISE is one of 'at least once'": VALID_FILE + "PROMISE = 'once'",
-    "there is no technique togeter": VALID_FILE + "PROMISE = {'togeter': 'exactly once'}",
+    "mine.py: put() is not defined": MARKING_WORKER,
+    "PROMISE must be one of 'at least once'": VALID_FILE + "PROMISE = 'once'",
+    "unknown technique 'togeter' in PROMISE": VALID_FILE + "PROMISE = {'togeter': 'exactly once'}",
     "EFFECTS must be a list of functions": VALID_FILE + "EFFECTS = [print]",
-    "STOP is a signal": VALID_FILE + "STOP = 'TERM'",
+    "STOP must be a signal": VALID_FILE + "STOP = 'TERM'",
     "LEASE_S must be a number": VALID_FILE + "LEASE_S = '60'",
-    "WORKER is a command": SQLITE_QUEUE + "WORKER = ['rq', 'worker']",
-    "no_such_command is neither a command": SQLITE_QUEUE + "WORKER = 'no_such_command -v'",
-    "the EFFECTS would be real": SQLITE_QUEUE + "WORKER = 'sh -c true'\nEFFECTS = [finish]",
+    "WORKER must be a command string": SQLITE_QUEUE + "WORKER = ['rq', 'worker']",
+    "command 'no_such_command' not found": SQLITE_QUEUE + "WORKER = 'no_such_command -v'",
+    "cannot stub EFFECTS in 'sh -c true'": SQLITE_QUEUE + "WORKER = 'sh -c true'\nEFFECTS = [finish]",
 }
 
 

@@ -1,4 +1,4 @@
-"""Checking a worker leaves no process behind, and harms no other server."""
+"""Checking a worker leaves no process behind, and changes no other server."""
 
 import os
 import signal

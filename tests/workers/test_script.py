@@ -12,7 +12,7 @@ def test_the_worst_finding_comes_first_and_a_script_needs_no_fencepost(tmp_path)
     checks = ["mine.py::stopped[the start of job a #1]", "mine.py::killed[did b #1]"]
     outcome = run_fencepost(tmp_path, SQLITE_QUEUE + LEASING_WORKER, "gate", *checks, "-n", "1", "--issue")
     assert outcome.status == 1
-    assert outcome.output.index("job 'b' is done 2 times") < outcome.output.index("job 'a' is not given back")
+    assert outcome.output.index("job 'b' runs twice") < outcome.output.index("job 'a' is delayed")
 
     _repeats_a_job, delays_a_job = re.findall(r"```python\n(# Save this.*?)```", outcome.output, re.DOTALL)
     (tmp_path / "script.py").write_text(delays_a_job)

@@ -79,7 +79,7 @@ async def make():
 async def put(job):
     await run_{driver}(f"INSERT INTO jobs VALUES ('{{job}}')")
 
-async def worker():  # after an error it does the job again, although the first attempt has succeeded
+async def worker():  # after an error it runs the job again, although the first attempt has succeeded
     while job := await run_{driver}("SELECT name FROM jobs ORDER BY name"):
         for _ in range(2):
             did(job[0])
@@ -97,29 +97,33 @@ async def worker():  # after an error it does the job again, although the first 
         pytest.param(
             MARKING_WORKER,
             {
-                "killed[the answer to UPDATE jobs SET status #1]": "job 'a' is never done",
-                "stopped[the start of job b #1]": "job 'b' is never done",
+                "killed[the answer to UPDATE jobs SET status #1]": "job 'a' is lost if the worker is killed",
+                "stopped[the start of job b #1]": "job 'b' is lost if the worker receives SIGTERM while running",
             },
             id="no recovery",
         ),
-        pytest.param(SPAWNING_WORKER, {"killed[did b #1]": "job 'b' is done 2 times"}, id="spawned processes"),
+        pytest.param(
+            SPAWNING_WORKER,
+            {"killed[did b #1]": "job 'b' runs twice if the worker is killed just after running the job"},
+            id="spawned processes",
+        ),
         pytest.param(
             marking_worker("open('only one worker', 'x')"),
-            {"together[1]": "beside others, a worker ends: FileExistsError"},
+            {"together[1]": "a worker crashes if 3 workers run concurrently"},
             id="only one can run",
         ),
         pytest.param(
             marking_worker(IGNORE_SIGTERM),
-            {"stopped[did a #1]": "the worker does not end within 10 s"},
+            {"stopped[did a #1]": "shutdown takes more than 10 s if the worker receives SIGTERM"},
             id="ignores SIGTERM",
         ),
         pytest.param(
             PEEKING_WORKER,
             {
-                "killed[did a #1]": "job 'a' is done 2 times",
-                "limited[did a #1]": "job 'a' is done 2 times",
-                "held_up[did a #1]": "job 'a' is done 2 times",
-                "together[1]": " times",
+                "killed[did a #1]": "job 'a' runs twice if the worker is killed",
+                "limited[did a #1]": "job 'a' runs twice if the worker's time limit expires (SIGALRM)",
+                "held_up[did a #1]": "job 'a' runs twice if the worker is paused for longer than its lease",
+                "together[1]": " if 3 workers run concurrently",
             },
             id="no claim",
         ),
@@ -132,19 +136,22 @@ def test_a_faulty_worker_fails(worker, messages, tmp_path):
             result = runner.run(checks[name])
             assert result.status is Status.FAILED, (name, result)
             assert message in result.message, name
-            assert "worker()" in "".join(result.reproducer)
+            assert result.message == result.finding.diagnostic.message
+            assert Path(result.finding.diagnostic.location.path).name == "mine.py"
 
 
 def test_a_popped_job_is_lost_with_the_result_of_the_command(tmp_path):
     with runner_for(tmp_path, REDIS_QUEUE + POPPING_WORKER) as runner:
         check = next(check for check in runner.checks if check.technique == "unanswered")
-        assert runner.run(check).message == "job 'a' is never done"
+        assert (
+            runner.run(check).message == "job 'a' is lost if the connection breaks before the response to BLPOP arrives"
+        )
 
 
 def test_a_job_that_a_running_worker_has_forgotten_is_delayed(tmp_path):
     check = "mine.py::unanswered[BLMOVE jobs of LEFT #1]"
     outcome = run_fencepost(tmp_path, REDIS_QUEUE + FORGETFUL_WORKER, "gate", check)
-    assert "job 'a' waits as long as that worker lives" in outcome.output
+    assert "job 'a' is stuck until the worker exits if the connection breaks" in outcome.output
 
 
 @pytest.mark.parametrize(("driver", "error"), [("psycopg", "OperationalError"), ("asyncpg", "PostgresConnectionError")])
@@ -152,19 +159,22 @@ def test_a_lost_result_raises_the_error_of_the_driver(driver, error, tmp_path):
     with runner_for(tmp_path, RETRYING_POSTGRES_WORKER.format(driver=driver, error=error)) as runner:
         checks = [check for check in runner.checks if check.technique == "unanswered"]
         assert [check.part for check in checks] == ["DELETE FROM jobs WHERE #1", "DELETE FROM jobs WHERE #2"]
-        assert runner.run(checks[1]).message == "job 'b' is done 2 times"
+        assert (
+            runner.run(checks[1]).message
+            == "job 'b' runs twice if the connection breaks before the response to DELETE arrives"
+        )
 
 
 def test_a_leftover_is_a_warning_that_is_shown_once(tmp_path):
     outcome = run_fencepost(tmp_path, SQLITE_QUEUE + MARKING_WORKER, "gate", "mine.py", "-k", "killed and did")
     assert outcome.status == 0, outcome.output
-    assert outcome.output.count("something is left: taken in jobs") == 1, outcome.output
+    assert outcome.output.count("a completed job is still stored as unfinished") == 1, outcome.output
 
 
 @pytest.mark.parametrize(
     ("check", "status", "expected"),
     [
-        ("killed[UPDATE jobs SET status #1]", 0, "1 worker disturbed"),  # no default check: nothing is written yet
+        ("killed[UPDATE jobs SET status #1]", 0, "1 fault injected"),  # no default check: nothing is written yet
         ("killed[COMMIT #9]", 2, "there is no check killed[COMMIT #9], but killed["),
         ("limited[did a #1]", 2, "not tried"),
         ("unanswered[did a #1]", 2, "not tried"),
@@ -189,4 +199,4 @@ def test_chaos_stops_the_shipped_loop(tmp_path):
     arguments = ["chaos", "mine.py", "--minutes=0.01", "--technique=stopped"]
     outcome = run_fencepost(tmp_path, SHIPPED_LOOP.read_text(), *arguments)
     assert outcome.status == 0, outcome.output
-    assert re.search(r"stopped +right .* disturbed", outcome.output), outcome.output
+    assert re.search(r"stopped +right .* injected", outcome.output), outcome.output

@@ -1,20 +1,22 @@
-"""Runs real workers, answers their failpoint reports, and pauses the first worker at a chosen failpoint.
+"""Runs real workers, serves their failpoint reports, and pauses the first worker at a chosen failpoint.
 
 A *deployment* is the set of worker processes of one run. A *successor* is any worker that starts after the first.
 """
 
 import contextlib
+import os
 import select
 import socket
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import NamedTuple, Self
 
 import psutil
 
 from fencepost.program.launcher import Launcher
+from fencepost.program.processes import signal_process_tree
 from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
     MAX_DATAGRAM_BYTES,
@@ -65,7 +67,7 @@ class DeploymentClock:
         return DEPLOYMENT_POLL_S
 
     def advance(self, seconds: float) -> None:
-        """Move the time of day of all workers ahead."""
+        """Advance the time of day of all workers."""
         self.board.clock_offset_ns += round(seconds * 1e9)
 
 
@@ -87,8 +89,7 @@ class Deployment:
         self.launcher = launcher
         self.clock = clock or DeploymentClock(launcher.directory)
         self.board = self.clock.board
-        self.times_done: Counter[str] = Counter()  # by job
-        self.successor_delays_s: list[float] = []  # how far the clock was moved before each worker after the first
+        self.completions: Counter[str] = Counter()  # by job
         self._settle_s = settle_s
         self._is_settled = is_settled
         self._times_reached: Counter[str] = Counter()  # by label
@@ -105,18 +106,23 @@ class Deployment:
         self._socket.close()
 
     def put(self, jobs: Sequence[str]) -> psutil.Popen:
-        """Put these jobs in. Return the producer, whose ``returncode`` is 0 on success."""
+        """Enqueue these jobs. Return the producer, whose ``returncode`` is 0 on success."""
         producer = self.launcher.spawn_producer(jobs)
         self.wait_for_exit(producer, STARTUP_TIMEOUT_S)
         self._times_reached.clear()  # the failpoints of the producer do not count
-        self.times_done.clear()
+        self.completions.clear()
         return producer
+
+    def start_worker(self, delay_s: float = 0) -> psutil.Popen:
+        """Advance the clock of all workers, and start another one."""
+        self.clock.advance(delay_s)
+        return self.launcher.start_worker()
 
     def start_paused(self, failpoint: str, timeout_s: float = STARTUP_TIMEOUT_S) -> PausedWorker | None:
         """Start the first worker and let it run to the failpoint of this name. Return None if it does not get there."""
         self._pause_at = failpoint
         self.board.reports_statements = True
-        worker = self.launcher.start_worker()
+        worker = self.start_worker()
         self.wait(timeout_s, lambda: self._paused_at is not None or worker.poll() is not None)
         if self._paused_at is None:
             return None
@@ -125,11 +131,21 @@ class Deployment:
         return PausedWorker(worker, self._paused_at)
 
     def start_successor(self, delay_s: float) -> None:
-        """Move the clock of all workers ahead, start another worker, and let things settle."""
-        self.successor_delays_s.append(delay_s)
-        self.clock.advance(delay_s)
-        self.launcher.start_worker()
+        """Advance the clock of all workers, start another one, and let them settle."""
+        self.start_worker(delay_s)
         self.settle()
+
+    def signal_worker(self, worker: psutil.Popen, number: int, orphans: Iterable[psutil.Process] = ()) -> None:
+        """Send a signal to all processes of a worker, including ``orphans``, whose parent may have exited."""
+        signal_process_tree(number, worker, orphans)
+
+    def signal_process(self, worker: psutil.Popen, number: int, pid: int) -> None:  # noqa: ARG002 - for subclasses
+        """Send a signal to one process of a worker."""
+        os.kill(pid, number)
+
+    def disconnect(self, worker: PausedWorker) -> None:
+        """Resume the paused thread as if its connection had broken before the response to its statement."""
+        self.resume(worker.failpoint, FailpointReply.LOSE_RESULT)
 
     def resume(self, failpoint: ReachedFailpoint, reply: FailpointReply = FailpointReply.RESUME) -> None:
         """Let the thread that waits at this failpoint continue."""
@@ -150,7 +166,7 @@ class Deployment:
         until: Callable[[], bool] | None = None,
         observer: Callable[[ReachedFailpoint], None] | None = None,
     ) -> bool:
-        """Let the workers run until the condition holds. Return False if the time is up first.
+        """Let the workers run until the condition holds. Return False on a timeout.
 
         ``observer`` is called at each failpoint, while the thread that reached it is still waiting.
         """
@@ -162,7 +178,7 @@ class Deployment:
         return True
 
     def _serve(self, seconds: float, observer: Callable[[ReachedFailpoint], None] | None) -> None:
-        """Answer failpoint reports for this many real seconds."""
+        """Serve failpoint reports for this many real seconds."""
         deadline = time.monotonic() + seconds
         while failpoint := self._receive(deadline - time.monotonic()):
             if observer:
@@ -174,7 +190,7 @@ class Deployment:
                 self.resume(failpoint)
 
     def _receive(self, timeout_s: float) -> ReachedFailpoint | None:
-        """Receive and count the next report. Return None if the time is up first."""
+        """Receive and count the next report. Return None on a timeout."""
         if timeout_s <= 0:
             return None
         readable, _, _ = select.select([self._socket], [], [], timeout_s)
@@ -184,5 +200,5 @@ class Deployment:
         report = FailpointReport.decode(datagram)
         self._times_reached[report.label] += 1
         if report.kind is WorkerFailpointKind.JOB_DONE and report.job:
-            self.times_done[report.job] += 1
+            self.completions[report.job] += 1
         return ReachedFailpoint(report, self._times_reached[report.label], address)

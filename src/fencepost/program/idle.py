@@ -1,4 +1,4 @@
-"""Find out when all other threads and child processes are blocked. This reads /proc, so it needs Linux."""
+"""Detects when all other threads and child processes are blocked. This reads /proc, so it needs Linux."""
 
 import os
 import threading

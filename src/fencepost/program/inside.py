@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import threading
+from collections.abc import Callable
 from typing import NoReturn
 
 from fencepost.program.worker_protocol import (
@@ -22,19 +23,23 @@ class WorkerProcessState:
 
     def __init__(self) -> None:
         self.runs_jobs = False
+        self.on_step: Callable[[WorkerFailpointKind, str], None] = lambda _kind, _subject: None
+        """Called with each statement or job, whether or not its failpoint is reported."""
 
 
 THIS_WORKER_PROCESS = WorkerProcessState()
 
 
 def did(*given: object) -> None:
-    """Record that the job named in the arguments has done something irreversible, such as sending an email.
+    """Record that the job named in the arguments has had its irreversible effect, such as sending an email.
 
     Outside a check of a whole worker, nothing is recorded.
     """
     for job in jobs_in(given):
         THIS_WORKER_PROCESS.runs_jobs = True
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_START, job)
         report_failpoint(WorkerFailpointKind.JOB_START, f"the start of job {job}", job=job)
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_DONE, job)
         report_failpoint(WorkerFailpointKind.JOB_DONE, f"did {job}", job=job)
 
 
@@ -73,21 +78,21 @@ def jobs_in_record(record: dict[str, object]) -> list[str]:
 def report_failpoint(
     kind: WorkerFailpointKind, label: str, *, job: str | None = None, sent_at: float | None = None
 ) -> FailpointReply:
-    """Tell the deployment, if there is one, that this thread has reached a failpoint, and wait for its reply."""
+    """Report that this thread has reached a failpoint, and wait until the deployment, if any, resumes it."""
     directory = os.environ.get(DEPLOYMENT_VARIABLE)
     if directory is None:
         return FailpointReply.RESUME
     report = FailpointReport(kind, label, job, sent_at, os.getpid(), threading.get_native_id(), time_limit_signal())
-    # Each report has its own socket, so threads and forks never receive each other's replies. It stays unconnected:
+    # Each report has its own socket, so threads and forks never receive each other's messages. It is not connected:
     # the time warp then counts the waiting thread as busy, and skips no time while a worker is paused.
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
-        connection.bind("")  # Linux picks an abstract address, to which the reply is sent
+        connection.bind("")  # Linux picks an abstract address, to which the deployment responds
         connection.sendto(report.encode(), os.path.join(directory, DEPLOYMENT_SOCKET))
         return FailpointReply(connection.recv(MAX_DATAGRAM_BYTES))
 
 
 def time_limit_signal() -> int | None:
-    """Return the signal by which this process would learn that its job is out of time, if it handles one."""
+    """Return the signal that enforces the time limit of a job in this process, if there is a handler for one."""
     seconds_until_alarm, _interval = signal.getitimer(signal.ITIMER_REAL)
     if seconds_until_alarm > 0 and callable(signal.getsignal(signal.SIGALRM)):
         return signal.SIGALRM

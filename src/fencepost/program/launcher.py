@@ -11,11 +11,11 @@ from pathlib import Path
 import psutil
 
 from fencepost.program.processes import signal_process_tree
-from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE
+from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE, PROCESS_INDEX_VARIABLE
 
 
 class Launcher:
-    """Starts the workers of a check file, and the producer that puts their jobs in.
+    """Starts the workers of a check file, and the producer that enqueues their jobs.
 
     ``directory`` receives the logs. It must hold a ``sitecustomize.py``, which every Python process of the deployment
     imports at startup. That module must import the check file as ``module``, and export ``run_worker`` and
@@ -54,7 +54,7 @@ class Launcher:
         return worker
 
     def spawn_producer(self, jobs: Sequence[str]) -> psutil.Popen:
-        """Start a process that sets up the storage, puts these jobs in, and exits."""
+        """Start a process that sets up the storage, enqueues these jobs, and exits."""
         return self._spawn(self._python_calling(f"put_jobs({self._module!r}, {list(jobs)!r})"))
 
     def log_path(self, process: psutil.Popen) -> Path:
@@ -78,7 +78,8 @@ class Launcher:
     def _spawn(self, command: Sequence[str]) -> psutil.Popen:
         environment = self._environment()
         environment[DEPLOYMENT_VARIABLE] = str(self.directory)
-        environment["PYTHONUNBUFFERED"] = "1"  # or a process that is killed would lose its buffered output
+        environment[PROCESS_INDEX_VARIABLE] = str(len(self.processes))
+        environment["PYTHONUNBUFFERED"] = "1"  # otherwise a killed process would lose its buffered output
         prepend_path(environment, "PYTHONPATH", self.directory)
         with self._log_path(len(self.processes)).open("w") as log, sigint_not_ignored():
             process = psutil.Popen(

@@ -6,7 +6,9 @@ has not acted on the change. A statement that raises has no failpoint.
 
 import contextlib
 import importlib
+import re
 import select
+import shlex
 import sqlite3
 import time
 from collections.abc import Callable, Iterator
@@ -14,9 +16,9 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.program.asyncpg_patch import AsyncpgRequest, intercept_asyncpg
-from fencepost.program.inside import report_failpoint
+from fencepost.program.inside import THIS_WORKER_PROCESS, report_failpoint
 from fencepost.program.psycopg_patch import PsycopgRequest, intercept_psycopg
-from fencepost.program.resp import data_commands
+from fencepost.program.resp import RedisCommand, data_commands
 from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
 from fencepost.program.sqlite_patch import patch_sqlite
 from fencepost.program.statement_labels import TransactionLabels, statement_label
@@ -25,16 +27,23 @@ from fencepost.program.worker_protocol import Board, FailpointReply, WorkerFailp
 ASYNCPG_EXECUTING_METHODS = ("query", "bind_execute", "bind_execute_many")
 """The methods of asyncpg's ``Protocol`` that run a whole statement. The others prepare one, or serve a cursor."""
 REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
+FETCH_LABEL_PREFIX = "the answer to "  # a part of the names of checks
+READABLE_REDIS_WORD = re.compile(rb"[ -~]{1,40}")
 
 
 @contextlib.contextmanager
-def failpoint_after(board: Board, label: str | None, lose_result: Callable[[], None] | None = None) -> Iterator[None]:
+def failpoint_after(
+    board: Board, statement: str | None, label: str | None, lose_result: Callable[[], None] | None = None
+) -> Iterator[None]:
     """Report a failpoint after the statement that is run within the context, unless it has no label.
 
-    ``lose_result`` is called if the deployment asks for it. It must make the driver fail as on a broken connection.
+    ``statement`` is the text for the history, or None if the statement is already recorded. ``lose_result`` is called
+    if the deployment asks for it, and must make the driver fail as it does on a broken connection.
     """
     sent_at = time.monotonic()
     yield
+    if label and statement:
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, statement)
     if label and board.reports_statements:
         reply = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at)
         if reply is FailpointReply.LOSE_RESULT and lose_result:
@@ -88,13 +97,13 @@ def reporting_sqlite_cursor(board: Board, labels: TransactionLabels) -> type[sql
                 return super().__next__()
 
         def _executing(self, sql: str) -> AbstractContextManager[None]:
-            self._fetch_label = f"the answer to {statement_label(sql)}" if "RETURNING" in sql.upper() else None
-            return failpoint_after(board, labels.label(sql, self.connection))
+            self._fetch_label = FETCH_LABEL_PREFIX + statement_label(sql) if "RETURNING" in sql.upper() else None
+            return failpoint_after(board, sql, labels.label(sql, self.connection))
 
         def _fetching(self) -> AbstractContextManager[None]:
             label = self._fetch_label
             self._fetch_label = None
-            return failpoint_after(board, label)
+            return failpoint_after(board, None, label)
 
     return Cursor
 
@@ -115,11 +124,11 @@ def reporting_sqlite_connection(
             return self.cursor().execute(*arguments)
 
         def executemany(self, sql: str, parameters: Any, /) -> Any:
-            with failpoint_after(board, labels.label(sql, self)):
+            with failpoint_after(board, sql, labels.label(sql, self)):
                 return super().executemany(sql, parameters)
 
         def executescript(self, script: str, /) -> Any:
-            with failpoint_after(board, labels.label(script, self)):
+            with failpoint_after(board, script, labels.label(script, self)):
                 return super().executescript(script)
 
         def commit(self) -> None:
@@ -133,7 +142,7 @@ def reporting_sqlite_connection(
                 return super().__exit__(error_type, *details)
 
         def _committing(self) -> AbstractContextManager[None]:
-            return failpoint_after(board, labels.label("COMMIT", self) if self.in_transaction else None)
+            return failpoint_after(board, "COMMIT", labels.label("COMMIT", self) if self.in_transaction else None)
 
     return Connection
 
@@ -149,7 +158,8 @@ def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:
             request.connection.pgconn.finish()
             raise psycopg.OperationalError("server closed the connection unexpectedly")
 
-        return failpoint_after(board, labels.label(psycopg_statement(request), request.connection), lose_result)
+        statement = psycopg_statement(request)
+        return failpoint_after(board, statement, labels.label(statement, request.connection), lose_result)
 
     return intercept_psycopg(around)
 
@@ -176,7 +186,7 @@ def failpoints_in_asyncpg(board: Board) -> AbstractContextManager[None]:
 
         if request.method not in ASYNCPG_EXECUTING_METHODS:
             return contextlib.nullcontext()
-        return failpoint_after(board, labels.label(request.query, request.protocol), lose_result)
+        return failpoint_after(board, request.query, labels.label(request.query, request.protocol), lose_result)
 
     return intercept_asyncpg(around)
 
@@ -185,10 +195,14 @@ def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
     """Report the commands of any Redis client that uses Python's sockets."""
 
     def send_and_report(packet: Packet) -> bool:
-        label = redis_packet_label(packet.data) if board.reports_statements else None
+        commands = data_commands(packet.data)
+        if not commands:
+            return False
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, redis_packet_text(commands))
+        label = redis_packet_label(commands) if board.reports_statements else None
         if not label:
             return False
-        with failpoint_after(board, label, lambda: discard_result(packet.connection)):
+        with failpoint_after(board, None, label, lambda: discard_result(packet.connection)):
             packet.send()
             select.select([packet.connection], [], [], REDIS_RESULT_WAIT_S)  # the client reads the result later
         return True
@@ -196,11 +210,15 @@ def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
     return intercept_packets(send_and_report)
 
 
-def redis_packet_label(data: bytes) -> str | None:
+def redis_packet_text(commands: list[RedisCommand]) -> str:
+    """Show a single command with its readable arguments, and a pipeline as the names of its commands."""
+    if len(commands) > 1:
+        return "; ".join(command[0].decode("latin1") for command in commands)
+    return shlex.join(word.decode() if READABLE_REDIS_WORD.fullmatch(word) else "..." for word in commands[0])
+
+
+def redis_packet_label(commands: list[RedisCommand]) -> str:
     """Label a single command by its first words, and a pipeline by the distinct names of its commands."""
-    commands = data_commands(data)
-    if not commands:
-        return None
     names = dict.fromkeys(command[0] for command in commands)
     words = commands[0] if len(commands) == 1 else names
     return statement_label(b" ".join(words).decode("latin1"))

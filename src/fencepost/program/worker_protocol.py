@@ -1,7 +1,7 @@
 """How the processes of a worker communicate with the deployment that started them.
 
 They share a directory. A worker process sends a ``FailpointReport`` to the datagram socket there, and blocks until it
-receives a ``FailpointReply``. Settings that are read too often for messages are in shared memory: the ``Board``.
+receives a ``FailpointReply``. Settings that workers read at every step are in shared memory: the ``Board``.
 """
 
 import ctypes
@@ -13,6 +13,8 @@ from typing import NamedTuple, Self
 
 DEPLOYMENT_VARIABLE = "FENCEPOST_DEPLOYMENT"
 """The environment variable in which a worker process inherits the directory of its deployment."""
+PROCESS_INDEX_VARIABLE = "FENCEPOST_PROCESS_INDEX"
+"""The environment variable that tells the processes of one worker from those of another."""
 DEPLOYMENT_SOCKET = "failpoints"
 MAX_DATAGRAM_BYTES = 10_000  # far more than any message: the names of failpoints are short
 JOB_NAMES = tuple("abcdefghijklmnopqrst")
@@ -28,7 +30,7 @@ class WorkerFailpointKind(enum.StrEnum):
 
 
 class FailpointReport(NamedTuple):
-    """A thread of a worker has reached a failpoint, and waits for a reply."""
+    """A thread of a worker has reached a failpoint, and waits for a ``FailpointReply``."""
 
     kind: WorkerFailpointKind
     label: str  # the name of the failpoint without its number, such as "COMMIT" or "did a"

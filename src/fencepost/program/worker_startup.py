@@ -33,7 +33,7 @@ def join_deployment(
     import of the check file starts. If joining fails, the process exits.
     """
     # The variable is hidden during the import. Otherwise a Python process that the import starts would import the
-    # check file in turn, without end. This also keeps the statements of the import from being failpoints.
+    # check file in turn, recursively. This also keeps the statements of the import from being failpoints.
     directory = os.environ.pop(DEPLOYMENT_VARIABLE, None)
     if not directory:
         return False
@@ -63,7 +63,7 @@ def put_jobs(module: str, jobs: Iterable[str]) -> NoReturn:
 
 
 def call_if_defined(module: str, function: str, *arguments: str) -> None:
-    """Call a function of an imported module, if it exists. Run a coroutine to its end."""
+    """Call a function of an imported module, if it exists. Run a coroutine to completion."""
     if not hasattr(sys.modules[module], function):
         return
     result = getattr(sys.modules[module], function)(*arguments)

@@ -8,9 +8,8 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError, Unsupported
-from fencepost.kinds import Kind, Trigger
+from fencepost.kinds import Kind
 from fencepost.notices import post_internal_error
 from fencepost.report import endings
 from fencepost.report.findings import citations
@@ -22,8 +21,10 @@ from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.stats import Stat, Stats
 from fencepost.workers import messages
 from fencepost.workers.baseline import Baseline, observe_baseline
+from fencepost.workers.diagnosis import diagnose
 from fencepost.workers.events import TOGETHER, Event
-from fencepost.workers.findings import Severity, WorkerFinding
+from fencepost.workers.evidence import Evidence
+from fencepost.workers.script import standalone_script
 from fencepost.workers.target import WorkerTarget
 from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_together
 
@@ -34,8 +35,8 @@ MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real worker
 TOGETHER_PART = "1"
 """The name of the only part of the technique ``TOGETHER``."""
 
-WORKERS_DISTURBED = Stat("workers disturbed")
-CONCURRENT_JOBS_DONE = Stat("jobs done by several workers")
+INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
+CONCURRENT_JOBS_DONE = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
 
 
 @dataclass(frozen=True)
@@ -73,11 +74,10 @@ class WorkerSuite(Suite):
             for turn, part in enumerate(names):
                 # The techniques take turns. ``STOPPED`` goes first, since every worker gets stopped in production.
                 ranks[Check(technique, part)] = (turn, technique != Event.STOPPED)
-        summaries = {event.value: messages.SUMMARIES[event] for event in Event} | {TOGETHER: ""}
         return Ready(
             checks=sorted(ranks, key=ranks.__getitem__),
             extra_checks=[Check(event.value, part) for event in Event for part in self._baseline.all_parts()],
-            techniques={name: TechniqueInfo(summary, in_chaos=True) for name, summary in summaries.items()},
+            techniques={name: TechniqueInfo(messages.SUMMARIES[name], in_chaos=True) for name in parts},
         )
 
     def run(self, check: Check) -> Result:
@@ -87,7 +87,7 @@ class WorkerSuite(Suite):
         return replace(result, seconds=time.monotonic() - started)
 
     def _observe_baseline(self) -> Baseline:
-        check = Check("undisturbed", part="")
+        check = Check("baseline", part="")
         first = self._supervise(partial(observe_baseline, self._target), check)
         if isinstance(first, Baseline):
             return first
@@ -98,13 +98,13 @@ class WorkerSuite(Suite):
         raise ConfigError(first.message)
 
     def _check_event(self, check: Check, scratch: Path) -> Result:
-        finding = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
-        result = _result_of(finding) if finding else Result(Status.PASSED)
-        return replace(result, stats=Stats({WORKERS_DISTURBED: 1}))
+        evidence = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
+        result = _result_of(self._target, evidence) if evidence else Result(Status.PASSED)
+        return replace(result, stats=Stats({INJECTED_FAULTS: 1}))
 
     def _check_together(self, scratch: Path) -> Result:
-        if finding := check_together(self._target, self._baseline, scratch):
-            return _result_of(finding)
+        if evidence := check_together(self._target, self._baseline, scratch):
+            return _result_of(self._target, evidence)
         return Result(Status.PASSED, stats=Stats({CONCURRENT_JOBS_DONE: len(CONCURRENT_JOBS)}))
 
     def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
@@ -112,7 +112,7 @@ class WorkerSuite(Suite):
         limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
         try:
             ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
-        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not end the runner
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return reporting_failed(error, check, self._target.name)
         if isinstance(ending, Killed):
             return endings.killed_at_limit(ending.seconds)
@@ -121,12 +121,13 @@ class WorkerSuite(Suite):
         return ending
 
 
-def _result_of(finding: WorkerFinding) -> Result:
-    is_warning = finding.severity is Severity.LEFTOVER
-    details = Finding(
-        diagnostic=Diagnostic(kind=Kind.JOB_LOST, trigger=Trigger.KILL, message=finding.headline),
-        severity=int(finding.severity),
+def _result_of(target: WorkerTarget, evidence: Evidence) -> Result:
+    diagnostic = diagnose(evidence)
+    is_warning = diagnostic.kind is Kind.LEFTOVER_DATA
+    finding = Finding(
+        diagnostic=diagnostic,
+        severity={Kind.JOB_LOST: 0, Kind.JOB_DUPLICATED: 1, Kind.LEFTOVER_DATA: 3}.get(diagnostic.kind, 2),
         clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
-        script=finding.script,
+        script=standalone_script(target, evidence),
     )
-    return Result(Status.WARNING if is_warning else Status.FAILED, finding.headline, finding.story, details)
+    return Result(Status.WARNING if is_warning else Status.FAILED, diagnostic.message, finding=finding)

@@ -10,15 +10,14 @@ from fencepost.errors import ConfigError
 from fencepost.program.deployment import ReachedFailpoint
 from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
 from fencepost.workers import messages
-from fencepost.workers.config import Promise
+from fencepost.workers.config import Guarantee
 from fencepost.workers.events import Event
-from fencepost.workers.findings import JobLost, Problem
 from fencepost.workers.pending import Rows, StoredWord, words_in
-from fencepost.workers.run import FEW_JOBS, PATIENCE_S, QUIET_S, Run, WorkerTraits, start_run
+from fencepost.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, Run, WorkerTraits, start_run
 from fencepost.workers.target import WorkerTarget
 
-BASELINE_TIMEOUT_S = 2 * PATIENCE_S
-# A worker that polls repeats its statements without end, so only the first few failpoints of a label are recorded.
+BASELINE_TIMEOUT_S = 2 * RECOVERY_S
+# A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded.
 MAX_OCCURRENCES_WHILE_WORKING = 12
 MAX_OCCURRENCES_WHEN_IDLE = 4
 
@@ -68,23 +67,23 @@ class Baseline:
 
 
 def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool = False) -> Baseline:
-    """Let one worker do its jobs without any fault. Raise ``ConfigError`` unless it does each exactly once.
+    """Let one worker run its jobs without any fault. Raise ``ConfigError`` unless each completes exactly once.
 
     ``directory`` is an unused scratch directory. For ``import_sets_up``, see ``WorkerTraits``. Only trying can tell
     whether it is needed, so after a failure the caller should try again with it, in a new directory. If the second
     attempt fails as well, the first error is the one to report.
     """
-    with start_run(target, directory, FEW_JOBS, Promise.EXACTLY_ONCE, WorkerTraits(import_sets_up)) as run:
+    with start_run(target, directory, FEW_JOBS, Guarantee.EXACTLY_ONCE, WorkerTraits(import_sets_up)) as run:
         deployment = run.deployment
         recorder = _Recorder(run)
         deployment.board.reports_statements = True
         started = run.clock.poll()
-        worker = run.launcher.start_worker()
+        worker = deployment.start_worker()
 
         def has_exited() -> bool:
             return worker.poll() is not None
 
-        deployment.wait(BASELINE_TIMEOUT_S, lambda: not run.undone_job() or has_exited(), recorder.record)
+        deployment.wait(BASELINE_TIMEOUT_S, lambda: not run.incomplete_job() or has_exited(), recorder.record)
         usual_s = run.clock.poll() - started
         deployment.wait(QUIET_S, has_exited, recorder.record)  # let the worker acknowledge its last job
         _require_each_job_once(run, worker)
@@ -96,11 +95,10 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
 
 
 def _require_each_job_once(run: Run, worker: psutil.Popen) -> None:
-    problem: Problem | None = run.repeated_job()
-    if problem is None and (job := run.undone_job()):
-        problem = JobLost(job)
-    if problem:
-        raise ConfigError(messages.baseline_failed(problem, worker.poll(), run.last_output(worker)))
+    if duplicated := run.duplicated_job():
+        raise ConfigError(messages.baseline_duplicates_job(run.target.path, duplicated.job, duplicated.times))
+    if job := run.incomplete_job():
+        raise ConfigError(messages.baseline_misses_job(run.target.path, job, worker.poll(), run.last_output(worker)))
 
 
 class _StorageState(NamedTuple):
@@ -120,7 +118,7 @@ class _Recorder:
 
     def record(self, reached: ReachedFailpoint) -> None:
         """Record a failpoint at which the worker is waiting."""
-        limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.undone_job() else MAX_OCCURRENCES_WHEN_IDLE
+        limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
         if reached.occurrence > limit:
             return
         rows = self._run.target.rows()
@@ -148,7 +146,7 @@ class _Recorder:
             # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
             # what it read, so try only events that the worker survives.
             events = {Event.STOPPED, Event.LIMITED}
-            if self._run.target.config.promises[Event.HELD_UP].forbids_repeats:
+            if self._run.target.config.guarantees[Event.HELD_UP].forbids_duplicates:
                 events.add(Event.HELD_UP)  # a stale read can only make the worker repeat a job
         else:
             events = set()

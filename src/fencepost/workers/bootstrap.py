@@ -27,6 +27,7 @@ from fencepost.program.worker_drivers import (
 )
 from fencepost.program.worker_protocol import Board
 from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, hold_until_exit, join_deployment
+from fencepost.workers.records import record_this_process
 from fencepost.workers.time_warp import TimeWarp
 from fencepost.workers.warped_waits import follow_time_warp
 
@@ -77,7 +78,7 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
     """Prepare this process for the deployment in ``directory``, and import the check file.
 
     Some check files can be imported only while the storage is empty, so their workers must start before the jobs are
-    put in. With ``standby``, the process therefore stops after the import, until the deployment sends SIGCONT.
+    enqueued. With ``standby``, the process therefore stops after the import, until the deployment sends SIGCONT.
     """
     with abort_worker_on_error():
         guard.install_in_worker(settings.storage_url, owns_server=settings.owns_server)
@@ -87,10 +88,12 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
         drivers = [DRIVERS[name] for name in settings.drivers]
         drivers.extend(_once_imported(name) for name in settings.lazy_drivers)
         has_joined = join_deployment(settings.check_file, drivers, settings.import_path, settings.package)
+        if has_joined:
+            record_this_process(Path(directory))
     # A subprocess of the check file's import does not join. It must not stop either, or the import would wait for it.
     if standby and has_joined:
         os.kill(os.getpid(), signal.SIGSTOP)
-        # Meanwhile, ``WorkerTarget.reset_storage`` deleted and recreated the working directory, so enter the new one.
+        # ``WorkerTarget.reset_storage`` has since deleted and recreated the working directory, so enter the new one.
         os.chdir(settings.working_directory)
 
 

@@ -23,8 +23,8 @@ ISOLATING_FLAGS = frozenset({"-E", "-I", "-S"})
 """With any of these flags, Python does not import the ``sitecustomize`` of the deployment."""
 
 
-class Promise(StrEnum):
-    """How often a job may be done."""
+class Guarantee(StrEnum):
+    """How often a job may complete. The values are those of the option ``PROMISE``."""
 
     AT_LEAST_ONCE = "at least once"
     AT_MOST_ONCE = "at most once"
@@ -32,21 +32,21 @@ class Promise(StrEnum):
 
     @property
     def forbids_loss(self) -> bool:
-        return self is not Promise.AT_MOST_ONCE
+        return self is not Guarantee.AT_MOST_ONCE
 
     @property
-    def forbids_repeats(self) -> bool:
-        return self is not Promise.AT_LEAST_ONCE
+    def forbids_duplicates(self) -> bool:
+        return self is not Guarantee.AT_LEAST_ONCE
 
 
 @dataclass(frozen=True)
 class WorkerConfig:
     """The validated options of a check file."""
 
-    promises: Mapping[str, Promise]
+    guarantees: Mapping[str, Guarantee]
     """``PROMISE``, for each technique."""
     lease_s: float
-    """``LEASE_S``: after this time, a job of a worker that is gone must be available again."""
+    """``LEASE_S``: after this time, the job of a dead worker must be available again."""
     stop_signal: signal.Signals
     """``STOP``: the signal that asks a worker to stop."""
     command_text: str | None
@@ -61,16 +61,20 @@ def read_config(module: ModuleType) -> WorkerConfig:
     has_effects = bool(options.effects())
     lease_s = options.seconds("LEASE_S", DEFAULT_LEASE_S) or 0
     if not hasattr(module, "put"):
-        raise _mistake(module, "it defines no put(job), which puts a job in")
-    promises = _read_promises(module)
+        raise _invalid(module, "put() is not defined; define put(job), which enqueues a job")
+    guarantees = _read_guarantees(module)
     if lease_s >= MAX_LEASE_S:
-        raise _mistake(module, "LEASE_S must be a number of seconds below 1e9")
+        raise _invalid(module, "LEASE_S must be a number of seconds less than 1e9")
     stop_signal = _read_stop_signal(module)
     command_text = _read_command_text(module)
     command = _resolve_command(command_text, module) if command_text else ()
     if command and has_effects and not _imports_sitecustomize(command):
-        raise ConfigError("WORKER must be a command of this Python: in another one, the EFFECTS would be real")
-    return WorkerConfig(promises, lease_s, stop_signal, command_text, command)
+        raise _invalid(
+            module,
+            f"cannot stub EFFECTS in {command_text!r}, so the real functions would run;"
+            " set WORKER to a Python script or a command of this Python environment, without -E, -I or -S",
+        )
+    return WorkerConfig(guarantees, lease_s, stop_signal, command_text, command)
 
 
 def prefer_this_python(environment: dict[str, str]) -> None:
@@ -78,30 +82,30 @@ def prefer_this_python(environment: dict[str, str]) -> None:
     prepend_path(environment, "PATH", PYTHON.parent)
 
 
-def _read_promises(module: ModuleType) -> dict[str, Promise]:
+def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
     techniques = [*Event, TOGETHER]
     given = getattr(module, "PROMISE", {})
     if not isinstance(given, dict):
         given = dict.fromkeys(techniques, given)
     for technique in given:
         if technique not in techniques:
-            raise _mistake(module, f"PROMISE: there is no technique {technique}")
+            raise _invalid(module, f"unknown technique {technique!r} in PROMISE (available: {', '.join(techniques)})")
 
-    promises = dict.fromkeys(techniques, Promise.AT_LEAST_ONCE)
+    guarantees = dict.fromkeys(techniques, Guarantee.AT_LEAST_ONCE)
     for technique, value in given.items():
         try:
-            promises[technique] = Promise(str(value))
+            guarantees[technique] = Guarantee(str(value))
         except ValueError:
-            choices = ", ".join(repr(promise.value) for promise in Promise)
-            raise _mistake(module, f"PROMISE is one of {choices}, not {value!r}") from None
-    return promises
+            choices = ", ".join(repr(guarantee.value) for guarantee in Guarantee)
+            raise _invalid(module, f"PROMISE must be one of {choices}, not {value!r}") from None
+    return guarantees
 
 
 def _read_stop_signal(module: ModuleType) -> signal.Signals:
     try:
         return signal.Signals(getattr(module, "STOP", signal.SIGTERM))
     except ValueError:
-        raise _mistake(module, "STOP is a signal, such as signal.SIGINT") from None
+        raise _invalid(module, "STOP must be a signal, such as signal.SIGINT") from None
 
 
 def _read_command_text(module: ModuleType) -> str | None:
@@ -109,7 +113,7 @@ def _read_command_text(module: ModuleType) -> str | None:
         return None
     text = module.WORKER
     if not isinstance(text, str) or not text.strip():
-        raise _mistake(module, "WORKER is a command, such as 'rq worker'")
+        raise _invalid(module, "WORKER must be a command string, such as 'rq worker'")
     return text
 
 
@@ -127,12 +131,12 @@ def _resolve_command(text: str, module: ModuleType) -> tuple[str, ...]:
     environment = os.environ.copy()
     prefer_this_python(environment)
     if not shutil.which(program, path=environment["PATH"]):
-        raise ConfigError(f"WORKER: {program} is neither a command that is installed nor a file")
+        raise _invalid(module, f"WORKER: command {program!r} not found; install it or give its path")
     return (program, *arguments)
 
 
 def _absolute_if_file(word: str, module: ModuleType) -> str:
-    """Return the absolute path if the word names a file beside the check file or in the current directory."""
+    """Return the absolute path if the word names a file next to the check file or in the current directory."""
     for directory in (_path_of(module).parent, os.getcwd()):
         path = os.path.join(directory, word)
         if os.path.isfile(path):
@@ -150,7 +154,7 @@ def _imports_sitecustomize(command: tuple[str, ...]) -> bool:
     return bool(entry_points(name=program))
 
 
-def _mistake(module: ModuleType, message: str) -> ConfigError:
+def _invalid(module: ModuleType, message: str) -> ConfigError:
     return ConfigError(f"{_path_of(module).name}: {message}")
 
 

@@ -1,4 +1,4 @@
-"""The events that can happen to a worker, and the failpoints to which each applies."""
+"""The faults that can be injected into a worker, and the failpoints to which each applies."""
 
 from enum import StrEnum, auto
 
@@ -14,13 +14,13 @@ class Event(StrEnum):
     KILLED = auto()  # all of its processes get SIGKILL
     STOPPED = auto()  # it gets the signal that asks it to shut down
     LIMITED = auto()  # its job exceeds the time limit
-    HELD_UP = auto()  # it is frozen for longer than its lease
-    UNANSWERED = auto()  # its connection breaks before the result of a statement arrives
+    HELD_UP = auto()  # it is suspended for longer than its lease
+    UNANSWERED = auto()  # its connection breaks before the response to a statement arrives
 
     def applies_to(self, report: FailpointReport, *, has_server: bool) -> bool:
         """Return whether this event can happen at the reported failpoint."""
         if self is Event.LIMITED:
-            # A worker may rightly give up a job that runs out of time before it does anything, so skip its start.
+            # A correct worker may drop a job that times out before it has had any effect, so skip its start.
             return report.time_limit_signal is not None and report.kind is not WorkerFailpointKind.JOB_START
         if self is Event.UNANSWERED:
             return has_server and report.kind is WorkerFailpointKind.STATEMENT

@@ -1,59 +1,50 @@
-"""What a check of a whole worker can find. ``messages`` has the wording."""
+"""What a check of a whole worker can find. ``diagnosis`` has the wording."""
 
 from dataclasses import dataclass
-from enum import IntEnum
 from typing import ClassVar
 
+from fencepost.kinds import Kind
 from fencepost.workers.pending import StoredWord
-
-
-class Severity(IntEnum):
-    """How bad a problem is. The lowest value is the worst, and is reported first."""
-
-    LOST = 0
-    REPEATED = 1
-    DELAYED = 2
-    LEFTOVER = 3  # only a warning
 
 
 @dataclass(frozen=True)
 class JobLost:
-    """A job is not done, even after two leases."""
+    """A job does not complete, even after two leases."""
 
-    severity: ClassVar = Severity.LOST
+    kind: ClassVar = Kind.JOB_LOST
     job: str
 
 
 @dataclass(frozen=True)
-class JobRepeated:
-    """A job is done more often than promised."""
+class JobDuplicated:
+    """A job completes more often than guaranteed."""
 
-    severity: ClassVar = Severity.REPEATED
+    kind: ClassVar = Kind.JOB_DUPLICATED
     job: str
     times: int
 
 
 @dataclass(frozen=True)
 class JobNotReleased:
-    """A worker that was asked to stop neither finishes its job nor gives it back."""
+    """A worker that was asked to stop neither finishes its job nor releases it."""
 
-    severity: ClassVar = Severity.DELAYED
+    kind: ClassVar = Kind.JOB_DELAYED
     job: str
 
 
 @dataclass(frozen=True)
 class JobForgotten:
-    """A running worker holds a job that it will never do."""
+    """A running worker holds a job that it will never run."""
 
-    severity: ClassVar = Severity.DELAYED
+    kind: ClassVar = Kind.JOB_DELAYED
     job: str
 
 
 @dataclass(frozen=True)
-class WorkerIgnoresStop:
+class SlowShutdown:
     """A worker that was asked to stop is still running after the grace period."""
 
-    severity: ClassVar = Severity.DELAYED
+    kind: ClassVar = Kind.SLOW_SHUTDOWN
     grace_s: int
 
 
@@ -61,32 +52,21 @@ class WorkerIgnoresStop:
 class WorkerCrashed:
     """A worker exits with an error when it runs concurrently with others."""
 
-    severity: ClassVar = Severity.DELAYED
+    kind: ClassVar = Kind.PROCESS_EXIT
+    worker: int
+    """As in ``Record.worker``."""
+    status: int
     error: str
+    """The last error in its output, or else the last line."""
 
 
 @dataclass(frozen=True)
 class Leftover:
-    """All jobs are done, but the storage looks as if one were not."""
+    """All jobs have completed, but the storage looks as if one had not. This is only a warning."""
 
-    severity: ClassVar = Severity.LEFTOVER
+    kind: ClassVar = Kind.LEFTOVER_DATA
     pending: StoredWord
 
 
-Problem = JobLost | JobRepeated | JobNotReleased | JobForgotten | WorkerIgnoresStop | WorkerCrashed | Leftover
-
-
-@dataclass(frozen=True)
-class WorkerFinding:
-    """The worst problem of a check, with a description and a reproducer."""
-
-    problem: Problem
-    headline: str
-    story: list[str]
-    """A few lines of pseudocode that say what happened."""
-    script: list[str]
-    """The lines of a program that shows the problem without Fencepost."""
-
-    @property
-    def severity(self) -> Severity:
-        return self.problem.severity
+JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten
+Problem = JobProblem | SlowShutdown | WorkerCrashed | Leftover

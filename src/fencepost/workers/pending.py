@@ -1,6 +1,6 @@
 """Recognizes the traces of unfinished jobs in a storage whose schema is unknown.
 
-A word such as "running" is *pending* if the baseline run stores it while jobs are under way, but not once all are done.
+A word such as "running" is *pending* if the baseline run stores it while jobs are unfinished, but not afterwards.
 """
 
 import re

@@ -11,20 +11,21 @@ import psutil
 
 from fencepost.engine.stopwatch import Stopwatch
 from fencepost.errors import ConfigError
-from fencepost.program.deployment import Deployment, DeploymentClock
+from fencepost.program.deployment import DeploymentClock
 from fencepost.program.launcher import Launcher
 from fencepost.program.worker_protocol import JOB_NAMES
 from fencepost.workers import messages
 from fencepost.workers.bootstrap import write_sitecustomize
-from fencepost.workers.config import Promise
-from fencepost.workers.findings import JobRepeated, Leftover
+from fencepost.workers.config import Guarantee
+from fencepost.workers.findings import JobDuplicated, Leftover
 from fencepost.workers.pending import StoredWord, words_in
+from fencepost.workers.recording import RecordingDeployment
 from fencepost.workers.target import WorkerTarget
 from fencepost.workers.time_warp import TimeWarp
 
-FEW_JOBS = JOB_NAMES[:2]  # one job to disturb, and one that must not be affected
+FEW_JOBS = JOB_NAMES[:2]  # one job for the fault, and one that must not be affected
 QUIET_S = 1.5  # workers get their usual time and this much more to settle
-PATIENCE_S = 6  # the extra time for each job that is still not done: workers may look for such jobs only now and then
+RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for abandoned jobs only every few seconds
 # The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
 MAX_WORKERS_PER_RUN = 4
 ERROR_LINE = re.compile(r"^[\w.]+Error: .*", re.MULTILINE)
@@ -37,7 +38,7 @@ class WorkerTraits:
     import_sets_up: bool = False
     """Whether the check file can be imported only on an empty storage, as when it creates tables unconditionally."""
     usual_s: float = 0
-    """How long a new worker takes to start and to do ``FEW_JOBS``."""
+    """How long a new worker takes to start and to complete ``FEW_JOBS``."""
     pending_words: frozenset[StoredWord] = frozenset()
     """The words that are stored only while a job is unfinished."""
 
@@ -74,61 +75,65 @@ class WarpedClock(DeploymentClock):
         super().advance(seconds)
 
     def _running_pids(self) -> list[int]:
-        """Return the processes that must be idle before a jump. Those that are held up or on standby are left out."""
+        """Return the processes that must be idle before a jump. Those that are suspended or on standby are left out."""
         alive = [process for process in self._launcher.processes if process.poll() is None]
         return [process.pid for process in alive if process.status() != psutil.STATUS_STOPPED]
 
 
 class Run:
-    """A deployment, together with the jobs that it must do and the promise that it must keep. See ``start_run``."""
+    """A deployment, together with its jobs and the guarantee that applies to them. See ``start_run``."""
 
     def __init__(
-        self, target: WorkerTarget, directory: Path, jobs: Sequence[str], promise: Promise, traits: WorkerTraits
+        self, target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
     ) -> None:
         self.target = target
         self.jobs = jobs
-        self.promise = promise
+        self.guarantee = guarantee
         self.traits = traits
         self.launcher = Launcher(
             directory, target.name, target.config.command, working_directory=target.home, environment=target.environment
         )
         self.clock = WarpedClock(target, self.launcher)
-        self.deployment = Deployment(
+        self.deployment = RecordingDeployment(
             self.launcher, clock=self.clock, settle_s=traits.usual_s + QUIET_S, is_settled=self._is_settled
         )
 
-    def times_done(self) -> dict[str, int]:
-        """Return how often each job has been done."""
-        return {job: self.deployment.times_done[job] for job in self.jobs}
+    def completions(self) -> dict[str, int]:
+        """Return how often each job has completed."""
+        return {job: self.deployment.completions[job] for job in self.jobs}
 
-    def undone_job(self) -> str | None:
-        """Return the first job that has not been done, whatever the promise."""
-        for job, times in self.times_done().items():
+    def incomplete_job(self) -> str | None:
+        """Return the first job that has not completed, whatever the guarantee."""
+        for job, times in self.completions().items():
             if times == 0:
                 return job
         return None
 
     def owed_job(self) -> str | None:
-        """Return the first job that has not been done although the promise requires it."""
-        return self.undone_job() if self.promise.forbids_loss else None
+        """Return the first job that has not completed although the guarantee requires it."""
+        return self.incomplete_job() if self.guarantee.forbids_loss else None
 
-    def repeated_job(self) -> JobRepeated | None:
-        """Return the first job that has been done more often than the promise allows."""
-        if self.promise.forbids_repeats:
-            for job, times in self.times_done().items():
+    def duplicated_job(self) -> JobDuplicated | None:
+        """Return the first job that has completed more often than the guarantee allows."""
+        if self.guarantee.forbids_duplicates:
+            for job, times in self.completions().items():
                 if times > 1:
-                    return JobRepeated(job, times)
+                    return JobDuplicated(job, times)
         return None
 
     def leftover(self) -> Leftover | None:
-        """Return a trace of an unfinished job that is still stored although all jobs are done."""
-        if self.undone_job():
+        """Return a trace of an unfinished job that is still stored although all jobs have completed."""
+        if self.incomplete_job():
             return None
-        words = words_in(self.target.rows()) & self.traits.pending_words
+        words = self.stored_pending_words()
         return Leftover(min(words)) if words else None
 
+    def stored_pending_words(self) -> set[StoredWord]:
+        """Return the traces of unfinished jobs that the storage holds now."""
+        return words_in(self.target.rows()) & self.traits.pending_words
+
     def wait_for_owed_jobs(self) -> str | None:
-        """Wait for each owed job in turn. Return the first job that is not done in time, or None if all are done."""
+        """Wait for each owed job in turn. Return the first job that does not complete in time, or None if all do."""
         while job := self.owed_job():
             if not self._wait_until_done(job):
                 return job
@@ -142,24 +147,24 @@ class Run:
         return errors[-1] if errors else log.rpartition("\n")[2]
 
     def _wait_until_done(self, job: str) -> bool:
-        return self.deployment.wait(PATIENCE_S, lambda: self.deployment.times_done[job] > 0)
+        return self.deployment.wait(RECOVERY_S, lambda: self.deployment.completions[job] > 0)
 
     def _is_settled(self) -> bool:
-        """Return whether waiting longer cannot change the verdict. A forbidden repeat can come at any time."""
-        if self.promise.forbids_repeats:
-            return self.repeated_job() is not None
-        return self.undone_job() is None and self.leftover() is None
+        """Return whether waiting longer cannot change the verdict. A duplicate can occur at any time."""
+        if self.guarantee.forbids_duplicates:
+            return self.duplicated_job() is not None
+        return self.incomplete_job() is None and self.leftover() is None
 
 
 @contextlib.contextmanager
 def start_run(
-    target: WorkerTarget, directory: Path, jobs: Sequence[str], promise: Promise, traits: WorkerTraits
+    target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
 ) -> Iterator[Run]:
-    """Reset the storage and put the jobs in. At the end of the context, kill all workers.
+    """Reset the storage and enqueue the jobs. At the end of the context, kill all workers.
 
-    ``directory`` must not have been used by another run. Raise ``ConfigError`` if the jobs cannot be put in.
+    ``directory`` must not have been used by another run. Raise ``ConfigError`` if the jobs cannot be enqueued.
     """
-    run = Run(target, directory, jobs, promise, traits)
+    run = Run(target, directory, jobs, guarantee, traits)
     with run.deployment:
         if traits.import_sets_up:
             for _ in range(MAX_WORKERS_PER_RUN):
@@ -169,7 +174,7 @@ def start_run(
         producer = run.deployment.put(jobs)
         if producer.poll() != 0:
             error = None if producer.returncode is None else run.last_output(producer)
-            raise ConfigError(messages.producer_failed(target.name, error))
+            raise ConfigError(messages.producer_failed(target.path, error))
         yield run
 
 
@@ -178,4 +183,4 @@ def _add_standby_worker(run: Run) -> None:
     run.target.reset_storage()
     write_sitecustomize(run.launcher.directory, run.target.bootstrap_settings, standby=True)
     worker = run.launcher.spawn_standby_worker()
-    run.deployment.wait(PATIENCE_S, lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE))
+    run.deployment.wait(RECOVERY_S, lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE))

@@ -6,7 +6,6 @@ of the deployment as ``sitecustomize.py``, and under that name it prepares each 
 
 import os
 import textwrap
-from collections.abc import Sequence
 from importlib.util import decode_source
 from pathlib import Path
 
@@ -16,6 +15,8 @@ from fencepost.reproducer.standalone import runtime_source
 from fencepost.workers.bootstrap import DRIVERS
 from fencepost.workers.config import WorkerConfig
 from fencepost.workers.events import Event
+from fencepost.workers.evidence import Evidence
+from fencepost.workers.findings import JobNotReleased
 from fencepost.workers.target import WorkerTarget
 
 MAIN = """\
@@ -30,14 +31,25 @@ else:
     with Deployment(Launcher(directory, {module!r}, command)) as deployment:
         assert deployment.put(jobs).returncode == 0, f'see the log in {{directory}}'
 {steps}
-        print('done:', ', '.join(f'{{job}} {{deployment.times_done[job]}} x' for job in jobs))"""
+        print('done:', ', '.join(f'{{job}} {{deployment.completions[job]}} x' for job in jobs))"""
 STEP_INDENT = " " * 8
 SITECUSTOMIZE_EXPORTS = "did, put_jobs, run_worker"
 """The names that other processes import from the script. They must be pasted in although ``MAIN`` does not use them."""
 
 
-def standalone_script(target: WorkerTarget, jobs: Sequence[str], steps: Sequence[str]) -> list[str]:
-    """Return the lines of a program that puts these jobs in, runs the steps, and prints how often each job was done."""
+def standalone_script(target: WorkerTarget, evidence: Evidence) -> list[str]:
+    """Return the lines of a program that repeats the run, and prints how often each job completed."""
+    jobs = evidence.jobs
+    if fault := evidence.fault:
+        steps = event_steps(
+            target.config,
+            fault.event,
+            fault.failpoint.name,
+            ignores_stop=evidence.exceeded_grace_period,
+            needs_second_lease=len(evidence.history.workers) > 2 and not isinstance(evidence.problem, JobNotReleased),
+        )
+    else:
+        steps = together_steps(len(evidence.history.workers))
     main = MAIN.format(
         file_name=f"{target.name}.py",
         module=target.name,
@@ -60,7 +72,7 @@ def event_steps(
         Event.KILLED: f"kill_worker(deployment, worker, lease_s={config.lease_s})",
         Event.STOPPED: f"stop_worker(deployment, worker, signal.{config.stop_signal.name})",
         Event.LIMITED: f"exceed_time_limit(deployment, worker, lease_s={config.lease_s})",
-        Event.HELD_UP: f"hold_up_worker(deployment, worker, lease_s={config.lease_s})",
+        Event.HELD_UP: f"pause_worker(deployment, worker, lease_s={config.lease_s})",
         Event.UNANSWERED: f"lose_statement_result(deployment, worker, lease_s={config.lease_s})",
     }
     steps = [f"worker = deployment.start_paused({failpoint!r})", "assert worker"]
@@ -77,7 +89,7 @@ def event_steps(
 def together_steps(workers: int) -> list[str]:
     """Return the steps of a script in which this many workers run concurrently."""
     return [
-        f"workers = [deployment.launcher.start_worker() for _ in range({workers})]",
+        f"workers = [deployment.start_worker() for _ in range({workers})]",
         "deployment.settle()",
         "print(workers)",
     ]

@@ -21,7 +21,7 @@ OPTIONAL_DRIVERS = ("asyncpg",)
 
 
 class WorkerTarget:
-    """The worker that a check file describes. It has no model: it is judged by how often each job is done.
+    """The worker that a check file describes. It has no model: what is checked is how often each job completes.
 
     ``module`` is the check file, just imported under its bare name. ``home`` is the working directory of the workers,
     and identifies their data in ``storage``. The constructor raises ``ConfigError`` if an option is not valid.
@@ -61,13 +61,13 @@ class WorkerTarget:
         return self.storage.committed_rows(self.home)
 
     def environment(self) -> dict[str, str]:
-        """Return the environment for a new worker process. It inherits the variables that lead to the storage."""
+        """Return the environment for a new worker process. It inherits the variables that point to the storage."""
         environment = os.environ.copy()
         prepend_path(environment, "PYTHONPATH", IMPORT_ROOT)
         if self.config.command:
             prefer_this_python(environment)
         # Many containers turn off the bytecode cache, and each worker would then take seconds to start. So turn the
-        # cache on, but keep it beside the working directory instead of among the user's files.
+        # cache on, but keep it next to the working directory instead of among the user's files.
         if environment.pop("PYTHONDONTWRITEBYTECODE", ""):
             environment["PYTHONPYCACHEPREFIX"] = str(self.home.with_name("compiled"))
         return environment

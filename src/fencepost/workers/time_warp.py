@@ -68,7 +68,7 @@ class TimeWarp:
         return FAST_POLL_S if self._since_last_jump_ns() < FAST_POLLING_NS else SLOW_POLL_S
 
     def jump(self, worker_pids: Iterable[int], server_pids: Iterable[int]) -> int:
-        """Move the clock ahead if all workers and servers are idle. Return the nanoseconds that were skipped."""
+        """Advance the clock if all workers and servers are idle. Return the nanoseconds that were skipped."""
         try:
             threads = _threads_of(worker_pids)
             first_end_ns = min((self._shared.wait_ends_ns[thread] for thread in threads), default=BUSY)
@@ -88,7 +88,7 @@ class TimeWarp:
         self._shared.wait_ends_ns[thread_id] = end_ns
 
     def wait(self, poll: Callable[[float], ResultT], timeout_s: float | None) -> ResultT:
-        """Call ``poll(seconds)`` in short steps, until it returns a true value or the warped timeout is over."""
+        """Call ``poll(seconds)`` in short steps, until it returns a true value or the warped timeout expires."""
         timeout_s = FOREVER_S if timeout_s is None else min(timeout_s, FOREVER_S)
         deadline = self.monotonic() + timeout_s
         result = poll(min(FAST_POLL_S, timeout_s))

@@ -153,7 +153,7 @@ def _descriptor_follows_warp(descriptor: Any) -> bool:
     try:
         return _peer_follows_warp(connection)
     finally:
-        connection.detach()  # or the descriptor would be closed
+        connection.detach()  # otherwise the descriptor would be closed
 
 
 def _peer_follows_warp(connection: socket.socket) -> bool:

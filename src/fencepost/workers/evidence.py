@@ -1,0 +1,48 @@
+"""Everything that is known about a run with a problem. Its diagnostic and its reproducer are derived from this."""
+
+from dataclasses import dataclass
+
+from fencepost.guard.addresses import ServerKind
+from fencepost.program.deployment import ReachedFailpoint
+from fencepost.workers.config import Guarantee
+from fencepost.workers.events import Event
+from fencepost.workers.findings import JobProblem, Problem
+from fencepost.workers.history import History
+from fencepost.workers.pending import StoredWord
+
+
+@dataclass(frozen=True)
+class Fault:
+    """An event, and the failpoint at which it was injected."""
+
+    event: Event
+    failpoint: ReachedFailpoint
+
+
+@dataclass(frozen=True, kw_only=True)
+class Evidence:
+    """The most severe problem of a run, and its circumstances."""
+
+    problem: Problem
+    fault: Fault | None
+    """None if several workers ran concurrently instead."""
+    history: History
+    jobs: tuple[str, ...]
+    guarantee: Guarantee
+    server: ServerKind | None
+    pending_words: frozenset[StoredWord]
+    """The traces of unfinished jobs that the storage holds at the end."""
+
+    @property
+    def job(self) -> str | None:
+        """The affected job, if the problem concerns one."""
+        return self.problem.job if isinstance(self.problem, JobProblem) else None
+
+    @property
+    def event(self) -> Event | None:
+        return self.fault.event if self.fault else None
+
+    @property
+    def exceeded_grace_period(self) -> bool:
+        """Whether the first worker was asked to stop, and then had to be killed."""
+        return self.event is Event.STOPPED and self.history.was_killed(self.history.workers[0])

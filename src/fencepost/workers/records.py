@@ -1,0 +1,141 @@
+"""The records that make up the history of a run: what each worker did, and what happened to it.
+
+The worker processes and the deployment append their records to one file, which puts the records in order. Unlike a
+failpoint report, a record needs no response, so recording does not make concurrent workers take turns.
+"""
+
+import contextlib
+import os
+import pickle
+import signal
+import sys
+import threading
+from dataclasses import dataclass
+from pathlib import Path
+from types import TracebackType
+
+from fencepost.program.call_sites import CallStack, call_stack, raising_stack
+from fencepost.program.inside import THIS_WORKER_PROCESS
+from fencepost.program.worker_protocol import PROCESS_INDEX_VARIABLE, WorkerFailpointKind
+
+MAX_STATEMENTS_BETWEEN_JOBS = 1000  # for each process: a worker that polls without sleeping would fill the disk
+MAX_STATEMENT_LENGTH = 500
+
+
+@dataclass(frozen=True)
+class Record:
+    """One event in a history."""
+
+    worker: int
+    """The index of the worker in ``Launcher.processes``."""
+
+
+@dataclass(frozen=True)
+class Step(Record):
+    """A thread of a worker executes a statement, starts a job or completes one."""
+
+    thread_id: int
+    kind: WorkerFailpointKind
+    subject: str
+    """The text of the statement, or the name of the job."""
+    stack: CallStack
+    follows_gap: bool = False
+    """Whether the statements just before this step were not recorded."""
+
+    @property
+    def is_statement(self) -> bool:
+        return self.kind is WorkerFailpointKind.STATEMENT
+
+
+@dataclass(frozen=True)
+class Started(Record):
+    """The deployment starts a worker."""
+
+    delay_s: float
+    """How far the clock was advanced first."""
+
+
+@dataclass(frozen=True)
+class Signaled(Record):
+    """The deployment sends a signal to a worker."""
+
+    signal: signal.Signals
+
+
+@dataclass(frozen=True)
+class Disconnected(Record):
+    """The deployment breaks a worker's connection before the response to a statement arrives."""
+
+
+@dataclass(frozen=True)
+class Raised(Record):
+    """A process of a worker does not catch an exception."""
+
+    stack: CallStack
+
+
+@dataclass(frozen=True)
+class Exited(Record):
+    """The deployment notices that a worker has exited."""
+
+    status: int
+    """As in ``subprocess``: negative if a signal terminated the worker."""
+
+
+FaultRecord = Signaled | Disconnected
+
+
+class HistoryFile:
+    """The history of the deployment in ``directory``. Any number of processes and threads can append to it."""
+
+    def __init__(self, directory: Path) -> None:
+        self._path = directory / "history"
+
+    def append(self, record: Record) -> None:
+        # Open the file each time, because a worker may close the descriptors that it inherits.
+        descriptor = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+        try:
+            os.write(descriptor, pickle.dumps(record))
+        finally:
+            os.close(descriptor)
+
+    def read(self) -> list[Record]:
+        """Return the records so far, except one that is just being written."""
+        records = []
+        with self._path.open("rb") as file, contextlib.suppress(EOFError, pickle.UnpicklingError):
+            while True:
+                records.append(pickle.load(file))  # noqa: S301 - only this run writes to its private directory
+        return records
+
+
+def record_this_process(directory: Path) -> None:
+    """Record the steps and the uncaught exception of this worker process, and of its forks."""
+    history = HistoryFile(directory)
+    worker = int(os.environ[PROCESS_INDEX_VARIABLE])
+    THIS_WORKER_PROCESS.on_step = _StepRecorder(history, worker).record
+    print_exception = sys.excepthook
+
+    def excepthook(error_type: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
+        print_exception(error_type, error, traceback)
+        history.append(Raised(worker, raising_stack(error)))
+
+    sys.excepthook = excepthook
+
+
+class _StepRecorder:
+    def __init__(self, history: HistoryFile, worker: int) -> None:
+        self._history = history
+        self._worker = worker
+        self._statements_since_job = 0
+
+    def record(self, kind: WorkerFailpointKind, subject: str) -> None:
+        """Record a step of the calling thread, at its current line in the code under test."""
+        is_over_limit = self._statements_since_job >= MAX_STATEMENTS_BETWEEN_JOBS
+        if kind is not WorkerFailpointKind.STATEMENT:
+            self._statements_since_job = 0
+        elif is_over_limit:
+            return
+        else:
+            self._statements_since_job += 1
+        subject = " ".join(subject.split())[:MAX_STATEMENT_LENGTH]
+        self._history.append(Step(self._worker, threading.get_native_id(), kind, subject, call_stack(), is_over_limit))

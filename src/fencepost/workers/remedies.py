@@ -1,0 +1,89 @@
+"""The ``help`` line of a diagnostic: the usual fix for a problem, given its trigger and the storage."""
+
+from typing import assert_never
+
+from fencepost.guard.addresses import ServerKind
+from fencepost.program.worker_events import STOP_GRACE_S
+from fencepost.workers.config import Guarantee
+from fencepost.workers.events import Event
+from fencepost.workers.evidence import Evidence
+from fencepost.workers.findings import (
+    JobDuplicated,
+    JobForgotten,
+    JobLost,
+    JobNotReleased,
+    Leftover,
+    SlowShutdown,
+    WorkerCrashed,
+)
+
+
+def remedy(evidence: Evidence) -> str:
+    """Return the usual fix in one line."""
+    match evidence.problem:
+        case JobLost():
+            return _for_lost_job(evidence)
+        case JobDuplicated():
+            return _for_duplicated_job(evidence)
+        case JobNotReleased() | SlowShutdown():
+            return _graceful_shutdown(evidence)
+        case JobForgotten():
+            return "renew the lease of a job only while the worker runs it, or requeue its claimed jobs after an error"
+        case WorkerCrashed():
+            return "handle this error, or give each worker its own instance of the resource that they compete for"
+        case Leftover():
+            return "when a lease expires, resolve or delete the entries that its worker left behind"
+        case _:
+            assert_never(evidence.problem)
+
+
+def _for_lost_job(evidence: Evidence) -> str:
+    match evidence.event:
+        case None:
+            return _atomic_claim(evidence)
+        case Event.STOPPED:
+            return _graceful_shutdown(evidence)
+        case Event.LIMITED:
+            return "release the job when its time limit expires, wherever the signal interrupts the worker"
+        case _ if evidence.server is ServerKind.REDIS:
+            return "keep each job in a processing list (BLMOVE) until it completes, and requeue those of dead workers"
+        case _:
+            return "keep each job stored until it completes, and let other workers reclaim it when its lease expires"
+
+
+def _for_duplicated_job(evidence: Evidence) -> str:
+    match evidence.event:
+        case None:
+            return _atomic_claim(evidence)
+        case Event.STOPPED:
+            return _graceful_shutdown(evidence)
+        case Event.UNANSWERED:
+            return "after a connection error, retry only the statement, not the job; or make the job idempotent"
+        case Event.LIMITED:
+            return "cancel the time limit as soon as the job has had its effect, and do not retry the job after that"
+        case _ if evidence.guarantee is Guarantee.AT_MOST_ONCE:
+            return "claim each job atomically before running it, and never requeue a job that has been claimed"
+        case Event.HELD_UP:
+            return 'a paused worker can outlive its lease: make the job idempotent, and set PROMISE to "at least once"'
+        case _:
+            return 'a kill can precede the acknowledgment: make the job idempotent, and set PROMISE to "at least once"'
+
+
+def _graceful_shutdown(evidence: Evidence) -> str:
+    history = evidence.history
+    stop = history.first_signal()
+    if evidence.exceeded_grace_period:
+        return f"on {stop.name}, stop polling, interrupt any wait, and exit within {STOP_GRACE_S} s"
+    if history.exit_status(history.workers[0]) == -stop:
+        return f"handle {stop.name}: finish and acknowledge the current job, or release it, before exiting"
+    return f"on {stop.name}, finish or release every claimed job before exiting, even one that was only just claimed"
+
+
+def _atomic_claim(evidence: Evidence) -> str:
+    if evidence.server is ServerKind.REDIS:
+        return "claim each job atomically, with a single command such as BLMOVE or with a Lua script"
+    if evidence.server is ServerKind.POSTGRES:
+        return "claim each job atomically: SELECT ... FOR UPDATE SKIP LOCKED, and mark it in the same transaction"
+    if any(step.is_statement for step in evidence.history.steps.values()):
+        return "claim each job atomically before running it, with a single UPDATE ... RETURNING or BEGIN IMMEDIATE"
+    return "claim each job atomically before running it, for example by renaming its file"

@@ -1,0 +1,131 @@
+"""Condenses the history of a run into the timeline of a diagnostic.
+
+A history has hundreds of records, most of them from idle workers that poll. The timeline keeps the faults, the jobs,
+and the statements around the fault and before each start of the affected job.
+"""
+
+import signal
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from fencepost.diagnostics import Entry, Location, Role
+from fencepost.program.worker_protocol import WorkerFailpointKind
+from fencepost.text import counted, shorten
+from fencepost.workers.history import CONTEXT_STATEMENTS, History
+from fencepost.workers.messages import describe_exit
+from fencepost.workers.records import Disconnected, Exited, Record, Signaled, Started
+
+STATEMENT_WIDTH = 120
+
+
+@dataclass
+class Timeline:
+    """The columns and the rows of a timeline. A worker gets a column with its first entry."""
+
+    actors: list[str] = field(default_factory=list)
+    entries: list[Entry] = field(default_factory=list)
+
+
+def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, struck: int | None) -> Timeline:
+    """Return the timeline of a run with a fault at the step at position ``struck``. ``job`` is the affected job."""
+    victim = history.workers[0]
+    key_steps = history.starts_of(job)
+    if struck is not None:
+        key_steps.append(struck)
+        if history.steps[struck].kind is WorkerFailpointKind.JOB_DONE:
+            key_steps += [start for start in history.starts_of(history.steps[struck].subject) if start < struck]
+    shown = {*key_steps, *history.statements_after_fault()}
+    shown.update(statement for position in key_steps for statement in history.statements_before(position))
+    shown.update(position for position, step in history.steps.items() if step.kind is WorkerFailpointKind.JOB_DONE)
+
+    writer = _Writer(history, jobs)
+    fault = history.position_of_fault()
+    omitted = 0  # counted only up to the fault: later, the number depends on how long the worker polls
+    for position, record in enumerate(history.records):
+        if omitted and (position in shown or position == fault):
+            writer.add(Role.NOTE, f"{counted(omitted, 'statement')} omitted", victim)
+            omitted = 0
+        if position in shown:
+            writer.add_step(position)
+        elif position not in history.steps:
+            writer.add_action(record)
+        elif position < fault and history.steps[position].is_statement:
+            omitted += 1
+    return writer.timeline
+
+
+def timeline_without_fault(history: History, jobs: Sequence[str], job: str | None, crashed: int | None) -> Timeline:
+    """Return the timeline of concurrent workers: one job, and the last steps of a worker that crashed."""
+    shown = {position for position, step in history.steps.items() if not step.is_statement and step.subject == job}
+    shown.update(statement for start in history.starts_of(job) for statement in history.statements_before(start))
+    shown.update([position for position, step in history.steps.items() if step.worker == crashed][-CONTEXT_STATEMENTS:])
+
+    writer = _Writer(history, jobs)
+    writer.add_remark(f"{len(history.workers)} workers start at the same time")
+    for position, record in enumerate(history.records):
+        if position in shown:
+            writer.add_step(position)
+        elif isinstance(record, Exited):
+            writer.add_action(record)
+    return writer.timeline
+
+
+class _Writer:
+    """Turns records into entries."""
+
+    def __init__(self, history: History, jobs: Sequence[str]) -> None:
+        self.timeline = Timeline()
+        self._history = history
+        self._started_jobs: set[tuple[int, str]] = set()  # the starts that are shown, by worker and job
+        first, *between, last = jobs
+        self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued")
+
+    def add(self, role: Role, text: str, worker: int, location: Location | None = None) -> None:
+        name = self._history.name_of(worker)
+        if name not in self.timeline.actors:
+            self.timeline.actors.append(name)
+        self.timeline.entries.append(Entry(role, text, self.timeline.actors.index(name), location))
+
+    def add_remark(self, text: str) -> None:
+        self.timeline.entries.append(Entry(Role.NOTE, text))
+
+    def add_step(self, position: int) -> None:
+        step = self._history.steps[position]
+        location = self._history.location_at(position)
+        if step.is_statement:
+            self.add(Role.ACCESS, shorten(step.subject, STATEMENT_WIDTH), step.worker, location)
+        elif step.kind is WorkerFailpointKind.JOB_START:
+            self._started_jobs.add((step.worker, step.subject))
+            self.add(Role.CALL, f"starts job {step.subject!r}", step.worker, location)
+        elif (step.worker, step.subject) in self._started_jobs:
+            self.add(Role.RESULT, f"completes job {step.subject!r}", step.worker)
+        else:
+            self.add(Role.CALL, f"runs job {step.subject!r}", step.worker, location)
+
+    def add_action(self, record: Record) -> None:
+        """Add a record that is not a step, if it is of interest."""
+        history = self._history
+        match record:
+            case Started(worker, delay_s) if worker != history.workers[0]:
+                when = f"{delay_s:g} s later" if delay_s else "immediately"
+                self.add_remark(f"{history.name_of(worker)} starts {when}")
+            case Signaled(worker, signal.SIGKILL):
+                self.add(Role.FAULT, "killed by SIGKILL", worker)
+            case Signaled(worker, signal.SIGSTOP):
+                self.add(Role.FAULT, "paused by SIGSTOP", worker)
+            case Signaled(worker, signal.SIGCONT):
+                self.add(Role.NOTE, "resumes", worker)
+            case Signaled(worker, number):
+                self.add(Role.FAULT, f"receives {number.name}", worker)
+            case Disconnected(worker):
+                self.add(Role.FAULT, "the response is lost", worker)
+            case Exited(worker, status) if self._is_notable(record):
+                self.add(Role.CALL, describe_exit(status), worker, history.location_of_crash(worker))
+            case _:
+                pass
+
+    def _is_notable(self, record: Exited) -> bool:
+        """Leave out an exit that the fault implies, and that of a worker that has just run out of jobs."""
+        if self._history.was_killed(record.worker):
+            return False
+        return record.status != 0 or self._history.had_fault(record.worker)
