@@ -19,9 +19,9 @@ The menu.
 ```python
 shop
 ```
-### milk advice: Milk is free
+### milk should: Milk is free
 
-As with `pay`. Also tried by: `order`.
+As with `pay`. Also checked by: `order`.
 
 ```python
 1
@@ -54,5 +54,5 @@ def test_a_clause_is_about_the_names_after_its_marker(tmp_path):
 
 
 def test_a_malformed_heading_is_refused(tmp_path):
-    with pytest.raises(ValueError, match="is not of the form"):
+    with pytest.raises(ValueError, match=r"shop\.md: malformed heading '### Tea costs 4'; expected "):
         contract_from(tmp_path, "### Tea costs 4\n")

@@ -1,6 +1,6 @@
-"""Each contract ends in a table that maps every sentence of its exercise to the clauses and techniques that check it.
+"""Each contract ends in a table that maps each requirement of its exercise to the clauses and techniques for it.
 
-In that table, the name of a clause is in italics if it is advice, and the name of a technique is in backticks.
+In that table, the names of ``should`` clauses are in italics, and the names of techniques are in backticks.
 """
 
 import re
@@ -16,7 +16,7 @@ from tests.cli.helpers import ROOT
 
 CONTRACTS = ROOT / "docs" / "contracts"
 MODELS = {"client": RECEIVER, "worker": QUEUE}
-TABLE_HEADING = "\n## Every sentence of the exercise\n"
+TABLE_HEADING = "\n## Coverage of the exercise\n"
 TABLE_ROW = re.compile(r"^\| (.+) \| (.*)\|$", re.MULTILINE)
 
 
@@ -38,7 +38,7 @@ def techniques(exercise):
 
 @pytest.fixture(scope="module")
 def table(exercise):
-    """The rows below the header: a sentence, and the names of what checks it."""
+    """The rows below the header: a requirement, and the names of what checks it."""
     _, _, text = (CONTRACTS / f"{exercise}.md").read_text().partition(TABLE_HEADING)
     _header, _rule, *rows = TABLE_ROW.findall(text)
     return rows
@@ -57,9 +57,11 @@ def test_each_exercise_has_a_contract():
     assert sorted(path.stem for path in CONTRACTS.glob("[a-z]*.md")) == ["client", "worker"]
 
 
-def test_every_sentence_is_checked_by_something(table):
-    unchecked = [sentence for sentence, names in table if not names]
-    assert [sentence for sentence in unchecked if not sentence.startswith("**")] == []  # bold rows are headings
+def test_every_requirement_is_checked_by_something(table):
+    unchecked = [requirement for requirement, names in table if not names]
+    assert [
+        requirement for requirement in unchecked if not requirement.startswith("**")
+    ] == []  # bold rows are headings
 
 
 def test_the_table_names_every_clause(contract, names_in_table):

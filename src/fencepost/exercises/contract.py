@@ -2,16 +2,17 @@
 
 A clause looks like this::
 
-    ### lease-end must: A lease is over at `lease_until` itself
+    ### lease-end must: A lease has expired when `now_ms` reaches `lease_until`
 
-    Step 5 of the exercise. Also tried by: `finish`, `crowd`.
+    Step 5 of the exercise. Also checked by: `finish`, `crowd`.
 
     ```python
     con = worker.open_queue("queue.db")
     worker.enqueue(con, {"id": "a", "qty": 5}, 0, 50000)  # True
     ```
 
-Programs before the first clause define helpers for the rest. ``contract_program`` says how a program is run.
+Violating a ``must`` clause is a failure, and violating a ``should`` clause is a warning. Programs before the first
+clause define helpers for the rest. ``contract_program`` describes how a program is run.
 """
 
 import ast
@@ -23,10 +24,11 @@ from types import CodeType
 
 from fencepost.violations import Clause, Force
 
-CLAUSE_HEADING = re.compile(r"### (?P<name>[\w-]+) (?P<force>must|advice): (?P<sentence>.+)")
+FORCES = {"must": Force.MUST, "should": Force.ADVICE}
+CLAUSE_HEADING = re.compile(rf"### (?P<name>[\w-]+) (?P<force>{'|'.join(FORCES)}): (?P<sentence>.+)")
 SECTION_START = re.compile(r"^(?=###? )", re.MULTILINE)
 PROGRAM = re.compile(r"^```python\n(.*?)^```$", re.DOTALL | re.MULTILINE)
-TOPICS_MARKER = "Also tried by:"
+TOPICS_MARKER = "Also checked by:"
 
 
 @dataclass(frozen=True)
@@ -39,7 +41,7 @@ class Contract:
     clauses: Sequence[Clause]
 
     def clauses_on(self, topic: str) -> list[Clause]:
-        """Return the clauses that list this technique or operation after "Also tried by:"."""
+        """Return the clauses that list this technique or operation after "Also checked by:"."""
         return [clause for clause in self.clauses if f"`{topic}`" in clause.source.partition(TOPICS_MARKER)[2]]
 
 
@@ -55,10 +57,10 @@ def _parse_clause(path: Path, section: str) -> Clause:
     heading, _, body = section.partition("\n")
     match = CLAUSE_HEADING.fullmatch(heading)
     if match is None:
-        raise ValueError(f"{path.name}: {heading!r} is not of the form '### NAME must: SENTENCE' or '... advice: ...'")
+        raise ValueError(f"{path.name}: malformed heading {heading!r}; expected '### NAME must|should: SENTENCE'")
     return Clause(
         name=match["name"],
-        force=Force(match["force"]),
+        force=FORCES[match["force"]],
         sentence=match["sentence"],
         source=PROGRAM.sub("", body).strip(),
         programs=tuple(PROGRAM.findall(body)),
