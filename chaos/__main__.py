@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
-from chaos.experiments import claim_at_once, die_after_sending, kill_at_hook
+from chaos.experiments import claim_concurrently, die_after_sending, kill_at_hook
 from chaos.process import Failure
 from chaos.targets import Client, Target, Worker
 from chaos.trial import new_trial
@@ -20,12 +20,13 @@ NAME_WIDTH = 38
 
 EXIT_PASSED = 0
 EXIT_FAILED = 1
-EXIT_BAD_INPUT = 2  # as argparse exits
+EXIT_BAD_INPUT = 2  # the same status as argparse
 EXIT_INTERRUPTED = 128 + signal.SIGINT  # as shells report it
 
 DESCRIPTION = """
-Kill real processes at every fault hook of worker.py and client.py, and compare what is left with the reference model.
-Without --worker and --client, the project's own two files are tested. Exit status: 0 passed, 1 failed, 2 bad input.
+Kill real processes at every fault hook of worker.py and client.py, and compare the stored state with the reference
+model. By default, the project's own two files are tested. Exit status: 0 if all experiments pass, 1 if any fails, and
+2 for invalid input.
 """
 
 
@@ -64,11 +65,18 @@ def main(argv: list[str] | None = None) -> int:
 def parse_options(argv: list[str] | None) -> argparse.Namespace:
     """Parse and validate the command line."""
     parser = argparse.ArgumentParser(prog="python -m chaos", description=DESCRIPTION)
-    parser.add_argument("--worker", type=Path, metavar="PATH", help="test this worker.py")
-    parser.add_argument("--client", type=Path, metavar="PATH", help="test this client.py")
-    random_seed = Random().randrange(1_000_000)
-    parser.add_argument("--seed", type=int, default=random_seed, metavar="N", help="random seed (default: a new one)")
-    parser.add_argument("--rounds", type=int, default=5, metavar="N", help="kills per hook (default: %(default)s)")
+    parser.add_argument("--worker", type=Path, metavar="PATH", help="lease queue solution to test")
+    parser.add_argument("--client", type=Path, metavar="PATH", help="event receiver solution to test")
+    parser.add_argument(
+        "--seed",
+        type=int,
+        default=Random().randrange(1_000_000),
+        metavar="N",
+        help="random seed (default: chosen at random)",
+    )
+    parser.add_argument(
+        "--rounds", type=int, default=5, metavar="N", help="number of kills per hook (default: %(default)s)"
+    )
     options = parser.parse_args(argv)
     if options.rounds < 1:
         parser.error("--rounds must be at least 1")
@@ -96,7 +104,7 @@ def experiments(target: Target, seed: int, rounds: int) -> Iterator[Experiment]:
             run = partial(kill_at_hook, target, operation, hook, rounds, random)
             yield Experiment(f"SIGKILL {operation} at {hook}", run)
     if isinstance(target, Worker):
-        yield Experiment("two processes claim at once", partial(claim_at_once, target))
+        yield Experiment("two processes claim concurrently", partial(claim_concurrently, target))
         yield Experiment("a worker dies after sending", partial(die_after_sending, target))
 
 

@@ -1,4 +1,4 @@
-"""The experiments: a SIGKILL at a fault hook, two claims at once, and a worker that dies after sending.
+"""The experiments: a SIGKILL at a fault hook, two concurrent claims, and a worker that dies after sending.
 
 Each experiment returns a summary of what it saw, or raises ``Failure``.
 """
@@ -16,7 +16,7 @@ from chaos.trial import Trial, new_trial
 
 MAX_WARM_UP_CALLS = 12
 
-# For ``claim_at_once`` and ``die_after_sending``. The job outlives the lease by far, and has attempts to spare.
+# For ``claim_concurrently`` and ``die_after_sending``. The job outlives the lease by far, and has attempts to spare.
 JOB_ID = "snack"
 JOB_QTY = 7
 START_MS = 0
@@ -43,7 +43,7 @@ def kill_at_hook(target: Target, operation: str, hook: str, rounds: int, random:
             if is_committed:
                 trial.apply_to_model(fatal_call)
             _recover(trial, fatal_call)
-    return f"{'committed' if is_committed else 'rolled back'} in {rounds} of {rounds}"
+    return f"{'committed' if is_committed else 'rolled back'} in {rounds} of {rounds} kills"
 
 
 def _crash(trial: Trial, setup: list[Call], fatal_call: Call, hook: str) -> None:
@@ -60,7 +60,7 @@ def _recover(trial: Trial, fatal_call: Call) -> None:
     trial.log("a new process opens the database")
     with trial.start_process() as survivor:
         trial.check_rows()
-        trial.check_call(survivor, fatal_call)  # a caller that got no result tries again
+        trial.check_call(survivor, fatal_call)  # a caller that got no result retries
         trial.check_call(survivor, trial.target.next_write(trial.state))
 
 
@@ -83,17 +83,17 @@ def _random_calls_ending_in(operation: str, target: Target, random: Random) -> l
             return calls
 
 
-# Two processes claim at once
+# Two processes claim concurrently
 
 
-def claim_at_once(target: Target) -> str:
+def claim_concurrently(target: Target) -> str:
     """Let Bob claim the only job at every point of Alice's claim. Exactly one of them must get the job."""
     with new_trial(target) as trial:
         total_steps = _count_steps_of_claim(trial)
     for steps in range(1, total_steps + 1):
         with new_trial(target) as trial:
             _interleave_claims(trial, steps)
-    return f"one winner in {total_steps} of {total_steps} interleavings"
+    return f"exactly one winner in {total_steps} of {total_steps} interleavings"
 
 
 def _count_steps_of_claim(trial: Trial) -> int:
@@ -106,7 +106,7 @@ def _count_steps_of_claim(trial: Trial) -> int:
         while isinstance(alice.step(), Paused):
             steps += 1
     if steps == 0:
-        raise Failure("claim ran no SQL statement on its connection")
+        raise Failure("claim executed no SQL statement on the connection that it was given")
     return steps
 
 
@@ -120,14 +120,14 @@ def _interleave_claims(trial: Trial, steps: int) -> None:
                 return  # this claim was shorter than the one that was counted
 
         bob_result = bob.call(BOB_CLAIMS)
-        trial.log(f"meanwhile, {BOB_CLAIMS} {bob_result}")
+        trial.log(f"concurrently, {BOB_CLAIMS} {bob_result}")
         alice_result = alice.run_to_end()
-        trial.log(f"alice resumed, and her claim {alice_result}")
+        trial.log(f"alice resumed; her claim {alice_result}")
         if _is_locked(bob_result):
             bob_result = bob.call(BOB_CLAIMS)
-            trial.log(f"bob tried again, and his claim {bob_result}")
+            trial.log(f"bob retried; his claim {bob_result}")
 
-    # In the model the first claim gets the job, so an empty-handed Alice goes second.
+    # In the model the first claim gets the job, so if Alice got nothing, her claim comes second.
     claims = [(ALICE_CLAIMS, alice_result), (BOB_CLAIMS, bob_result)]
     if alice_result == Returned.of(None):
         claims.reverse()
@@ -170,9 +170,10 @@ def die_after_sending(target: Target) -> str:
 
         if receiver.requests != 2:
             raise Failure(f"expected 2 requests, but the receiver saw {receiver.requests}")
-        if receiver.inbox != {JOB_ID: JOB_QTY}:
-            raise Failure(f"the receiver booked {receiver.inbox}, expected only {JOB_QTY} of {JOB_ID!r}")
-    return "2 requests, 1 effect"
+        expected_inbox = {JOB_ID: JOB_QTY}
+        if receiver.inbox != expected_inbox:
+            raise Failure(f"the receiver recorded {receiver.inbox}, expected {expected_inbox}")
+    return "job sent twice, applied once"
 
 
 def _run_file(database: Path, port: int, owner: str, now_ms: int, worker: ModuleType, pause: Fault) -> object:

@@ -22,7 +22,7 @@ class Receiver(socketserver.TCPServer):
         self.port: int = self.server_address[1]
         self.requests = 0
         self.inbox: dict[str, int] = {}
-        """The effects: the quantity that was booked for each job id."""
+        """The effects: the quantity that was recorded for each job id."""
 
 
 class _Handler(BaseHTTPRequestHandler):

@@ -1,4 +1,4 @@
-"""The two programs under test: how to call them, how to read their tables, and which calls to make at random."""
+"""The two programs under test: how to call them, how to read their tables, and which random calls to run."""
 
 import sqlite3
 from abc import ABC, abstractmethod
@@ -49,7 +49,7 @@ class Target(ABC):
 
     @abstractmethod
     def perform(self, module: ModuleType, con: sqlite3.Connection, call: Call, fault: Fault) -> object:
-        """Make the call on the module under test."""
+        """Run the call on the module under test."""
 
     @abstractmethod
     def read(self, database: Path) -> State:

@@ -36,13 +36,13 @@ class Trial:
         return result
 
     def check_call(self, process: Process, call: Call) -> None:
-        """Make a call in the process and in the model. Compare the results, and then the rows."""
+        """Run a call in the process and in the model. Compare the results, and then the rows."""
         self.log(str(call))
         self.check_result(call, process.call(call))
         self.check_rows()
 
     def check_result(self, call: Call, actual: Result) -> None:
-        """Advance the model by a call that a process has made, and compare the results."""
+        """Advance the model by a call that a process has run, and compare the results."""
         expected = self.apply_to_model(call)
         if isinstance(expected, Lease):
             expected = expected._asdict()
@@ -58,11 +58,11 @@ class Trial:
         try:
             actual = self.target.read(self.database)
         except (sqlite3.Error, TypeError) as error:  # TypeError: a table has the wrong number of columns
-            raise Failure(f"the tables cannot be read: {error}") from None
+            raise Failure(f"cannot read the tables: {error}") from None
         for table in self.state._fields:
             for actual_row, expected_row in zip_longest(getattr(actual, table), getattr(self.state, table)):
                 if actual_row != expected_row:
-                    raise Failure(f"wrong row in {table}\nfound:    {actual_row}\nexpected: {expected_row}")
+                    raise Failure(f"wrong row in {table}\nactual:   {actual_row}\nexpected: {expected_row}")
 
 
 @contextmanager

@@ -66,7 +66,7 @@ def apply_event(state: State, seq: int, delta: int) -> tuple[State, bool | Error
 
 
 def consume_line(state: State, line: bytes) -> tuple[State, bytes | Error]:
-    """Apply the event of a line and return its acknowledgement. A duplicate is acknowledged, too."""
+    """Apply the event of a line and return its acknowledgment. A duplicate is acknowledged, too."""
     event = parse_line(line)
     if event is None:
         return state, Error.BAD_LINE

@@ -133,7 +133,7 @@ def finish(state: State, ticket: Lease, outcome: str, now_ms: int, delay_ms: int
 
 
 def redrive(state: State, job_id: str, now_ms: int, ttl_ms: int, note: str) -> tuple[State, bool | Error]:
-    """Give a dead job new attempts and a new deadline, and add an audit row. The token keeps counting."""
+    """Give a dead job new attempts and a new deadline, and add an audit row. The token is not reset."""
     for job in state.jobs:
         if job.id == job_id and job.status == "dead":
             audit = Audit(len(state.redrives) + 1, job.id, job.token, now_ms, note)
@@ -182,7 +182,7 @@ def retry_delay(attempt: int, base_ms: int, cap_ms: int, jitter: float) -> int:
 
 
 def _quarantine(state: State, now_ms: int) -> State:
-    """Mark each job as dead that nobody holds, and that is out of time or attempts."""
+    """Mark as dead every job that has no valid lease and is out of time or attempts."""
     for job in state.jobs:
         is_free = job.status == "pending" or _lease_has_expired(job, now_ms)
         is_late = job.deadline <= now_ms
@@ -217,7 +217,7 @@ def _update(state: State, changed: Job) -> State:
 
 
 def tokens_never_decrease(before: State, after: State) -> bool:
-    """Check that no token goes back, which could make an old ticket valid again."""
+    """Check that no token decreases, which could make an old ticket valid again."""
     return all(old.token <= new.token for old, new in zip(before.jobs, after.jobs, strict=False))
 
 
@@ -244,5 +244,5 @@ def token_is_new(before: State, ticket: Lease) -> bool:
 
 
 def live_leases_are_kept(before: State, after: State, now_ms: int) -> bool:
-    """Check that a claim at ``now_ms`` changed no job whose lease was still running."""
+    """Check that a claim at ``now_ms`` changed no job whose lease was still valid."""
     return all(job in after.jobs for job in before.jobs if job.lease_until is not None and now_ms < job.lease_until)

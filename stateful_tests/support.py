@@ -1,4 +1,4 @@
-"""What both state machines need: settings, a directory for the database, and a strict comparison."""
+"""Shared by both state machines: settings, a directory for the database, and a strict comparison."""
 
 import os
 import tempfile

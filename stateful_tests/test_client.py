@@ -47,7 +47,7 @@ LINES = st.builds(model.format_line, seqs(), DELTAS) | MALFORMED_LINES
 
 
 def read_rows(path):
-    """Read both tables through a connection of their own, which sees only what is committed."""
+    """Read both tables through a separate connection, which sees only what is committed."""
     with closing(sqlite3.connect(path)) as con:
         checkpoint = con.execute("SELECT id, last, total FROM checkpoint").fetchall()
         ledger = con.execute("SELECT seq, delta FROM ledger ORDER BY seq").fetchall()
@@ -76,9 +76,9 @@ async def run_session(client, path, sent):
 
 
 class ReceiverMachine(RuleBasedStateMachine):
-    """Each rule makes one call on the model and on the real store. The invariants are checked after every rule."""
+    """Each rule runs one call on the model and on the real store. The invariants are checked after every rule."""
 
-    client = client  # the mutation tests put a broken copy here
+    client = client  # the mutation tests replace this with a mutant
 
     def __init__(self):
         super().__init__()

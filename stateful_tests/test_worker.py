@@ -11,16 +11,16 @@ import worker
 from model import worker as model
 from stateful_tests.support import SETTINGS, assert_same, result_of, temporary_directory
 
-# Few names and short times, so that calls often meet the same job, the end of a lease, or a deadline.
+# Few names and short times, so that calls often hit the same job, the end of a lease, or a deadline.
 JOB_IDS = st.sampled_from("abcd")
 OWNERS = st.sampled_from("vw")
 TTLS = st.integers(1, 20)
 LEASES = st.integers(1, 9)
-ELAPSED = st.integers(-1, 2)  # time can go back, because the clocks of two workers differ
+ELAPSED = st.integers(-1, 2)  # time can go backward, because the clocks of two workers differ
 
 
 def read_rows(path):
-    """Read both tables through a connection of their own, which sees only what is committed."""
+    """Read both tables through a separate connection, which sees only what is committed."""
     with closing(sqlite3.connect(path)) as con:
         jobs = con.execute("SELECT * FROM jobs ORDER BY seq").fetchall()
         redrives = con.execute("SELECT * FROM redrives ORDER BY seq").fetchall()
@@ -38,9 +38,9 @@ def forge(ticket, field):
 
 
 class LeaseQueueMachine(RuleBasedStateMachine):
-    """Each rule makes one call on the model and on the real queue. The invariants are checked after every rule."""
+    """Each rule runs one call on the model and on the real queue. The invariants are checked after every rule."""
 
-    worker = worker  # the mutation tests put a broken copy here
+    worker = worker  # the mutation tests replace this with a mutant
     tickets = Bundle("tickets")
 
     def __init__(self):

@@ -21,7 +21,7 @@ WORKER_ROWS = [
     "SIGKILL redrive at after-audit",
     "SIGKILL redrive at after-redrive",
     "SIGKILL redrive at after-commit",
-    "two processes claim at once",
+    "two processes claim concurrently",
     "a worker dies after sending",
 ]
 CLIENT_ROWS = [
@@ -103,13 +103,13 @@ def test_alternative_solutions_pass_every_row(worker, client):
             AFTER_CLAIM,
             "pass",
             ["SIGKILL claim at after-claim"],
-            "after-claim was never reached: the call returned {",
+            "the after-claim hook was never called: the call returned {",
             id="a hook is missing",
         ),
         pytest.param(
             "worker",
             AFTER_FINISH,
-            'lock = _folder_of(con) + b"lock"; os.mkdir(lock); ' + AFTER_FINISH + "; os.rmdir(lock)",
+            'lock = _directory_of(con) + b"lock"; os.mkdir(lock); ' + AFTER_FINISH + "; os.rmdir(lock)",
             ["SIGKILL finish at after-finish"],
             "finish raised FileExistsError(",
             id="a stale lock stops the next process",
@@ -118,7 +118,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             "worker",
             "seq, job_id, qty, token, attempts, deadline = row",
             f"seq, job_id, qty, token, attempts, deadline = row; {COMMIT_AND_CONTINUE}",
-            ["two processes claim at once"],
+            ["two processes claim concurrently"],
             "'owner': 'bob', 'qty': 7, 'token': 1}, expected None",
             id="the lock is released between select and update",
         ),
@@ -143,7 +143,7 @@ def test_alternative_solutions_pass_every_row(worker, client):
             'send({"id": ticket["id"],',
             'send({"id": ticket["id"] + str(ticket["token"]),',
             ["a worker dies after sending"],
-            "the receiver booked {'snack1': 7, 'snack2': 7}",
+            "the receiver recorded {'snack1': 7, 'snack2': 7}, expected {'snack': 7}",
             id="a job has two effects",
         ),
         pytest.param(
@@ -185,7 +185,7 @@ def test_a_call_that_hangs_fails_its_row(tmp_path):
     arguments = [sys.executable, "-c", short_timeout, "--worker", file, "--rounds", "1"]
     run = subprocess.run(arguments, cwd=ROOT, capture_output=True, text=True, check=False)  # noqa: S603
     assert run.returncode == 1
-    assert rows(run.stdout, "FAIL") == ["two processes claim at once"]
+    assert rows(run.stdout, "FAIL") == ["two processes claim concurrently"]
     assert "timed out after 3 s" in run.stdout
 
 

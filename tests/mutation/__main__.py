@@ -17,7 +17,12 @@ from tests.mutation.record import Record, load_record, save_record, score_table
 from tests.mutation.tester import EXPECTED_STATUS, QUICK_CHECKS, MutationTester, Options, Outcome
 
 PROGRESS_INTERVAL = 50  # implementations
-STATUS_WORDS = {Status.PASSED: "right", Status.WARNING: "advice", Status.ERROR: "unknown", Status.FAILED: "wrong"}
+STATUS_WORDS = {
+    Status.PASSED: "no finding",
+    Status.WARNING: "a warning",
+    Status.ERROR: "an error",
+    Status.FAILED: "a failure",
+}
 
 
 @dataclass
@@ -43,23 +48,24 @@ def main() -> int:
     record = load_record()
     tally = Tally()
 
-    print(f"{len(selected)} implementations, seed {options.seed}", flush=True)
+    print(f"mutation tests: {len(selected)} selected, seed {options.seed}", flush=True)
     try:
         with ThreadPool() as pool:
             outcomes = pool.imap_unordered(MutationTester(options, record).test, selected)
             for count, outcome in enumerate(outcomes, start=1):
                 account_for(outcome, record, tally, full=options.full)
                 if count % PROGRESS_INTERVAL == 0:
-                    print(f"{count} of {len(selected)}", flush=True)
+                    print(f"{count} of {len(selected)} tested", flush=True)
     except KeyboardInterrupt:
-        print("interrupted: what was asked until now counts")
+        print("interrupted; the totals cover only the implementations that finished")
     finally:
         if arguments.record:
             save_record(record)
 
     if options.full:
         print("\n".join(score_table(record)))
-    print(f"{tally.passed} passed, {tally.failed} failed, in {tally.checks:,} checks")
+    checks = "1 check" if tally.checks == 1 else f"{tally.checks:,} checks"
+    print(f"{tally.passed} passed, {tally.failed} failed ({checks} run)")
     return 1 if tally.failed else 0
 
 
@@ -70,11 +76,21 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument(
         "--quick", action="store_true", help=f"run only {QUICK_CHECKS} random checks on each correct implementation"
     )
-    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="random seed (default: a new one)")
+    parser.add_argument(
+        "--seed", type=int, default=random.randrange(10**6), help="random seed (default: chosen at random)"
+    )
     parser.add_argument("--technique", action="append", default=[], help="run only this technique; may be repeated")
-    parser.add_argument("--effort", type=float, default=1, metavar="N", help="as for `fencepost gate`")
-    parser.add_argument("--full", action="store_true", help="run every technique on every mutant, unless recorded")
-    parser.add_argument("--record", action="store_true", help="save in found.json which checks found each mutant")
+    parser.add_argument(
+        "--effort",
+        type=float,
+        default=1,
+        metavar="N",
+        help="scale the amount of random testing, as in `fencepost gate`",
+    )
+    parser.add_argument(
+        "--full", action="store_true", help="run every technique on every mutant, skipping recorded results"
+    )
+    parser.add_argument("--record", action="store_true", help="save the checks that found each mutant to found.json")
     return parser.parse_args()
 
 
@@ -105,7 +121,7 @@ def account_for(outcome: Outcome, record: Record, tally: Tally, *, full: bool) -
     tally.failed += 1
     actual = STATUS_WORDS[outcome.status]
     expected = STATUS_WORDS[EXPECTED_STATUS[implementation.expectation]]
-    print(f"{implementation.title}: {actual}, must be {expected}: {outcome.explanation}", flush=True)
+    print(f"{implementation.title}: expected {expected}, got {actual}: {outcome.explanation}", flush=True)
 
 
 if __name__ == "__main__":

@@ -3,15 +3,15 @@
 The alternative solutions are the files in ``right/``. The mutants are small changes to the shipped files, listed in
 ``worker.txt`` and ``client.txt``::
 
-    ## a quantity of nothing is taken
-    breaks: a number out of its range is a ValueError, and one at its end is none
+    ## a quantity of 0 is accepted
+    breaks: a number outside its range is a ValueError, and the bounds are valid
     -    "qty": (1, 1000),
     +    "qty": (0, 1000),
 
 The heading is the mutant's name. Exactly one line gives the expected verdict: ``breaks:`` and the guarantee that is
-violated, ``ignores:`` and the advice that is not followed, or ``right:`` and why the mutant is equivalent. An optional
-``seen:`` line cites a published bug of this kind. The rest is a patch: the ``-`` lines of a hunk must occur exactly
-once in the shipped file, and its ``+`` lines replace them. A line ``@`` separates hunks.
+violated, ``ignores:`` and the recommendation that is not followed, or ``equivalent:`` and why the mutant is correct. An
+optional ``seen:`` line cites a published bug of this kind. The rest is a patch: the ``-`` lines of a hunk must occur
+exactly once in the shipped file, and its ``+`` lines replace them. A line ``@`` separates hunks.
 """
 
 import re
@@ -26,11 +26,11 @@ EXERCISES = ("worker", "client")
 
 
 class Expectation(Enum):
-    """What Fencepost must say about an implementation. The value is the keyword in the lists of mutants."""
+    """The verdict that an implementation must get. The value is the keyword in the lists of mutants."""
 
     FAILS = "breaks"
     WARNS = "ignores"
-    PASSES = "right"
+    PASSES = "equivalent"
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ class Implementation:
     expectation: Expectation = Expectation.PASSES
     reason: str = ""
     is_alternative: bool = False
-    """Whether this is an independently written solution, which need not follow every piece of advice."""
+    """Whether this is an independently written solution, which need not satisfy every ``should`` clause."""
 
     @property
     def title(self) -> str:
@@ -82,9 +82,9 @@ def find_implementation(exercise: str, name: str) -> Implementation:
 
 def _parse_mutant(exercise: str, shipped: str, entry: str) -> Implementation:
     name, *lines = entry.splitlines()
-    verdicts = re.findall(r"^(breaks|ignores|right): (.+)$", entry, re.MULTILINE)
+    verdicts = re.findall(r"^(breaks|ignores|equivalent): (.+)$", entry, re.MULTILINE)
     if len(verdicts) != 1:
-        raise ValueError(f"{name}: expected one line that starts with 'breaks:', 'ignores:' or 'right:'")
+        raise ValueError(f"{name}: expected one line that starts with 'breaks:', 'ignores:' or 'equivalent:'")
     keyword, reason = verdicts[0]
     patch = "\n".join(line for line in lines if line.startswith(("-", "+", "@")))
     return Implementation(exercise, name, apply_patch(shipped, patch), Expectation(keyword), reason)

@@ -37,7 +37,7 @@ def score_table(record: Record) -> Iterator[str]:
         for technique in techniques:
             found = len([names for names in finders if technique in names])
             found_alone = finders.count({technique})
-            yield f"{exercise} {technique:<11} finds {found} of {len(finders)}; nothing else finds {found_alone}"
+            yield f"{exercise} {technique:<11} finds {found} of {len(finders)} mutants ({found_alone} exclusively)"
 
 
 def _finders(findings: Findings) -> set[str]:

@@ -3,7 +3,7 @@
 import subprocess
 import sys
 
-MUTANT = "a quantity of nothing is taken"
+MUTANT = "a quantity of 0 is accepted"
 EQUIVALENT_MUTANT = "no index is made"
 
 
@@ -19,20 +19,20 @@ def last_line(run):
 def test_a_mutant_is_found_by_its_recorded_check():
     run = run_mutation_tests(MUTANT)
     assert (run.returncode, run.stderr) == (0, "")
-    assert last_line(run) == "1 passed, 0 failed, in 1 checks"
+    assert last_line(run) == "1 passed, 0 failed (1 check run)"
 
 
 def test_a_surviving_mutant_fails_the_run():
     run = run_mutation_tests(MUTANT, "--technique", "blocked", "--effort", "0.01")
     assert run.returncode == 1
-    assert "right, must be wrong" in run.stdout
+    assert "expected a failure, got no finding" in run.stdout
 
 
 def test_a_correct_implementation_gets_every_check():
     run = run_mutation_tests(EQUIVALENT_MUTANT, "--technique", "blocked", "--effort", "0.01")
-    assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed, in 6 checks")
+    assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed (6 checks run)")
 
 
 def test_quick_works_with_fewer_checks_than_its_sample():
     run = run_mutation_tests(EQUIVALENT_MUTANT, "--technique", "power_cut", "--quick")
-    assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed, in 1 checks")
+    assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed (1 check run)")

@@ -30,7 +30,7 @@ def calls_in(report):
 
 
 def test_a_late_finish_is_found_shrunk_and_reproducible():
-    report = failure_report("worker", "a late finish is taken while no one else claims")
+    report = failure_report("worker", "a late finish is accepted while no one else claims")
     assert report.startswith("run_once()['status'] is 'done', expected 'stale'")
     assert calls_in(report)[1:] == [
         "state.run_once(elapsed_ms=0, jitter=0, lease_ms=1, owner='v', response=True, send_ms=1)"

@@ -91,7 +91,7 @@ class MutationTester:
         recorded = self._record.get(implementation.title, {})
         finished_techniques = set(recorded) if self._options.full else set()
         results = []
-        with tempfile.TemporaryDirectory(prefix="fencepost-exam-") as directory:
+        with tempfile.TemporaryDirectory(prefix="fencepost-mutant-") as directory:
             file = implementation.write_to(Path(directory))
             for check in self._schedule(implementation, runner.checks, recorded):
                 if check.technique in finished_techniques:

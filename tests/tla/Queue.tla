@@ -108,7 +108,7 @@ States ==
        [k \in DOMAIN redrives |-> [redrives[k] EXCEPT !.at = @ + by]]>>
 Canonical == <<States, last_call>>
 
-(* If workers keep claiming, every job ends as done or dead, even if no worker ever finishes one. *)
+(* If workers keep claiming, every job ends up done or dead, even if no worker ever finishes one. *)
 Polled == Spec /\ WF_<<jobs, redrives>>(Claims)   \* fairness only for claims that change a row
 Ends == \A k \in 1..NJobs : (k \in Rows) ~> (k \in Rows /\ jobs[k].status \in {"done", "dead"})
 ====

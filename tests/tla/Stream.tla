@@ -2,7 +2,7 @@
 (* The receiver of an event stream, written from its contract and not from model/client.py. An event arrives directly or as a line. *)
 EXTENDS Integers, Sequences
 CONSTANTS Events, Deltas
-VARIABLES ledger,    \* the deltas of the events from 0 on
+VARIABLES ledger,    \* the deltas of the events, in order, starting at seq 0
           total,     \* their sum
           last_call  \* the latest operation, its result, and the seq that it acknowledged
 vars == <<ledger, total, last_call>>

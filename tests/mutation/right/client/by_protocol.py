@@ -1,4 +1,4 @@
-"""A right receiver on ``asyncio.Protocol``, without streams; every opening asks for the write lock."""
+"""A correct receiver on ``asyncio.Protocol``, without streams; every opening asks for the write lock."""
 
 from __future__ import annotations
 

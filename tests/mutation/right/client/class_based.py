@@ -1,4 +1,4 @@
-"""A right receiver of classes on a bare socket: one for values, one for the store, one for a session."""
+"""A correct receiver of classes on a bare socket: one for values, one for the store, one for a session."""
 
 from __future__ import annotations
 

@@ -178,7 +178,7 @@ async def connection(
             async with asyncio.timeout(timeout):
                 await writer.wait_closed()
         except OSError:  # TimeoutError included
-            # The peer is gone or does not read any more: drop the socket.
+            # The peer is gone or has stopped reading: drop the socket.
             writer.transport.abort()
 
 

@@ -1,4 +1,4 @@
-"""A right receiver that reads byte by byte and writes digit by digit; the total is added up in Python."""
+"""A correct receiver that reads byte by byte and writes digit by digit; the total is added up in Python."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ class Event(NamedTuple):
 
 
 class Store:
-    """Works on a connection that belongs to somebody else; never closes it."""
+    """Works on a connection that belongs to the caller; never closes it."""
 
     def __init__(self, con):
         self.con = con
@@ -130,7 +130,7 @@ class RetainedLog:
     MAX_BATCH = 16
 
     def __init__(self, entries):
-        # Without entries nobody can tell "nothing happened yet" from
+        # Without entries we cannot tell "nothing happened yet" from
         # "everything was thrown away".
         if not 1 <= len(entries) <= self.MAX_ENTRIES:
             raise ValueError(f"need 1 to {self.MAX_ENTRIES} entries")
@@ -181,7 +181,7 @@ class Publisher:
         self.writer.close()
         try:
             await asyncio.wait_for(self.writer.wait_closed(), self.timeout)
-        except OSError:  # also a TimeoutError: do not wait for the peer any more
+        except OSError:  # also a TimeoutError: stop waiting for the peer
             self.writer.transport.abort()
 
 

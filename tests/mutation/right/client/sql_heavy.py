@@ -1,7 +1,7 @@
 """Stock event receiver whose rules live in SQL.
 
 The database decides whether an event is the next one, a duplicate, a conflict
-or a gap; Python only moves bytes and turns the answer into a return value.
+or a gap; Python only moves bytes and turns the decision into a return value.
 """
 import asyncio
 import re

@@ -1,4 +1,4 @@
-"""A right receiver that lets SQLite decide: an UPDATE that fits only the next event, upserts, CHECKs, WITHOUT ROWID."""
+"""A correct receiver that lets SQLite decide: an UPDATE that fits only the next event, upserts, CHECKs, WITHOUT ROWID."""
 
 from __future__ import annotations
 

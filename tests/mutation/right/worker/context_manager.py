@@ -166,7 +166,7 @@ class Job:
         return self.status == "pending" and self.available_at <= now_ms
 
     def cause_of_death(self, now_ms: int) -> Optional[str]:
-        """Why this job should not be tried any more, or None."""
+        """Why this job should no longer be tried, or None."""
         if self.deadline <= now_ms:
             return "deadline"
         if self.attempts >= self.max_attempts:

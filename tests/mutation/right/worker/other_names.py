@@ -1,4 +1,4 @@
-"""A lease queue of closures and tables: one description of each call, one loop that judges it, two plain indexes."""
+"""A lease queue of closures and tables: one description of each call, one loop that validates it, two plain indexes."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ class Row(NamedTuple):
 
 
 def judge(**given: tuple[str, object]) -> None:
-    """ValueError at the first value that is not of the sort beside it."""
+    """Raise ValueError for the first value that is not of its given sort."""
     for label, (sort, value) in given.items():
         if not is_a(sort, value):
             raise ValueError(f"{label}: {value!r} is not a {sort}")

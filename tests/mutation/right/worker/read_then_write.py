@@ -182,7 +182,7 @@ def claim(con, owner, now_ms, lease_ms=1000, fault=None):
         chosen = None
         for job in read_jobs(con, "status IN ('pending', 'leased')"):
             if job["status"] == "leased" and job["lease_until"] > now_ms:
-                continue  # somebody is working on it
+                continue  # another worker holds the lease
             if job["deadline"] <= now_ms or job["attempts"] >= job["max_attempts"]:
                 job["reason"] = "deadline" if job["deadline"] <= now_ms else "exhausted"
                 job["status"] = "dead"
