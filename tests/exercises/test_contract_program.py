@@ -53,12 +53,13 @@ def test_a_program_that_does_what_it_says_passes(program, contract):
 @pytest.mark.parametrize(
     ("program", "headline"),
     [
-        ('shop.price("tea")  # 5', "shop.price('tea') returns 4, must return 5"),
-        ('shop.price("tea")  # 4.0', "shop.price('tea') returns 4, must return 4.0"),
-        ('shop.price("tea")  # raises KeyError', "shop.price('tea') returns 4, must raise KeyError"),
-        ('shop.price("milk")  # 5', "shop.price('milk') raises KeyError('milk'), must return 5"),
-        ('shop.price("milk")', "shop.price('milk') raises KeyError('milk'), must not"),
-        ("assert len(shop.stock) == 3", "assert len(shop.stock) == 3 does not hold: it is 2"),
+        ('shop.price("tea")  # 5', "shop.price('tea') returned 4; expected 5"),
+        ('shop.price("tea")  # 4.0', "shop.price('tea') returned 4; expected 4.0"),
+        ('shop.price("tea")  # raises KeyError', "shop.price('tea') returned 4; expected it to raise KeyError"),
+        ('shop.price("milk")  # 5', "shop.price('milk') raised KeyError: 'milk'; expected 5"),
+        ('shop.price("milk")', "shop.price('milk') raised KeyError: 'milk'; expected no exception"),
+        ("next(iter([]))", "next(iter([])) raised StopIteration; expected no exception"),
+        ("assert len(shop.stock) == 3", "assert len(shop.stock) == 3 failed; the actual value was 2"),
     ],
 )
 def test_a_statement_that_fails_is_described_in_one_line(program, headline, contract):
@@ -66,7 +67,7 @@ def test_a_statement_that_fails_is_described_in_one_line(program, headline, cont
 
 
 @pytest.mark.parametrize("argument", ["item", 'f"{item}"'])
-def test_the_reproducer_of_a_loop_has_only_the_turn_that_failed(argument, contract):
+def test_the_reproducer_of_a_loop_has_only_the_iteration_that_failed(argument, contract):
     violation = violation_of(f'for item in ("tea", "coffee"):\n    shop.price({argument})  # 4', contract)
     assert violation.layout.lines == ("import shop", "shop.price('coffee')")
 

@@ -1,4 +1,4 @@
-"""The replay of an exercise writes each state into the tables, instead of making the calls that lead there."""
+"""The replay of an exercise writes each state into the tables, instead of running the calls that lead there."""
 
 from fencepost.runner import Check, Status
 from tests.check_files import run_check
@@ -47,4 +47,4 @@ def test_a_hang_gets_no_reproducer_that_would_start_in_the_wrong_state(tmp_path)
 
 def test_an_open_transaction_is_found_if_the_handle_wraps_its_connection(tmp_path):
     result = replay(tmp_path, WORKER.read_text() + PROXY_THAT_STAYS_IN_A_TRANSACTION)
-    assert result.message == "it leaves a transaction open"
+    assert result.message == "enqueue() left a transaction open"

@@ -12,17 +12,17 @@ from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
 from fencepost.violations import Clause, Violation
 
-PROGRAMS = Stat("programs of the contract")
+PROGRAMS = Stat("programs of the contract", plural="contract programs", singular="contract program")
 
 
 class Clauses(Technique):
-    """Runs each program once. The program's clause decides whether a failure counts or is only a warning.
+    """Runs each program once. The program's clause decides whether a violation is a failure or a warning.
 
     Each program is one part, named after its clause. The programs are numbered if the clause has several.
     """
 
     name = "clauses"
-    summary = "Each program of the system's contract is run once; its clause says whether it must hold, or is advice."
+    summary = "Runs each program in the contract once. Violating a 'should' clause is only a warning."
     profile = Profile(injects_faults=False, needs_exploration=False, runs_first=True)
 
     def __init__(self, contract: Contract) -> None:
@@ -43,7 +43,7 @@ class Clauses(Technique):
         solution = getattr(context.target.module, name)
         try:
             # A program creates its files in the working directory, and expects that to be empty.
-            with context.activity.running("this program"), contextlib.chdir(TEMPORARY_DIRECTORY):
+            with context.activity.running("the contract program"), contextlib.chdir(TEMPORARY_DIRECTORY):
                 ContractProgram(program, self._contract, {name: solution}).run()
         except Violation as violation:
             violation.clauses = [clause]

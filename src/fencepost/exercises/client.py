@@ -41,7 +41,7 @@ def receive(con: sqlite3.Connection, sent: bytes) -> bytes:
 
 
 async def session(con: sqlite3.Connection, sent: bytes) -> bytes:
-    """Return all that ``run_client`` says, on the same file, to a publisher that sends these bytes and then ends."""
+    """Run ``run_client`` on the same file against a publisher that sends these bytes. Return its responses."""
     cursor = con.cursor()
     cursor.row_factory = None  # the solution may have set its own
     _, _, path = cursor.execute("PRAGMA database_list").fetchall()[0]
@@ -71,7 +71,7 @@ async def session(con: sqlite3.Connection, sent: bytes) -> bytes:
 
 
 def listen() -> socket.socket:
-    """Listen on the same port as last time. Finding a free one gets slow, as each used one is blocked for a minute."""
+    """Listen on the same port as last time. Each used port stays in TIME_WAIT, so finding free ones gets slow."""
     try:
         server = socket.create_server(("127.0.0.1", last_port[0]))
     except OSError:  # another process is listening there

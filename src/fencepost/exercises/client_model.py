@@ -6,7 +6,7 @@ with the last seq that it has applied, and then ``ACK <seq>`` for each line. The
 role. In the comments below, as everywhere in the engine, a client is one of several concurrent users of the storage.
 
 The reference model, ``fencepost.exercises.model.client``, defines what each operation does. This module wraps it in a
-``Model``, and adds which calls to try in each state and which further outcomes are correct under concurrency.
+``Model``, and adds which calls to try in each state and which additional outcomes are correct under concurrency.
 """
 
 from collections.abc import Iterator, Sequence
@@ -74,8 +74,8 @@ class Receiver(Model):
     def invariants(self) -> dict[str, Invariant]:
         return {
             "the total is the sum of the ledger": _total_is_sum_of_ledger,
-            "what was processed stays": _ledger_only_grows,
-            "an event is acknowledged once it is in the ledger": _acknowledged_event_is_stored,
+            "a processed event is never changed or removed": _ledger_only_grows,
+            "an acknowledged event is in the ledger": _acknowledged_event_is_stored,
         }
 
     # Operations
@@ -112,10 +112,10 @@ class Receiver(Model):
             return
         (sent,) = call.arguments
         after, messages = reference.receive(state, sent)
-        _resume, _newline, acknowledgements = messages.partition(b"\n")
+        _resume, _newline, acknowledgments = messages.partition(b"\n")
         (checkpoint,) = state.checkpoint
         for earlier_seq in range(NO_SEQ, checkpoint.last):
-            yield after, b"RESUME %d\n" % earlier_seq + acknowledgements
+            yield after, b"RESUME %d\n" % earlier_seq + acknowledgments
 
     # Exploration
 
@@ -177,4 +177,4 @@ def _acknowledged_event_is_stored(_before: State, call: Call, after: State, resu
 
 
 RECEIVER = Receiver(smaller=(Receiver(max_events=3, deltas=(DELTA,), calls_receive=True),))
-"""Up to five events, each with one of three deltas. The further model has fewer, and so can afford whole sessions."""
+"""Up to five events, each with one of three deltas. The smaller model has fewer, so it can afford whole sessions."""

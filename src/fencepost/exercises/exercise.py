@@ -1,4 +1,4 @@
-"""Recognizes a solution of one of the two exercises, and makes a ``Target`` of it."""
+"""Recognizes a solution of one of the two exercises, and builds a ``Target`` from it."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -23,7 +23,7 @@ REQUIRED_FUNCTIONS = {
 EXERCISE_TRAITS = Traits(
     has_plain_calls=True,
     has_stateless_handles=True,
-    may_wrap_lock_errors=False,  # the contract demands the error of the database itself
+    may_wrap_lock_errors=False,  # the contract requires the database's own exception
     may_have_mistakes=False,
     must_finish_checks=True,
 )
@@ -67,7 +67,7 @@ def exercise_solved_by(source: Source) -> str:
 def load_exercise(name: str, solution: Path, environment: Environment) -> Exercise:
     """Return the target for a solution, without importing it."""
     # The adapter will hold the solution in a global variable, so import a private copy of it.
-    adapter = module_at(HERE / f"{name}.py", f"{name} as a system")
+    adapter = module_at(HERE / f"{name}.py", f"{name} adapter")
     storage = environment.storage
     storage.keep_imported(environment.import_directory)
     table_state = TableState(adapter.TABLES, storage)

@@ -17,8 +17,8 @@ class UnexpectedError:
     expected_value: str | None = None
 
     def headline(self, _describe: Describe, /) -> str:
-        expectation = _expectation(self.expected_error, self.expected_value)
-        return f"{self.statement} raises {self.error_type}({self.message}), {expectation}"
+        error = f"{self.error_type}: {self.message}" if self.message else self.error_type
+        return f"{self.statement} raised {error}; {_expectation(self.expected_error, self.expected_value)}"
 
 
 @dataclass(frozen=True)
@@ -29,7 +29,7 @@ class UnexpectedValue:
     expected_value: str | None
 
     def headline(self, _describe: Describe, /) -> str:
-        return f"{self.statement} returns {self.value}, {_expectation(self.expected_error, self.expected_value)}"
+        return f"{self.statement} returned {self.value}; {_expectation(self.expected_error, self.expected_value)}"
 
 
 @dataclass(frozen=True)
@@ -38,8 +38,8 @@ class AssertionFailed:
     actual: str | None = None
 
     def headline(self, _describe: Describe, /) -> str:
-        detail = f": it is {self.actual}" if self.actual else ""
-        return f"{self.statement} does not hold{detail}"
+        detail = f"; the actual value was {self.actual}" if self.actual else ""
+        return f"{self.statement} failed{detail}"
 
 
 StatementProblem = UnexpectedError | UnexpectedValue | AssertionFailed
@@ -47,8 +47,8 @@ StatementProblem = UnexpectedError | UnexpectedValue | AssertionFailed
 
 def _expectation(error: str | None, value: str | None) -> str:
     if error:
-        return f"must raise {error}"
-    return f"must return {value}" if value else "must not"
+        return f"expected it to raise {error}"
+    return f"expected {value}" if value else "expected no exception"
 
 
 # Found by ``table_replay``.
@@ -59,32 +59,38 @@ class TablesNotWritable:
     message: str
 
     def headline(self, _describe: Describe, /) -> str:
-        return f"nobody else can write to its tables: {self.message}"
+        return f"another connection cannot write to the solution's tables: {self.message}"
 
 
 @dataclass(frozen=True)
 class WrongHooks:
+    function: str
     called: list[str]
     expected: list[str]
 
     def headline(self, _describe: Describe, /) -> str:
-        return f"it calls the hooks {self.called}, must call {self.expected}"
+        return f"{self.function}() called the hooks {self.called}; expected {self.expected}"
 
 
 @dataclass(frozen=True)
 class TransactionLeftOpen:
+    function: str
+
     def headline(self, _describe: Describe, /) -> str:
-        return "it leaves a transaction open"
+        return f"{self.function}() left a transaction open"
 
 
 @dataclass(frozen=True)
 class PartialCommit:
     """A state that is neither the old nor the new one was visible during the call."""
 
+    function: str
     difference: WrongState
 
     def headline(self, _describe: Describe, /) -> str:
-        return f"it commits a part of its change by itself: {state_clause(self.difference)}"
+        return (
+            f"{self.function}() committed part of its change in a separate transaction: {state_clause(self.difference)}"
+        )
 
 
 # Found by ``tidy``.
@@ -93,7 +99,7 @@ class PartialCommit:
 @dataclass(frozen=True)
 class SideEffect:
     code: str
-    """The line that caused the effect."""
+    """The import or the call that caused the effect."""
     effect: str
 
     def headline(self, _describe: Describe, /) -> str:

@@ -23,7 +23,7 @@ import psutil
 from fencepost.engine.fork import STDERR, STDOUT
 from fencepost.target.environment import STORAGE_DIRECTORY
 
-SETTLE_S = 1.0  # how long to wait for a thread or a process that is about to end
+SETTLE_S = 1.0  # how long to wait for a thread or a process that is about to exit
 SETTLE_POLL_S = 0.01
 OUTPUT_BYTES = 100  # how much of any output the headline shows
 
@@ -35,18 +35,18 @@ def _standard_adapters() -> dict[type, object]:
 
 SETTINGS: Mapping[str, Callable[[], object]] = {
     "the working directory": os.getcwd,
-    "the environment": lambda: dict(os.environ),
-    "the random numbers": random.getstate,
-    "the context of decimals": lambda: (decimal.getcontext().prec, decimal.getcontext().rounding),
-    "the collection of garbage": lambda: (gc.isenabled(), gc.get_threshold()),
-    "the filters of warnings": lambda: list(warnings.filters),
+    "the environment variables": lambda: dict(os.environ),
+    "the state of the random module": random.getstate,
+    "the decimal context": lambda: (decimal.getcontext().prec, decimal.getcontext().rounding),
+    "the garbage collector's settings": lambda: (gc.isenabled(), gc.get_threshold()),
+    "the warning filters": lambda: list(warnings.filters),
     "the root logger": lambda: (logging.root.level, list(logging.root.handlers)),
     "the locale": lambda: locale.setlocale(locale.LC_ALL),
-    "the limit of recursion": sys.getrecursionlimit,
-    "the limit of digits": sys.get_int_max_str_digits,
-    "the timeout of new sockets": socket.getdefaulttimeout,
-    "the path of imports": lambda: list(sys.path),
-    "how sqlite3 stores values": _standard_adapters,
+    "the recursion limit": sys.getrecursionlimit,
+    "the digit limit for int conversion": sys.get_int_max_str_digits,
+    "the default socket timeout": socket.getdefaulttimeout,
+    "sys.path": lambda: list(sys.path),
+    "the sqlite3 adapters": _standard_adapters,
 }
 """The process-wide settings, and how to read each."""
 
@@ -57,7 +57,7 @@ class Change:
 
     description: str
     may_settle: bool = False
-    """Whether the change may go away by itself, like a thread that is about to end."""
+    """Whether the change may go away by itself, like a thread that is about to exit."""
     can_deceive_checks: bool = False
     """Whether other checks rely on what was changed. Such a change is more than a warning."""
 
@@ -122,11 +122,11 @@ class Surroundings:
             if output := os.pread(descriptor, OUTPUT_BYTES, 0):
                 values[Change(f"prints {output!r}")] = True
         for path in self._files_outside_storage():
-            values[Change(f"leaves the file {path}", may_settle=True)] = True
-        values[Change("leaves a thread", may_settle=True)] = len(os.listdir("/proc/self/task"))
-        values[Change("leaves a process", may_settle=True)] = _has_live_children()
+            values[Change(f"leaves the file {path} behind", may_settle=True)] = True
+        values[Change("leaves a thread running", may_settle=True)] = len(os.listdir("/proc/self/task"))
+        values[Change("leaves a child process running", may_settle=True)] = _has_live_children()
         for target, count in Counter(map(os.readlink, os.scandir("/proc/self/fd"))).items():
-            values[Change(f"leaves a descriptor open: {target}", may_settle=True)] = count
+            values[Change(f"leaks a file descriptor: {target}", may_settle=True)] = count
         for name, read in SETTINGS.items():
             values[Change(f"changes {name}")] = read()
         return values
@@ -159,9 +159,9 @@ def _public_callables(module_name: str) -> dict[str, object]:
 
 def _interpreter_hooks() -> dict[str, object]:
     """Return the signal handlers, tracers, streams and modules that all code shares, by their names in the report."""
-    hooks: dict[str, object] = {f"the handler of {number.name}": signal.getsignal(number) for number in signal.Signals}
-    hooks["the function that traces"] = sys.gettrace()
-    hooks["the function that profiles"] = sys.getprofile()
+    hooks: dict[str, object] = {f"the {number.name} handler": signal.getsignal(number) for number in signal.Signals}
+    hooks["the trace function"] = sys.gettrace()
+    hooks["the profile function"] = sys.getprofile()
     for stream in ("stdin", "stdout", "stderr"):
         hooks[f"sys.{stream}"] = getattr(sys, stream)
     for name in _loaded_standard_modules():

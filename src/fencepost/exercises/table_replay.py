@@ -1,6 +1,6 @@
 """A faster ``replay`` for the exercises, whose models have up to a hundred thousand transitions.
 
-Instead of making the calls that lead to a state, it writes the state into the tables through a second connection, so
+Instead of running the calls that lead to a state, it writes the state into the tables through a second connection, so
 one handle serves all transitions. One transition of each kind (``Scenario.kind``) is also repeated with an exception
 raised in each of its fault hooks (``Model.hooks``).
 """
@@ -28,16 +28,16 @@ from fencepost.storage.sqlite_files import disable_durability
 from fencepost.techniques.replay import Replay
 from fencepost.violations import Violation
 
-HOOK_ERRORS = Stat("errors in hooks")
+HOOK_ERRORS = Stat("errors in hooks", plural="exceptions injected in hooks")
 
 
 class Planted(Exception):
-    """The exception that is raised in a fault hook. The solution must let it propagate."""
+    """The exception that is injected in a fault hook. The solution must let it propagate."""
 
 
 @dataclass(frozen=True)
 class _Step:
-    """A transition to make, and what the model expects of it."""
+    """A transition to run, and what the model expects of it."""
 
     scenario: Scenario
     hooks: Mapping[str, bool]
@@ -63,7 +63,7 @@ class _Step:
 
 
 class TableReplay(Replay):
-    """Makes every transition of the model from a state that was written directly into the tables."""
+    """Runs every transition of the model from a state that was written directly into the tables."""
 
     def __init__(self, table_state: TableState) -> None:
         self._table_state = table_state
@@ -99,7 +99,7 @@ def _steps_from(context: CheckContext, space: StateSpace, indices: Sequence[int]
 
 
 class _Stepper:
-    """Makes steps on one handle, and reads the tables through another connection."""
+    """Runs steps on one handle, and reads the tables through another connection."""
 
     def __init__(self, context: CheckContext, handle: object, tables: StateConnection) -> None:
         self._context = context
@@ -116,7 +116,7 @@ class _Stepper:
         self._visible_states: list[object] = []
 
     def make(self, step: _Step) -> None:
-        """Make the call, and raise ``Violation`` unless everything is as the model says."""
+        """Run the call, and raise ``Violation`` unless its result, hooks and state all match the model."""
         self._prepare(step)
         operation = self._invoker.call_in_this_thread(step.scenario.call)
         try:
@@ -164,17 +164,18 @@ class _Stepper:
 
     def _find_problem(self, step: _Step, operation: Operation) -> Problem | None:
         scenario = step.scenario
+        function = scenario.call.function
         if not same_result(operation.result, step.expected_result):
             return WrongResult(operation, (step.expected_result,))
         if self._called_hooks != step.expected_hooks:
-            return WrongHooks(self._called_hooks, step.expected_hooks)
+            return WrongHooks(function, self._called_hooks, step.expected_hooks)
         if self._state != step.expected_state:
             return WrongState.between(self._state, step.expected_state)
         if self._is_in_transaction():
-            return TransactionLeftOpen()
+            return TransactionLeftOpen(function)
         for state in self._visible_states:
             if state not in (scenario.after, scenario.before, *self._model.between(scenario.before, scenario.call)):
-                return PartialCommit(WrongState.between(state, scenario.after))
+                return PartialCommit(function, WrongState.between(state, scenario.after))
         return None
 
     def _violation(self, step: _Step, problem: Problem, operation: Operation | None) -> Violation:
@@ -185,7 +186,7 @@ class _Stepper:
         """
         session = self._context.session
         deadline = self._context.deadline
-        with on_failpoint(None):  # ``at_failpoint`` must not take these calls for a part of the step
+        with on_failpoint(None):  # ``at_failpoint`` must not mistake these calls for part of the step
             if step.failing_hook is None:
                 shrunk = shrink_scenario(session, deadline, step.scenario)
                 if shrunk is not None:
@@ -193,7 +194,7 @@ class _Stepper:
             trial = Trial(session, step.scenario if operation else None)
         if operation:
             if step.failing_hook is not None:
-                trial.remark(f"with an error raised in the hook {step.failing_hook}:")
+                trial.remark(f"the {step.failing_hook} hook raises an exception in the next call:")
             trial.record_unchecked(operation)
         violation = trial.violation(problem)
         violation.state = compare_states(self._state, step.scenario.after)

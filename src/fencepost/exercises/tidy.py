@@ -1,6 +1,6 @@
 """Checks that a solution changes nothing but its handle and its storage, and leaves nothing running.
 
-This is only for the exercises, whose contracts ask for it. Any other library may print, or keep a thread or a cache.
+This is only for the exercises, whose contracts recommend it. Any other library may print, or keep a thread or a cache.
 """
 
 from collections import Counter
@@ -11,8 +11,6 @@ from fencepost.engine.exploration import SHORT, operation_parts
 from fencepost.engine.trial import Trial
 from fencepost.exercises.problems import SideEffect
 from fencepost.exercises.surroundings import Surroundings
-from fencepost.report.findings import writer_for
-from fencepost.reproducer.lines import split_comment
 from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
@@ -26,10 +24,10 @@ CALLS = Stat("calls")
 
 
 class Tidy(Technique):
-    """Makes calls without faults, and after each looks for a change in the process: see ``Surroundings``."""
+    """Runs calls without faults, and checks the process for side effects after each: see ``Surroundings``."""
 
     name = "tidy"
-    summary = "A call changes its handle and its storage."
+    summary = "Checks the import and each call for side effects on the process, such as output or a leaked thread."
     profile = Profile(injects_faults=False)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -45,7 +43,7 @@ class Tidy(Technique):
             surroundings = Surroundings(context.scratch)
 
         with context.session as session:  # entering it calls ``open``
-            _check_trial(context, Trial(session), surroundings)
+            _check_trial(context, Trial(session), "open()", surroundings)
             if context.part != IMPORT:
                 _check_calls(context, surroundings)
 
@@ -60,7 +58,7 @@ def _check_calls(context: CheckContext, surroundings: Surroundings) -> None:
         trial = Trial(context.session, scenario)
         trial.record_unchecked(trial.call(scenario.call))  # results are checked by the technique ``replay``
         context.session.clients.close()  # what belongs to an open handle is not a side effect
-        _check_trial(context, trial, surroundings)
+        _check_trial(context, trial, str(scenario.call), surroundings)
 
 
 def _check_import(context: CheckContext, surroundings: Surroundings) -> None:
@@ -70,11 +68,9 @@ def _check_import(context: CheckContext, surroundings: Surroundings) -> None:
         raise Violation(problem, layout=Listing((code,)), is_mandatory=change.can_deceive_checks)
 
 
-def _check_trial(context: CheckContext, trial: Trial, surroundings: Surroundings) -> None:
+def _check_trial(context: CheckContext, trial: Trial, last_call: str, surroundings: Surroundings) -> None:
     if change := surroundings.find_change():
-        last_line = writer_for(context.target).program(trial.steps)[-1]
-        code, _result = split_comment(last_line)
-        violation = trial.violation(SideEffect(code.strip(), change.description))
+        violation = trial.violation(SideEffect(last_call, change.description))
         violation.is_mandatory = change.can_deceive_checks
         raise violation
     context.stats[CALLS] += 1

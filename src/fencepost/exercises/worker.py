@@ -44,17 +44,17 @@ def redrive(con: sqlite3.Connection, job_id: str, now_ms: int, ttl_ms: int, note
 
 
 def run_once(
-    con: sqlite3.Connection, owner: str, first: int, answer: object, second: int, jitter: float, lease_ms: int
+    con: sqlite3.Connection, owner: str, first: int, response: object, second: int, jitter: float, lease_ms: int
 ) -> dict[str, Any] | None:
-    return worker.run_once(con, owner, iter([first, second]).__next__, sending(answer), jitter, lease_ms)
+    return worker.run_once(con, owner, iter([first, second]).__next__, sending(response), jitter, lease_ms)
 
 
-def sending(answer: object) -> Callable[[object], object]:
-    """A send that returns this, or raises the error of this name."""
+def sending(response: object) -> Callable[[object], object]:
+    """Return a ``send`` callback that returns ``response`` or, given a string, raises the exception of that name."""
 
     def send(_event: object) -> object:
-        if isinstance(answer, str):
-            raise getattr(worker, answer, KeyError)
-        return answer
+        if isinstance(response, str):
+            raise getattr(worker, response, KeyError)
+        return response
 
     return send

@@ -5,7 +5,7 @@ that runs out of attempts or passes its deadline is *dead*, until a *redrive* ma
 claims a job, passes it to a ``send`` callback, and finishes it. The caller passes the time to every operation.
 
 The reference model, ``fencepost.exercises.model.worker``, defines what each operation does. This module wraps it in a
-``Model``, and adds which calls to try in each state, which states are equivalent, and which further outcomes are
+``Model``, and adds which calls to try in each state, which states are equivalent, and which additional outcomes are
 correct under concurrency.
 """
 
@@ -96,10 +96,10 @@ class Queue(Model):
     @property
     def invariants(self) -> dict[str, Invariant]:
         return {
-            "a token is issued once": _token_is_issued_once,
-            "a done job stays as it is": _done_job_is_final,
-            "a live lease is left alone by others": _live_lease_is_kept,
-            "every redrive has its audit": _redrive_is_audited,
+            "a token is issued only once": _token_is_issued_once,
+            "a done job never changes": _done_job_is_final,
+            "a claim never changes a job with a valid lease": _live_lease_is_kept,
+            "every redrive adds an audit row": _redrive_is_audited,
         }
 
     # Operations
@@ -228,7 +228,7 @@ def _calls(function: str, *choices: tuple[object, ...]) -> tuple[Call, ...]:
 
 @_memoize
 def _runs(owner: str, claim_ms: int, leases: tuple[int, ...]) -> tuple[Call, ...]:
-    """Return calls of ``run_once`` with a clock that goes back, stops, advances, or passes the first lease."""
+    """Return calls of ``run_once`` with a clock that goes backward, stops, advances, or passes the first lease."""
     calls = []
     for elapsed_ms in (*AROUND, leases[0]):
         for response, jitter in RESPONSES_AND_JITTERS:
@@ -302,4 +302,4 @@ QUEUE = Queue(
         Queue(max_jobs=2, attempt_limits=(2,), ttls=(2,), lease_durations=(1,), max_redrives=0),
     ),
 )
-"""One job with up to two redrives. The further models trade some of that for ``run_once`` or two jobs."""
+"""One job with up to two redrives. The smaller models trade some of that for ``run_once`` or two jobs."""
