@@ -55,6 +55,7 @@ def test_a_program_that_does_what_it_says_passes(program, contract):
     [
         ('shop.price("tea")  # 5', "shop.price('tea') returned 4; expected 5"),
         ('shop.price("tea")  # 4.0', "shop.price('tea') returned 4; expected 4.0"),
+        ('shop.price("tea")  # "four"', "shop.price('tea') returned 4; expected 'four'"),
         ('shop.price("tea")  # raises KeyError', "shop.price('tea') returned 4; expected it to raise KeyError"),
         ('shop.price("milk")  # 5', "shop.price('milk') raised KeyError: 'milk'; expected 5"),
         ('shop.price("milk")', "shop.price('milk') raised KeyError: 'milk'; expected no exception"),

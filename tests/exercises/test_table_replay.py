@@ -48,3 +48,8 @@ def test_a_hang_gets_no_reproducer_that_would_start_in_the_wrong_state(tmp_path)
 def test_an_open_transaction_is_found_if_the_handle_wraps_its_connection(tmp_path):
     result = replay(tmp_path, WORKER.read_text() + PROXY_THAT_STAYS_IN_A_TRANSACTION)
     assert result.message == "enqueue() left a transaction open"
+
+
+def test_a_missing_hook_is_reported_with_its_function(tmp_path):
+    result = replay(tmp_path, WORKER.read_text().replace('_reach(fault, "after-claim")', "pass"))
+    assert result.message == "claim() called the hooks ['after-commit']; expected ['after-claim', 'after-commit']"

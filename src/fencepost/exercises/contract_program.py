@@ -93,7 +93,8 @@ class ContractProgram:
     def _execute_with_expectation(self, statement: ast.Expr | ast.Assign) -> StatementProblem | None:
         comment = self._expectations.get(statement.end_lineno or statement.lineno, "")
         expected_error = comment.removeprefix(RAISES) if comment.startswith(RAISES) else None
-        expected_value = comment if comment and not expected_error else None
+        # Reformat the value, so that it is quoted like the ``repr`` that it is shown next to.
+        expected_value = ast.unparse(ast.parse(comment, mode="eval")) if comment and not expected_error else None
         try:
             value = self._evaluate(statement.value)
         except BaseException as error:  # noqa: BLE001 - whatever the solution raises is a result, even SystemExit
