@@ -146,7 +146,7 @@ class Reproduction(Enum):
 class Finding:
     """The evidence for a violation, beyond the message and the reproducer of its ``Result``."""
 
-    diagnostic: Diagnostic | None = None
+    diagnostic: Diagnostic
     reproduction: Reproduction = Reproduction.NOT_RUN
     reproduction_detail: str = ""
     """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
@@ -175,7 +175,7 @@ class Finding:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
         return replace(
             self,
-            diagnostic=self.diagnostic and self.diagnostic.printable(),
+            diagnostic=self.diagnostic.printable(),
             reproduction_detail=one_line(self.reproduction_detail),
             title=one_line(self.title) if self.title else None,
             script=printable_lines(self.script),
@@ -185,7 +185,7 @@ class Finding:
 
     def to_json(self) -> JsonObject:
         return asdict(self) | {
-            "diagnostic": self.diagnostic and self.diagnostic.to_json(),
+            "diagnostic": self.diagnostic.to_json(),
             "reproduction": self.reproduction.name,
             "files": {name: content.hex() for name, content in self.files.items()},
         }
@@ -193,7 +193,7 @@ class Finding:
     @classmethod
     def from_json(cls, data: JsonObject) -> Self:
         decoded = {
-            "diagnostic": data["diagnostic"] and Diagnostic.from_json(data["diagnostic"]),
+            "diagnostic": Diagnostic.from_json(data["diagnostic"]),
             "reproduction": Reproduction[data["reproduction"]],
             "clauses": [Citation(**clause) for clause in data["clauses"]],
             "timeline": [TimelineRow(**row) for row in data["timeline"]],
@@ -219,11 +219,11 @@ class Result:
     stats: Stats = field(default_factory=Stats)
     seconds: float = 0
     disturbed: list[str] = field(default_factory=list)
-    """The operations that met a fault or a rival during a call."""
+    """The operations that met a fault or a concurrent call during a call."""
     writer: str | None = None
-    """The operation that the check is meant to disturb, if that operation writes."""
+    """The operation into which the check is meant to inject faults, if that operation writes."""
     unseen_drivers: list[str] = field(default_factory=list)
-    """The drivers that the target uses and whose statements Fencepost cannot see."""
+    """The drivers that the target uses and whose statements Fencepost cannot intercept."""
 
     @classmethod
     def from_config_error(cls, error: ConfigError) -> Self:
@@ -233,11 +233,6 @@ class Result:
     def failed(self) -> bool:
         """Whether this result rules out the verdict ``valid``. As in pytest, that includes errors."""
         return self.status in (Status.FAILED, Status.ERROR)
-
-    @property
-    def severity(self) -> int:
-        """The severity of the finding. An error ranks with the most severe findings."""
-        return self.finding.severity if self.finding else TOP_SEVERITY
 
     def printable(self) -> Self:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""

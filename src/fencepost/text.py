@@ -5,7 +5,7 @@ sequences, commands for a CI runner, or Markdown.
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 MASK = "***"
 ELLIPSIS = "..."
@@ -73,8 +73,8 @@ def printable_lines(lines: Iterable[str]) -> list[str]:
 
 
 def shorten(text: str, width: int) -> str:
-    """Collapse whitespace, and cut the text to ``width`` characters with a visible mark."""
-    text = " ".join(redact(text).split())  # redact before cutting: half a URL would not be recognized
+    """Collapse whitespace, and truncate the text to ``width`` characters with a visible mark."""
+    text = " ".join(redact(text).split())  # redact before truncating: half a URL would not be recognized
     if len(text) <= width:
         return text
     return text[: width - len(ELLIPSIS)] + ELLIPSIS
@@ -90,14 +90,21 @@ def counted(count: int, noun: str) -> str:
     return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
+def listed(words: Sequence[str]) -> str:
+    """Return "a", "a and b" or "a, b and c"."""
+    if len(words) < 2:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} and {words[-1]}"
+
+
 def markdown_text(text: str) -> str:
     """Escape a line for a Markdown heading or table cell."""
     return _MARKDOWN_SPECIAL.sub(r"\\\g<0>", one_line(text))
 
 
-def markdown_code(lines: Iterable[str]) -> list[str]:
-    """Put Python code in a fence that is longer than any run of backticks in the code."""
+def markdown_code(lines: Iterable[str], language: str = "python") -> list[str]:
+    """Put code in a fence that is longer than any run of backticks in the code."""
     code = list(lines)
     longest = max((len(run) for line in code for run in re.findall("`+", line)), default=0)
     fence = "`" * max(MIN_FENCE_LENGTH, longest + 1)
-    return [f"{fence}python", *code, fence]
+    return [f"{fence}{language}", *code, fence]

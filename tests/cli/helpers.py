@@ -17,16 +17,17 @@ BROKEN_INBOX_SOURCE = INBOX.read_text().replace("return row is not None", "retur
 COMMAND = [sys.executable, "-P", "-m", "fencepost"]
 PLAIN_COMMAND = [sys.executable, "-m", "fencepost"]
 """Has the current directory on ``sys.path``."""
+FOREIGN_VARIABLES = ("PYTEST_", "COV_", "GITHUB_", "FORCE_COLOR", "NO_COLOR", "COLUMNS")
 
 
 def environment() -> dict[str, str]:
-    """Return the environment of this process, without the variables of the pytest that is running it."""
-    variables = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "COV_"))}
+    """Return the environment of this process, without the variables of the pytest or the CI that is running it."""
+    variables = {name: value for name, value in os.environ.items() if not name.startswith(FOREIGN_VARIABLES)}
     return variables | {"PYTHONPATH": str(ROOT / "src")}
 
 
 def run(directory: Path, *command: object, **variables: str) -> subprocess.CompletedProcess[str]:
-    """Run a command to its end, with these additional environment variables."""
+    """Run a command until it exits, with these additional environment variables."""
     return subprocess.run(  # noqa: S603 - our own command
         [str(word) for word in command],
         cwd=directory,

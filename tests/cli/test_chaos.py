@@ -1,5 +1,6 @@
 """``fencepost chaos`` on one machine."""
 
+import re
 import signal
 
 import psutil
@@ -15,19 +16,19 @@ def chaos(directory, *arguments):
 def test_a_correct_target_survives(tmp_path):
     process = chaos(tmp_path, INBOX, "--minutes", 0.02, "--seed", 1, "--technique", "kill")
     assert (process.returncode, process.stderr) == (0, "")
-    assert "processes killed" in process.stdout
+    assert re.search(r"^  kill  passed .*\d", process.stdout, re.MULTILINE)
 
 
 def test_a_failure_comes_with_the_command_that_repeats_it(tmp_path, broken_inbox):
     process = chaos(tmp_path, broken_inbox, "--minutes", 0.02, "--technique", "crowd")
     assert process.returncode == 1
-    assert "again:  fencepost gate" in process.stdout
+    assert "\n  reproduce: fencepost gate " in process.stdout
 
 
 def test_an_unknown_technique_is_refused_with_the_available_ones(tmp_path):
-    process = chaos(tmp_path, INBOX, "--technique", "flood")
+    process = chaos(tmp_path, INBOX, "--technique", "kill", "--technique", "flood")
     assert process.returncode == 2
-    assert process.stdout.startswith("fencepost: --technique is one of crowd, kill")
+    assert process.stdout.startswith(f"error: unknown technique `flood` (available for {INBOX}: crowd, kill")
 
 
 @pytest.mark.parametrize(("option", "value"), [("--results", "file"), ("--cluster", "nowhere")])
@@ -39,12 +40,12 @@ def test_an_unusable_option_is_refused_before_the_campaign(tmp_path, option, val
 
 
 def test_the_duration_must_be_positive(tmp_path):
-    assert chaos(tmp_path, INBOX, "--minutes", 0).stderr.endswith("must be above 0\n")
+    assert chaos(tmp_path, INBOX, "--minutes", 0).stderr.endswith("must be a finite number greater than 0\n")
 
 
 def test_an_interrupt_leaves_no_process(tmp_path):
     with start_interruptible(tmp_path, "chaos", INBOX, "--minutes", 5) as process:
-        assert process.stdout.readline().startswith("for 5 minutes")
+        assert process.stdout.readline().startswith("running checks for 5 minutes")
         descendants = []
         while not descendants:
             descendants = psutil.Process(process.pid).children(recursive=True)

@@ -67,9 +67,9 @@ def dask_workers(tmp_path):
 def test_a_campaign_survives_the_death_of_a_machine(dask_workers, tmp_path):
     options = ["--technique", "kill", "--minutes", 0.08, "--cluster", f"tcp://127.0.0.1:{PORT}"]
     with start_interruptible(tmp_path, "chaos", ROOT / "worker.py", *options) as campaign:
-        assert campaign.stdout.readline().endswith("2 at a time\n")
+        assert ", 2 at a time, " in campaign.stdout.readline()
         dask_workers[0].kill()
         output = campaign.stdout.read()
     assert campaign.returncode == 0, output
-    assert "processes killed" in output
+    assert "  kill  passed " in output
     assert output.endswith("verdict: valid\n")

@@ -3,6 +3,7 @@
 import re
 import signal
 import sys
+import xml.etree.ElementTree as ET
 
 import psutil
 import pytest
@@ -50,7 +51,7 @@ def headlines(verdict):
 def test_a_correct_target_is_valid(tmp_path):
     process = fencepost(tmp_path, "gate", INBOX, "-k", "replay or kill")
     assert (process.returncode, process.stderr) == (0, "")
-    assert re.search(r"36 of 36 steps, \d+ also by another way", process.stdout)
+    assert re.search(r"replay +passed +[\d.]+ s  36 of 36 model transitions, \d+ ", process.stdout)
     assert process.stdout.rstrip().endswith("verdict: valid")
     assert written(tmp_path)["verdict"] == "valid"
 
@@ -58,10 +59,28 @@ def test_a_correct_target_is_valid(tmp_path):
 def test_a_broken_target_is_invalid_and_its_reproducer_runs_standalone(tmp_path, broken_inbox):
     process = fencepost(tmp_path, "gate", broken_inbox, "-k", "replay")
     assert process.returncode == 1
-    assert "# True, must be False" in process.stdout
-    reproducer = "\n".join(written(tmp_path)["failures"][0]["program"])
-    assert run(tmp_path, sys.executable, "-c", reproducer).returncode == 0
+    assert len(written(tmp_path)["failures"]) > 1
+    assert re.findall(r"^error\[(.*?)\]", process.stdout, re.MULTILINE) == ["wrong-result"]
+    assert "import sqlite3" not in process.stdout
+    (reproducer,) = re.findall(r"^  reproducer: (.*)", process.stdout, re.MULTILINE)
+    assert reproducer == "fencepost-results/reproduce_wrong_wrong_result.py"
+    assert run(tmp_path, sys.executable, reproducer).returncode == 0
     assert "wrong.py" in result_file(tmp_path, "report.html")
+
+
+def test_v_prints_the_reproducer_and_keeps_the_verdict_last(tmp_path, broken_inbox):
+    output = gate(tmp_path, f"{broken_inbox}::replay[2-of-12]", "-v").stdout
+    assert "\n    import sqlite3\n" in output
+    assert output.rstrip().endswith("verdict: invalid")
+
+
+def test_junit_xml_has_the_diagnostic(tmp_path, broken_inbox):
+    output = gate(tmp_path, f"{broken_inbox}::replay[2-of-12]").stdout
+    (failure,) = ET.fromstring(result_file(tmp_path, "junit.xml")).iter("failure")  # noqa: S314 - our own file
+    lines = failure.text.splitlines()
+    assert lines[0].startswith("error[wrong-result]: ")
+    assert lines[-1].startswith("  reproduce: fencepost gate 'wrong.py::replay[2-of-12]' --seed ")
+    assert set(lines) <= set(output.splitlines())
 
 
 def test_the_return_values_of_a_file_without_a_model_are_shown(tmp_path):
@@ -83,9 +102,11 @@ def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
     broken_inbox.write_text(broken_inbox.read_text().replace("import sqlite3", "import sqlite3, psutil"))
     output = gate(tmp_path, broken_inbox, "-k", "replay", "--issue").stdout
     issue = output.partition("verdict: invalid\n")[2]
-    title, reproducer, versions = issue.replace("```python", "```").split("```")
-    assert re.fullmatch(r"# take\(.*\) returns True instead of False|# row = .*", title.strip().splitlines()[0])
-    assert "q = sqlite3.connect('queue.db'" in reproducer
+    title, diagnostic, _, reproducer, versions = issue.split("```")
+    assert re.fullmatch(r"# .*take\(.*", title.strip())
+    assert diagnostic.startswith("text\nerror[wrong-result]: ")
+    assert "fencepost" not in diagnostic
+    assert "sqlite3.connect(" in reproducer
     assert f"psutil {psutil.__version__}" in versions
 
 
@@ -118,17 +139,18 @@ def test_replay_repeats_the_failures_until_they_are_fixed(tmp_path, broken_inbox
     broken_inbox.write_text(INBOX.read_text())
     assert fencepost(tmp_path, "replay", "--results", "elsewhere").returncode == 0
     assert fencepost(tmp_path, "replay").returncode == 0
-    assert fencepost(tmp_path, "replay").stdout == "nothing had failed\n"
+    assert fencepost(tmp_path, "replay").stdout == "nothing to replay: no check failed in the previous run\n"
 
 
 def test_replay_needs_a_report(tmp_path):
     assert fencepost(tmp_path, "replay", "nowhere").returncode == 2
 
 
-def test_x_ends_the_run_at_the_first_failure(tmp_path, broken_inbox):
+def test_x_stops_the_run_at_the_first_failure(tmp_path, broken_inbox):
     process = fencepost(tmp_path, "gate", broken_inbox, "-x")
     assert process.returncode == 1
     assert len(written(tmp_path)["failures"]) == 1
+    assert process.stdout.count("error[wrong-result]: ") == 1
     assert "!!!" not in process.stdout
 
 
@@ -138,7 +160,10 @@ def test_x_ends_the_run_at_the_first_failure(tmp_path, broken_inbox):
         ("x =", "is not Python"),
         ("x = 1", "defines no open(path)"),
         ("import nothing_of_this_name\nMODEL = 1", "cannot be imported: ModuleNotFoundError"),
-        ("import os\nos._exit(0)\nMODEL = 1", "its import ends the process"),
+        (
+            "import os\nos._exit(0)\nMODEL = 1",
+            "error: {directory}/mine.py: the process exited while importing this file",
+        ),
         ("MODEL = 1", "MODEL must be a fencepost.Model"),
         (
             ENDLESS_MODEL + "def observe(path): pass",
@@ -159,7 +184,7 @@ def test_a_file_that_cannot_be_checked_is_unknown_with_a_reason(tmp_path, source
     (tmp_path / "mine.py").write_text(source)
     process = gate(tmp_path, "mine.py")
     assert process.returncode == 2
-    assert message in process.stdout
+    assert message.format(directory=tmp_path) in process.stdout
     assert "Traceback" not in process.stdout + process.stderr
 
 
@@ -173,7 +198,7 @@ def test_the_modules_and_the_pytest_setup_of_the_project_have_no_effect(tmp_path
 def test_the_pytest_plugins_of_the_user_are_not_loaded(tmp_path):
     (tmp_path / "fewer.py").write_text("def pytest_collection_modifyitems(items): del items[1:]\n")
     variables = {"PYTEST_PLUGINS": "fewer", "PYTHONPATH": f"{ROOT}/src:{tmp_path}"}
-    assert "36 of 36 steps" in run(tmp_path, *COMMAND, "gate", INBOX, "-k", "replay", **variables).stdout
+    assert "36 of 36 model transitions" in run(tmp_path, *COMMAND, "gate", INBOX, "-k", "replay", **variables).stdout
 
 
 def test_a_file_may_import_its_neighbors_but_they_do_not_shadow_the_standard_library(tmp_path):

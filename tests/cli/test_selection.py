@@ -1,5 +1,6 @@
-"""Which files and checks a run refers to: ``--known``, ``-k``, equal base names, and the ``again:`` command."""
+"""Which files and checks a run refers to: ``--known``, ``-k``, equal base names, and the ``reproduce:`` command."""
 
+import re
 import shlex
 
 import pytest
@@ -38,7 +39,7 @@ def rerun_first_failure(directory):
 def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
     process = gate(tmp_path, f"{INBOX}::kill[taken]")
     assert process.returncode == 2
-    assert "there is no check kill[taken], but kill[short], kill[take]" in process.stdout
+    assert "error: inbox.py: unknown check `kill[taken]` (available: kill[short], kill[take], kill[open])" in process.stdout
 
 
 def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):
@@ -49,12 +50,13 @@ def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):
 
     (tmp_path / "pyproject.toml").write_text(f'[tool.fencepost]\nfiles = ["{target.name}"]\n{pins}')
     process = gate(tmp_path, *QUICK)
-    assert "blocked     known" in process.stdout
+    assert re.search(r"^  blocked +known failure ", process.stdout, re.MULTILINE)
+    assert re.search(r"^known\[", process.stdout, re.MULTILINE)
     assert process.returncode == 0
 
     target.write_text(INBOX.read_text())
     process = gate(tmp_path, *QUICK)
-    assert "wrong.py::blocked finds no bug any more" in process.stdout
+    assert "wrong.py::blocked passed unexpectedly; remove it from [tool.fencepost.known]" in process.stdout
     assert process.returncode == 1
 
 
@@ -77,7 +79,7 @@ def test_a_known_failure_in_a_file_that_was_not_run_does_not_count_as_fixed(tmp_
 def test_files_with_the_same_base_name_are_reported_separately(tmp_path):
     write_files(tmp_path, {"a/check.py": RACY, "b/check.py": RACY})
     process = gate(tmp_path, "a/check.py::interleave[short]", "--seed", 1, "b/check.py::interleave[short]")
-    assert process.stdout.count("again:") == 2
+    assert process.stdout.count("  reproduce: ") == 2
     assert [row["file"] for row in written(tmp_path)["techniques"]] == ["a/check.py", "b/check.py"]
 
 

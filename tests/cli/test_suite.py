@@ -4,6 +4,7 @@ import sys
 
 import pytest
 
+from tests.check_files import RACY
 from tests.cli.helpers import BROKEN_INBOX_SOURCE, INBOX, run
 
 ASSERT_NOTHING_IS_PATCHED = f"""
@@ -25,7 +26,25 @@ def test_each_check_becomes_a_test(tmp_path):
     process = run(tmp_path, sys.executable, "-m", "pytest", *options, tmp_path)
     assert process.returncode == 1
     assert "FAILED test_mine.py::test_inbox[replay-2-of-12]" in process.stdout
-    assert "# True, must be False" in process.stdout
+    assert "\nerror[wrong-result]: " in process.stdout
+    assert "\n  reproduce: fencepost gate 'inbox.py::replay[2-of-12]' --seed 1\n" in process.stdout
+    assert "import sqlite3" not in process.stdout
+
+
+def test_v_adds_the_reproducer(tmp_path):
+    (tmp_path / "inbox.py").write_text(BROKEN_INBOX_SOURCE)
+    (tmp_path / "test_mine.py").write_text('import fencepost\ntest_inbox = fencepost.checks("inbox.py", seed=1)\n')
+    process = run(tmp_path, sys.executable, "-m", "pytest", "-v", "test_mine.py::test_inbox[replay-2-of-12]")
+    assert "\n    import sqlite3\n" in process.stdout
+
+
+def test_a_warning_is_shown_without_failing_the_test(tmp_path):
+    (tmp_path / "mine.py").write_text(RACY)
+    (tmp_path / "mine.answers.txt").write_text("other results\n")
+    (tmp_path / "test_mine.py").write_text('import fencepost\ntest_mine = fencepost.checks("mine.py")\n')
+    process = run(tmp_path, sys.executable, "-m", "pytest", "-W", "error", "-k", "answers")
+    assert process.returncode == 0
+    assert "UserWarning: warning[" in process.stdout
 
 
 def test_nothing_is_patched_in_the_calling_process(tmp_path):

@@ -75,7 +75,7 @@ def test_an_unsupported_platform_gets_one_line(change, tmp_path):
     code = f"import os, sys; from fencepost.__main__ import main; {change}; sys.exit(main())"
     process = run(tmp_path, sys.executable, "-c", code, "gate", "mine.py")
     assert (process.returncode, process.stderr) == (2, "")
-    assert re.fullmatch("fencepost: this platform is not supported: Fencepost needs Linux.*\n", process.stdout)
+    assert re.fullmatch("error: this platform is not supported: Fencepost needs Linux.*\n", process.stdout)
 
 
 @pytest.mark.parametrize(
@@ -87,7 +87,7 @@ def test_a_database_that_cannot_be_used_is_refused_in_one_line(url, tmp_path):
     assert process.returncode == 2
     assert process.stdout.count("\n") == 1
     assert "s3cret" not in process.stdout
-    assert process.stdout.startswith("fencepost: --database: ")
+    assert process.stdout.startswith("error: --database: ")
 
 
 def test_only_the_cpus_of_this_process_count(tmp_path):

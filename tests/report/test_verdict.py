@@ -2,16 +2,16 @@
 
 import pytest
 
-from fencepost.report.live import estimate_seconds_left
 from fencepost.report.outcomes import Outcome
-from fencepost.report.table import tabulate
+from fencepost.report.progress import estimate_seconds_left
+from fencepost.report.table import tabulate, verdict_with_caveats
 from fencepost.report.verdict import decide
 from fencepost.results import Check, Result, Status, Verdict
 from fencepost.stats import SCENARIOS, TOTAL, Stat, Stats
 
 KILLS = Stat("kills")
 INTERRUPTS = Stat("interrupts")
-FORKS = Stat("copies of the process", singular="copy of the process")
+FORKS = Stat("forks", plural="forked processes", singular="forked process")
 
 
 def outcome(status=Status.PASSED, counts=None, *, message="", technique="kill", seconds=0):
@@ -46,30 +46,54 @@ def test_the_verdict_follows_from_the_outcomes(outcomes, is_finished, strict, ve
 
 def test_a_row_shows_the_scenarios_as_a_share_of_the_total():
     row = row_of(outcome(counts={SCENARIOS: 3, KILLS: 70}), outcome(counts={SCENARIOS: 4, TOTAL: 1000}))
-    assert row.description == "7 of 1,000 situations, 70 kills"
+    assert row.description == "7 of 1,000 scenarios, 70 kills"
 
 
 def test_a_row_shows_the_scenarios_first():
     row = row_of(outcome(counts={KILLS: 4}), outcome(counts={SCENARIOS: 5, TOTAL: 9, KILLS: 1}))
-    assert row.description == "5 of 9 situations, 5 kills"
+    assert row.description == "5 of 9 scenarios, 5 kills"
 
 
 def test_a_row_uses_the_singular_and_omits_a_total_without_a_share():
     assert row_of(outcome(counts={INTERRUPTS: 40, TOTAL: 36, FORKS: 1})).description == (
-        "40 interrupts, 1 copy of the process"
+        "40 interrupts, 1 forked process"
     )
     assert row_of(outcome(counts={INTERRUPTS: 1})).description == "1 interrupt"
 
 
-def test_a_row_without_counts_is_not_tried():
+def test_a_row_without_counts_is_skipped():
     row = row_of(outcome())
-    assert (row.label, row.description) == ("not tried", "no call came to a place for a fault")
+    assert (row.label, row.description) == ("skipped", "no call reached a failpoint")
 
 
 def test_a_row_lists_the_parts_that_were_skipped():
     skipped = outcome(Status.SKIPPED, {SCENARIOS: 5, TOTAL: 9}, message="no time")
     row = row_of(skipped, outcome(counts={SCENARIOS: 1, KILLS: 4}))
-    assert (row.label, row.description) == ("right", "6 of 9 situations, 4 kills, not tried: a (no time)")
+    assert (row.label, row.description) == ("passed", "6 of 9 scenarios, 4 kills; skipped a (no time)")
+
+
+def test_a_skipped_row_gives_its_reason():
+    row = row_of(outcome(Status.SKIPPED, message="strace is not installed"))
+    assert (row.label, row.description) == ("skipped", "strace is not installed")
+
+
+def test_a_row_with_a_timeout_is_incomplete():
+    row = row_of(PASSED, outcome(Status.TIMED_OUT, message="in scenario 3"))
+    assert (row.label, row.description) == ("incomplete", "1 kill; timed out: a in scenario 3")
+
+
+def test_a_row_is_incomplete_if_the_run_stopped_before_all_of_its_checks():
+    unfinished = [("x.py", Check("kill", "b")), ("x.py", Check("crowd", "1")), ("y.py", Check("kill", "b"))]
+    (row,) = tabulate([PASSED], unfinished)
+    assert (row.label, row.description) == ("incomplete", "1 kill; 1 check did not finish")
+    (row,) = tabulate([outcome(Status.FAILED)], unfinished)
+    assert (row.label, row.description) == ("failed", "1 check failed; 1 check did not finish")
+
+
+def test_the_caveats_of_the_verdict_keep_their_wording():
+    rows = tabulate([outcome(Status.TIMED_OUT), outcome(Status.SKIPPED, technique="syscalls")])
+    expected = "valid (timed out before the end: kill; not all was tried: syscalls)"
+    assert verdict_with_caveats(Verdict.VALID, rows) == expected
 
 
 def test_remaining_checks_are_expected_to_take_as_long_as_others_of_their_technique():

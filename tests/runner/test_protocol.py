@@ -1,16 +1,19 @@
 """Every message arrives as it was sent."""
 
+from dataclasses import replace
+
 import pytest
 
-from fencepost.results import Check, Citation, Finding, Result, StateRow, Status, TimelineRow
+from fencepost.results import Check, Citation, Finding, Reproduction, Result, StateRow, Status
 from fencepost.runner.protocol import Ready, Refusal, TechniqueInfo, decode, encode
 from fencepost.settings import RunSettings
 from fencepost.stats import SCENARIOS, Stat, Stats
+from tests.report.samples import LOST_UPDATE
 
 FINDING = Finding(
-    title="get() returns 1 instead of 2",
+    diagnostic=replace(LOST_UPDATE, notes=["the file is not locked"]),
+    reproduction=Reproduction.NOT_SHOWN,
     clauses=[Citation("A write is kept.", "the README")],
-    timeline=[TimelineRow(0, "put(2)"), TimelineRow(None, "the process is killed")],
     state=[StateRow("1", "2")],
     files={"queue.db": b"\x00\xff\n"},
 )
@@ -23,7 +26,7 @@ FINDING = Finding(
         Ready([Check("kill", "short")], [Check("stopped", "1")], {"kill": TechniqueInfo("Kills.", in_chaos=True)}),
         Check("replay", "1-of-1", seed=3, variants=("LeaseQueue(jobs=1)",)),
         Result(Status.PASSED),
-        Result(Status.FAILED, "get()  # 1, must be 2", ["put(2)", "get()"], FINDING),
+        Result(Status.FAILED, LOST_UPDATE.message, ["put(2)", "get()"], FINDING),
         Refusal("two\nlines", ["# why"]),
     ],
 )

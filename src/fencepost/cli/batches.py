@@ -17,6 +17,7 @@ from fencepost.host import usable_cpus
 from fencepost.notices import Notice
 from fencepost.results import Check, Result
 from fencepost.runner import Runner, RunnerContext
+from fencepost.settings import RunSettings
 
 CONNECT_TIMEOUT_S = 10
 CLUSTER_RETRIES = 3  # a machine may die in the middle of a batch
@@ -34,6 +35,7 @@ class Batch:
     seed: int
     """The seed for choosing the checks. The checks themselves get ``seed``, ``seed + 1``, and so on."""
     seconds: float
+    database: str = field(repr=False)  # it may contain a password
 
 
 @dataclass
@@ -53,7 +55,7 @@ class BatchPool:
 
 
 def run_batch(batch: Batch, stopping: threading.Event | None = None) -> BatchReport:
-    """Run at least one check, and go on until the time is up or a check fails. Setting ``stopping`` ends it early."""
+    """Run at least one check, and continue until the time is up, a check fails, or ``stopping`` is set."""
     deadline = time.monotonic() + batch.seconds
     rng = random.Random(batch.seed)
     report = BatchReport()
@@ -63,7 +65,7 @@ def run_batch(batch: Batch, stopping: threading.Event | None = None) -> BatchRep
         capture_output=True,
         stopping=stopping or threading.Event(),
     )
-    with _local_file(batch) as path, Runner(path, context=context) as runner:
+    with _local_file(batch) as path, Runner(path, RunSettings(database=batch.database), context) as runner:
         candidates = [check for check in runner.checks if check.technique in batch.techniques]
         while not context.stopping.is_set():
             check = replace(rng.choice(candidates), seed=batch.seed + len(report.results))
@@ -76,7 +78,7 @@ def run_batch(batch: Batch, stopping: threading.Event | None = None) -> BatchRep
 
 @contextlib.contextmanager
 def local_pool() -> Iterator[BatchPool]:
-    """Run one batch on each CPU. Threads suffice, since they only wait for runners. On exit, all batches are ended."""
+    """Run one batch on each CPU. Threads suffice, since they only wait for runners. On exit, all batches stop."""
     size = usable_cpus()
     stopping = threading.Event()
     executor = ThreadPoolExecutor(size)
@@ -94,13 +96,13 @@ def cluster_pool(scheduler_url: str) -> Iterator[BatchPool]:
         distributed = importlib.import_module("distributed")  # an optional dependency
         client = distributed.Client(scheduler_url, timeout=CONNECT_TIMEOUT_S)
     except ImportError:
-        raise ConfigError("--cluster needs the package distributed") from None
+        raise ConfigError("--cluster requires the `distributed` package; install fencepost[cluster]") from None
     except (OSError, ValueError) as error:
-        raise ConfigError(f"{scheduler_url}: {error}") from None
+        raise ConfigError(f"cannot connect to the dask scheduler at {scheduler_url}: {error}") from None
     with client:
         size = sum(client.ncores().values())
         if not size:
-            raise ConfigError(f"{scheduler_url} has no workers")
+            raise ConfigError(f"the dask scheduler at {scheduler_url} has no workers; start one with `dask worker`")
         executor = client.get_executor(pure=False, retries=CLUSTER_RETRIES)  # dask would cache a pure function
         yield BatchPool(lambda batch: executor.submit(run_batch, batch), size)
 

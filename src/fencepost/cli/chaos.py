@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import sys
 import time
 from collections.abc import Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, wait
@@ -10,24 +11,29 @@ from pathlib import Path
 from fencepost.cli.batches import Batch, BatchPool, BatchReport, cluster_pool, local_pool
 from fencepost.cli.options import ChaosOptions
 from fencepost.errors import ConfigError
-from fencepost.report import terminal
-from fencepost.report.files import write_results
+from fencepost.notices import Notice, Topic
+from fencepost.report import messages, terminal
+from fencepost.report.display import Display
 from fencepost.report.log import NoticeLog
-from fencepost.report.outcomes import UNJUDGED, Outcome, Run
+from fencepost.report.outcomes import UNJUDGED, Outcome
+from fencepost.report.progress import chaos_progress
+from fencepost.report.run import Run
 from fencepost.report.verdict import decide, explain_blind_spots
 from fencepost.results import Check, Result, Status, Verdict, random_seed
 from fencepost.runner import Runner, RunnerContext
 from fencepost.runner.protocol import TechniqueInfo
-from fencepost.text import printable_lines
+from fencepost.settings import RunSettings, database_from_environment
 
 BATCH_S = 10  # long enough to be worth starting a runner, short enough that a lost batch costs little
 SEEDS_PER_BATCH = 1000  # more checks than fit into a batch, so that no seed is used twice
-PROGRESS_INTERVAL_S = 10
+POLL_INTERVAL_S = 1  # how often the progress is updated while no batch finishes
 
 
 def run(options: ChaosOptions) -> int:
     log = NoticeLog(options.results)
     techniques = _select_techniques(options, log)
+    if options.cluster and database_from_environment():
+        log.add(Notice(Topic.WARNING, messages.DATABASE_NOT_SENT))
     Path(options.results).mkdir(parents=True, exist_ok=True)  # fail now rather than after the campaign
     with cluster_pool(options.cluster) if options.cluster else local_pool() as pool:
         return Campaign(options, techniques, pool, log).run().exit_status
@@ -46,19 +52,19 @@ class Campaign:
         self._source = options.file.read_bytes()
         self._first_seed = random_seed() if options.seed is None else options.seed
         self._seeds = itertools.count(self._first_seed, SEEDS_PER_BATCH)
-        self._deadline = time.monotonic() + 60 * options.minutes
-        self._last_progress = time.monotonic()
+        self._duration_s = 60 * options.minutes
+        self._deadline = time.monotonic() + self._duration_s
+        self._display = Display(sys.stdout)
         self._outcomes: list[Outcome] = []
-        self._failed_test_ids: set[str] = set()
 
     def run(self) -> Verdict:
         """Run the campaign. The report is written even if it is interrupted."""
-        _print(terminal.chaos_heading(self._options.minutes, self._first_seed, self._pool.size))
+        self._display.write(terminal.chaos_heading(self._options.minutes, self._first_seed, self._pool.size))
         try:
             self._run_batches()
             if reason := explain_blind_spots(self._outcomes):
                 test_id = f"{self._options.file}::{UNJUDGED}"
-                self._record(Outcome(test_id, Check(UNJUDGED, part=""), Result(Status.ERROR, reason)))
+                self._outcomes.append(Outcome(test_id, Check(UNJUDGED, part=""), Result(Status.ERROR, reason)))
         finally:
             verdict = self._report()
         return verdict
@@ -70,11 +76,11 @@ class Campaign:
                 running.add(self._submit())
             if not running:
                 return
-            done, running = wait(running, return_when=FIRST_COMPLETED)
+            done, running = wait(running, POLL_INTERVAL_S, FIRST_COMPLETED)
             for future in done:
                 self._record_batch(future.result())
-            _print(*self._log.take_unprinted())
-            self._show_progress()
+            self._display.write(*self._log.take_unprinted())
+            self._display.show_progress(chaos_progress(self._outcomes, self._seconds_left(), self._duration_s))
 
     def _seconds_left(self) -> float:
         return max(0, self._deadline - time.monotonic())
@@ -87,6 +93,8 @@ class Campaign:
             policy=self._options.policy,
             seed=next(self._seeds),
             seconds=min(BATCH_S, self._seconds_left()),
+            # On a cluster, the password would cross the network, and "localhost" would be another server.
+            database="" if self._options.cluster else database_from_environment(),
         )
         return self._pool.submit(batch)
 
@@ -101,42 +109,31 @@ class Campaign:
                 arguments=self._options.policy.arguments,
                 technique_summary=self._techniques[check.technique].summary,
             )
-            self._record(outcome)
-
-    def _record(self, outcome: Outcome) -> None:
-        """Keep the outcome, and print it if it is the first failure of its check."""
-        if outcome.result.failed and outcome.test_id not in self._failed_test_ids:
-            self._failed_test_ids.add(outcome.test_id)
-            _print("", *terminal.failure_lines(outcome))
-        self._outcomes.append(outcome)
-
-    def _show_progress(self) -> None:
-        now = time.monotonic()
-        if now - self._last_progress > PROGRESS_INTERVAL_S:
-            self._last_progress = now
-            _print(terminal.chaos_progress(len(self._outcomes), self._seconds_left()))
+            self._outcomes.append(outcome)
 
     def _report(self) -> Verdict:
         verdict = decide(self._outcomes, is_finished=True, strict=False)  # a campaign has no fixed list of checks
-        run = Run(verdict=verdict, outcomes=self._outcomes, seed=self._first_seed, warnings=self._log.warnings)
-        page = write_results(Path(os.path.abspath(self._options.results)), run)
-        _print(*terminal.chaos_closing_lines(run, page))
+        run = Run(
+            verdict=verdict,
+            outcomes=self._outcomes,
+            directory=Path(os.path.abspath(self._options.results)),
+            seed=self._first_seed,
+            warnings=self._log.warnings,
+        )
+        terminal.report(run, self._display)
         return verdict
 
 
 def _select_techniques(options: ChaosOptions, log: NoticeLog) -> dict[str, TechniqueInfo]:
     """Load the file to learn which techniques apply to it, and return the ones that the user selected."""
     context = RunnerContext(policy=options.policy, on_notice=log.add, capture_output=True)
-    with Runner(options.file, context=context) as runner:
+    with Runner(options.file, RunSettings(), context) as runner:
         applicable = {check.technique for check in runner.checks}
     available = sorted(name for name in applicable if runner.techniques[name].in_chaos)
+    if not available:
+        raise ConfigError(f"{options.file}: no technique of `fencepost chaos` applies to this file")
     wanted = options.techniques or available
-    selected = {name: runner.techniques[name] for name in available if name in wanted}
-    if not selected:
-        raise ConfigError(f"--technique is one of {', '.join(available)}")
-    return selected
-
-
-def _print(*lines: str) -> None:
-    for line in printable_lines(lines):
-        print(line, flush=True)
+    for name in wanted:
+        if name not in available:
+            raise ConfigError(f"unknown technique `{name}` (available for {options.file}: {', '.join(available)})")
+    return {name: runner.techniques[name] for name in available if name in wanted}

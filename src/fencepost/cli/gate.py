@@ -75,12 +75,12 @@ def _selections(options: GateOptions, solutions: Collection[str]) -> list[str]:
 
 def _validate_files(selections: Sequence[str]) -> None:
     if not selections:
-        raise ConfigError("no file to judge: name one, or write files = [...] under [tool.fencepost] in pyproject.toml")
+        raise ConfigError("no check file given; name one, or set `files` under [tool.fencepost] in pyproject.toml")
     if missing := [selection for selection in selections if not path_of(selection).is_file()]:
         raise ConfigError(f"no such file: {', '.join(missing)}")
     for selection in selections:
         if path_of(selection).suffix != ".py":
-            raise ConfigError(f"{selection} is no Python file")
+            raise ConfigError(f"{path_of(selection)} is not a Python file")
 
 
 def _run_settings(options: GateOptions, results: Path) -> RunSettings:

@@ -6,14 +6,14 @@ from fencepost.cli.gate import run_gate
 from fencepost.cli.options import ReplayOptions
 from fencepost.errors import ConfigError
 from fencepost.report import messages
-from fencepost.report.verdict_json import read_previous_run
+from fencepost.report.verdict_json import FILE_NAME, read_previous_run
 from fencepost.results import Verdict
 
 
 def run(options: ReplayOptions) -> int:
     previous = read_previous_run(options.previous_results)
     if previous is None:
-        raise ConfigError(f"{options.previous_results} holds no report of a run")
+        raise ConfigError(f"no readable {FILE_NAME} in {options.previous_results}; run `fencepost gate` first")
     if not previous.failed:
         print(messages.NOTHING_TO_REPLAY)
         return Verdict.VALID.exit_status

@@ -11,14 +11,17 @@ import pytest
 from fencepost.guard.policy import Policy
 from fencepost.notices import Notice, Topic
 from fencepost.report import messages
-from fencepost.results import Check, Result, Status, random_seed
+from fencepost.report.outcomes import Outcome
+from fencepost.report.paths import relative_path
+from fencepost.report.presentation import outcome_text
+from fencepost.results import Check, Status, random_seed
 from fencepost.runner import Runner, RunnerContext
-from fencepost.text import indented, one_line
+from fencepost.text import one_line
 
 
 def make_test(
     file: Path, seed: int | None, effort: float, allow_hosts: Iterable[str], *, block_network: bool
-) -> Callable[[Check], None]:
+) -> Callable[..., None]:
     """Load the file in a runner, and return a test function that is parametrized with its checks."""
     policy = Policy.of(allow_hosts, block_network=block_network)
     runner = Runner(file, context=RunnerContext(policy=policy, on_notice=_show_notice))
@@ -26,31 +29,38 @@ def make_test(
     chosen_seed = random_seed() if seed is None else seed
 
     @pytest.mark.parametrize("check", runner.checks, ids=lambda check: f"{check.technique}-{check.part}")
-    def test(check: Check) -> None:
-        result = runner.run(replace(check, seed=chosen_seed, effort=effort))
-        _report_to_pytest(result, chosen_seed)
+    def test(check: Check, pytestconfig: pytest.Config) -> None:
+        check = replace(check, seed=chosen_seed, effort=effort)
+        outcome = Outcome(f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments)
+        _report_to_pytest(outcome, verbose=pytestconfig.get_verbosity() > 0)
 
     return test
 
 
-def _report_to_pytest(result: Result, seed: int) -> None:
+def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
     """Fail or skip the current test, or return if the check passed."""
     __tracebackhide__ = True  # pytest then attributes a skip to the test
+    result = outcome.result
     if result.failed:
-        lines = [result.message, *indented(result.reproducer), f"  seed: {seed}"]
-        pytest.fail("\n".join(lines), pytrace=False)
+        pytest.fail(outcome_text(outcome, verbose=verbose), pytrace=False)
+    if result.status is Status.WARNING:
+        _warn(outcome_text(outcome, verbose=verbose))
     if result.unseen_drivers:
-        pytest.fail(messages.unseen_drivers(result.unseen_drivers), pytrace=False)
+        pytest.fail(f"error: {messages.unseen_drivers(result.unseen_drivers)}", pytrace=False)
     if result.status is Status.TIMED_OUT:
-        pytest.skip(f"timed out {result.message}, without a finding until then")
+        pytest.skip(f"incomplete: timed out {result.message}")
     if result.status is Status.SKIPPED and not result.stats.tried_anything:
-        pytest.skip(f"not tried: {result.message}")
+        pytest.skip(result.message)
 
 
 def _show_notice(notice: Notice) -> None:
     if notice.topic is Topic.WARNING:
-        # This belongs in pytest's summary of warnings, but must not fail a suite that turns warnings into errors.
-        with warnings.catch_warnings(action="always"):
-            warnings.warn(one_line(notice.text), stacklevel=1)
+        _warn(one_line(notice.text))
     else:
         messages.print_notice(notice)
+
+
+def _warn(text: str) -> None:
+    """Add to pytest's summary of warnings, without failing a suite that turns warnings into errors."""
+    with warnings.catch_warnings(action="always"):
+        warnings.warn(text, stacklevel=1)

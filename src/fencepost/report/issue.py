@@ -1,37 +1,47 @@
-"""Formats failures as bug reports in Markdown, for the authors of the library under test: ``--issue``."""
+"""Formats findings as bug reports in Markdown, for the authors of the library under test: ``--issue``."""
 
 import ast
 import platform
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from importlib import metadata
 from pathlib import Path
 
-from fencepost.report.outcomes import Outcome, representative_failures
-from fencepost.reproducer.standalone import standalone
+from fencepost.report import styles
+from fencepost.report.layout import Remark, diagnostic_lines
+from fencepost.report.outcomes import Outcome
+from fencepost.report.presentation import reproduction_caveat
+from fencepost.report.run import Run
 from fencepost.results import Finding, Status
 from fencepost.storage.registry import FILES
 from fencepost.target.source import Source
 from fencepost.text import markdown_code, markdown_text
 
 
-def issue_lines(outcomes: Iterable[Outcome]) -> list[str]:
-    """Return a bug report for each distinct failure."""
+def issue_lines(run: Run) -> list[str]:
+    """Return a bug report for each bug."""
     lines = []
-    for outcome in representative_failures(outcomes, {Status.FAILED}):
-        lines += _format_issue(outcome)
+    for group in run.groups:
+        if group.finding and group.status is Status.FAILED:
+            lines += _format_issue(group.best, group.finding)
     return lines
 
 
-def _format_issue(outcome: Outcome) -> list[str]:
-    result = outcome.result
-    finding = result.finding or Finding()
-    lines = ["", f"# {markdown_text(finding.title or result.message)}", ""]
-    lines += [*markdown_code(standalone(result.reproducer)), ""]
-    if finding.script:
-        lines += ["This shows it:", "", *markdown_code(finding.script), ""]
+def _format_issue(outcome: Outcome, finding: Finding) -> list[str]:
+    """Leave out whatever refers to Fencepost's commands or to the check file, since the reader has neither."""
+    diagnostic = finding.diagnostic
+    remarks = [Remark("note", note) for note in diagnostic.notes]
+    if diagnostic.help:
+        remarks.append(Remark("help", diagnostic.help))
+    description = styles.plain(diagnostic_lines(diagnostic, remarks=remarks))
+
+    lines = ["", f"# {markdown_text(diagnostic.message)}", "", *markdown_code([description], "text"), ""]
+    if program := outcome.program:
+        lines += ["To reproduce:", "", *markdown_code(program), ""]
+        if caveat := reproduction_caveat(finding):
+            lines += [f"Note: {markdown_text(caveat)}", ""]
     versions = [f"{name} {version}" for name, version in _versions(outcome.path).items()]
-    lines.append(f"With {', '.join(versions)}")
+    lines.append(f"Versions: {', '.join(versions)}")
     return lines
 
 

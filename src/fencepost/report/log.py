@@ -15,7 +15,7 @@ FILE_NAME = "internal-errors.log"
 class NoticeLog:
     """Accepts notices from any thread, and keeps them until the main thread prints them.
 
-    The traceback of an internal error goes to a file in the results directory at once, in case the run never ends.
+    The traceback of an internal error goes to a file in the results directory at once, in case the run never finishes.
     """
 
     def __init__(self, results_directory: str | Path) -> None:
@@ -56,4 +56,4 @@ class NoticeLog:
             print(heading, *printable_lines([text]), sep="\n", file=file)
 
         where = text.partition("\n")[0]
-        self._unprinted.append(one_line(f"unexpected error {where}; the traceback is in {self._path}"))
+        self._unprinted.append(one_line(f"note: internal error {where}; the traceback is in {self._path}"))

@@ -1,11 +1,12 @@
-"""The input of all reports: the outcome of each check, and the run that they belong to."""
+"""The outcome of a check: its result, and what the reports need to know about where it came from."""
 
 import shlex
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.results import Check, Result, Status, Verdict
+from fencepost.reproducer.standalone import standalone
+from fencepost.results import Check, Result, Status
 
 UNJUDGED = "unjudged"
 """The technique name of an outcome that is not a real check, but explains why a whole file has no verdict."""
@@ -39,6 +40,14 @@ class Outcome:
         return self.check.technique == UNJUDGED
 
     @property
+    def program(self) -> list[str]:
+        """The reproducer of the finding, in a form that runs without Fencepost. Empty if there is none."""
+        finding = self.result.finding
+        if not finding:
+            return []
+        return finding.script or standalone(self.result.reproducer)
+
+    @property
     def rerun_command(self) -> str:
         """The shell command that repeats this check with the same random choices."""
         selection = str(self.path) if self.is_unjudged else self.test_id
@@ -54,25 +63,6 @@ class Outcome:
         return f"disk-{file}-{self.check.technique}"
 
 
-@dataclass(frozen=True, kw_only=True)
-class Run:
-    """A finished run of ``fencepost gate`` or ``fencepost chaos``."""
-
-    verdict: Verdict
-    outcomes: Sequence[Outcome]
-    seed: int
-    effort: float = 1
-    strict: bool = False
-    warnings: Sequence[str] = ()
-    earlier_failures: Sequence[str] = ()
-    """The test ids that failed in an earlier run, and that this run did not try again."""
-
-    @property
-    def problems(self) -> list[Outcome]:
-        """The outcomes with a finding or an error."""
-        return [outcome for outcome in self.outcomes if outcome.result.status.is_problem]
-
-
 def path_of(test_id: str) -> Path:
     """Return the file in ``FILE`` or ``FILE::CHECK``."""
     return Path(test_id.partition("::")[0])
@@ -84,27 +74,3 @@ def failing_statuses(*, strict: bool) -> set[Status]:
     if strict:
         statuses.add(Status.WARNING)
     return statuses
-
-
-def group_duplicates(outcomes: Iterable[Outcome]) -> list[list[Outcome]]:
-    """Group the outcomes that have the same file, message and reproducer."""
-    groups: dict[object, list[Outcome]] = {}
-    for outcome in outcomes:
-        key = (outcome.file, outcome.result.message, tuple(outcome.result.reproducer))
-        groups.setdefault(key, []).append(outcome)
-    return list(groups.values())
-
-
-def representative_failures(outcomes: Iterable[Outcome], statuses: Collection[Status]) -> list[Outcome]:
-    """Select the failures that are worth printing, most severe first.
-
-    The checks of a technique mostly find the same bug over and over. So this keeps only the first failure of each
-    technique and severity. It also drops a failure if another technique found the very same one earlier.
-    """
-    failures = [outcome for outcome in outcomes if outcome.result.status in statuses]
-    selected: dict[object, Outcome] = {}
-    for duplicates in group_duplicates(failures):
-        first = duplicates[0]
-        key = (first.file, first.check.technique, first.result.status, first.result.severity)
-        selected.setdefault(key, first)
-    return sorted(selected.values(), key=lambda outcome: outcome.result.severity)

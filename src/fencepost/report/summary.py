@@ -1,22 +1,25 @@
 """Renders ``summary.md``, which a CI job can show on its page."""
 
-from fencepost.report.outcomes import Run, representative_failures
-from fencepost.report.table import tabulate, verdict_with_caveats
-from fencepost.report.terminal import failure_lines
-from fencepost.results import Status
+from fencepost.report import styles
+from fencepost.report.presentation import group_lines
+from fencepost.report.run import Run
+from fencepost.report.table import verdict_with_caveats
 from fencepost.text import markdown_code, markdown_text
+
+FILE_NAME = "summary.md"
 
 
 def render(run: Run) -> str:
-    """Return the verdict, the first failure of each technique, and the table of what was tried."""
-    rows = tabulate(run.outcomes)
-    lines = [f"## Fencepost: {verdict_with_caveats(run.verdict, rows)}"]
+    """Return the verdict, the findings and the summary table."""
+    lines = [f"## Fencepost: {verdict_with_caveats(run.verdict, run.rows)}"]
+    for error in run.errors:
+        lines += ["", f"**Error:** {markdown_text(error)}"]
     for warning in run.warnings:
         lines += ["", f"**Warning:** {markdown_text(warning)}"]
-    for outcome in representative_failures(run.outcomes, {Status.FAILED, Status.ERROR}):
-        lines += ["", *markdown_code(failure_lines(outcome))]
-    lines += ["", "| file | technique | verdict | did |", "|---|---|---|---|"]
-    for row in rows:
+    for group in run.groups:
+        lines += ["", *markdown_code([styles.plain(group_lines(run, group))], "text")]
+    lines += ["", "| File | Technique | Status | Details |", "|---|---|---|---|"]
+    for row in run.rows:
         cells = [markdown_text(cell) for cell in (row.file, row.technique, row.label, row.description)]
         lines.append(f"| {' | '.join(cells)} |")
     return "\n".join(lines) + "\n"

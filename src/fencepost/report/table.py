@@ -1,20 +1,21 @@
-"""The table of what was tried, which every report shows: one row for each file and technique."""
+"""The summary table that every report shows, with one row for each file and technique."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.report.outcomes import Outcome
-from fencepost.results import Status, Verdict
+from fencepost.results import Check, Status, Verdict
 from fencepost.stats import SCENARIOS, TOTAL, Stats
+from fencepost.text import counted
 
 STATUS_LABELS = {
-    Status.PASSED: "right",
-    Status.SKIPPED: "not tried",
-    Status.TIMED_OUT: "timed out",
-    Status.WARNING: "advice",
-    Status.KNOWN: "known",
-    Status.ERROR: "unknown",
-    Status.FAILED: "wrong",
+    Status.PASSED: "passed",
+    Status.SKIPPED: "skipped",
+    Status.TIMED_OUT: "incomplete",
+    Status.WARNING: "warning",
+    Status.KNOWN: "known failure",
+    Status.ERROR: "error",
+    Status.FAILED: "failed",
 }
 
 
@@ -34,6 +35,8 @@ class Row:
     timeouts: list[str] = field(default_factory=list)
     """Each part that timed out, followed by where it was at the time."""
     unseen_drivers: list[str] = field(default_factory=list)
+    unfinished: int = 0
+    """The number of selected checks that have no outcome, because the run was stopped."""
 
     def add(self, outcome: Outcome) -> None:
         result = outcome.result
@@ -61,41 +64,60 @@ class Row:
         return Status.PASSED if self.stats.tried_anything else Status.SKIPPED
 
     @property
+    def displayed_status(self) -> Status:
+        """Like ``status``, but a row with unfinished checks is as incomplete as one that timed out."""
+        return Status.TIMED_OUT if self.unfinished and self.status.found_nothing else self.status
+
+    @property
     def label(self) -> str:
-        return STATUS_LABELS[self.status]
+        return STATUS_LABELS[self.displayed_status]
 
     @property
     def description(self) -> str:
-        """What was tried, and what was not."""
-        phrases = _describe_stats(self.stats)
+        """What the checks covered, and what they left out."""
+        phrases = []
+        if counts := _describe_stats(self.stats):
+            phrases.append(", ".join(counts))
         if self.failures:
-            phrases.append(f"{self.failures} of {self.checks} checks failed")
+            share = f"{self.failures:,} of " if self.failures < self.checks else ""
+            phrases.append(f"{share}{counted(self.checks, 'check')} failed")
         # Next to a failure or an error, skipped parts would only distract, so leave them out there.
         if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
-            for reason, parts in self.skipped.items():
-                phrases.append(f"not tried: {', '.join(parts)} ({reason})" if phrases else reason)
-        if self.timeouts:
-            phrases.append(f"timed out: {'; '.join(self.timeouts)}")
+            phrases += self._describe_skips(is_whole_row=not phrases)
+        phrases += [f"timed out: {timeout}" for timeout in self.timeouts]
+        if self.unfinished:
+            phrases.append(f"{counted(self.unfinished, 'check')} did not finish")
         if self.unseen_drivers:
-            phrases.append(f"statements of {' and '.join(self.unseen_drivers)} are not seen")
-        if self.status is Status.SKIPPED and not self.skipped:
-            phrases.append("no call came to a place for a fault")
-        return ", ".join(phrases)
+            phrases.append(f"cannot intercept {' or '.join(self.unseen_drivers)}")
+        return "; ".join(phrases)
+
+    def _describe_skips(self, *, is_whole_row: bool) -> list[str]:
+        if not self.skipped:
+            return ["no call reached a failpoint"] if self.status is Status.SKIPPED else []
+        if is_whole_row and len(self.skipped) == 1 and self.status is Status.SKIPPED:
+            return list(self.skipped)
+        return [f"skipped {', '.join(parts)} ({reason})" for reason, parts in self.skipped.items()]
 
 
-def tabulate(outcomes: Iterable[Outcome]) -> list[Row]:
-    """Return the rows, in the order of their first outcomes."""
+def tabulate(outcomes: Iterable[Outcome], unfinished: Iterable[tuple[str, Check]] = ()) -> list[Row]:
+    """Return the rows, in the order of their first outcomes. A technique without any outcome has no row."""
     rows: dict[tuple[str, str], Row] = {}
     for outcome in outcomes:
         key = (outcome.file, outcome.check.technique)
         if key not in rows:
             rows[key] = Row(outcome.file, outcome.check.technique)
         rows[key].add(outcome)
+    for file, check in unfinished:
+        if row := rows.get((file, check.technique)):
+            row.unfinished += 1
     return list(rows.values())
 
 
 def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
-    """Say which techniques of a valid run timed out or were skipped. Return None if there is nothing to say."""
+    """Say which techniques of a valid run timed out or were skipped, or return None if there are none.
+
+    Scripts read the ``verdict:`` line, so this wording must not change.
+    """
     if verdict is not Verdict.VALID:
         return None
     phrases = []
@@ -121,7 +143,7 @@ def _describe_stats(stats: Stats) -> list[str]:
         if not count:
             continue
         if stat.is_share and total:
-            phrases.append(f"{count:,} of {total:,} {stat.key}")
+            phrases.append(f"{count:,} of {total:,} {stat.label(total)}")
         else:
             phrases.append(f"{count:,} {stat.label(count)}")
     return phrases

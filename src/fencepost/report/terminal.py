@@ -1,74 +1,73 @@
-"""The lines that ``fencepost gate`` and ``fencepost chaos`` print."""
+"""The report that ``fencepost gate`` and ``fencepost chaos`` print at the end of a run."""
 
 import json
 from collections.abc import Iterable, Sequence
-from pathlib import Path
 
-from fencepost.report.outcomes import Outcome, Run
-from fencepost.report.table import Row, tabulate, verdict_with_caveats
-from fencepost.results import TOP_SEVERITY, Finding, Status, Verdict
-from fencepost.text import indented
+from rich.text import Text
 
+from fencepost.report import page, styles
+from fencepost.report.annotations import annotations
+from fencepost.report.display import Display
+from fencepost.report.files import write_results
+from fencepost.report.grouping import count_groups
+from fencepost.report.layout import Level, message_line
+from fencepost.report.outcomes import UNJUDGED
+from fencepost.report.paths import relative_path
+from fencepost.report.presentation import group_lines
+from fencepost.report.run import Run
+from fencepost.report.table import Row, caveats
+from fencepost.results import Status, Verdict
 
-def failure_lines(outcome: Outcome) -> list[str]:
-    """Format a failure: what went wrong, the reproducer, the violated clauses, and how to run the check again."""
-    finding = outcome.result.finding or Finding()
-    lines = [outcome.result.message, *indented(outcome.result.reproducer)]
-    lines += [f"  clause: {clause.sentence}" for clause in finding.clauses]
-    if finding.followed_variant:
-        lines.append(f"  judged as what it does otherwise: MODEL = {finding.followed_variant}")
-    if finding.hints:
-        lines.append(f"  right, if you mean MODEL = {' or '.join(finding.hints)}")
-    if finding.files:
-        lines.append(f"  files:  {outcome.evidence_directory}, beside the report, is the disk at that moment")
-    if not outcome.is_unjudged:
-        lines.append(f"  again:  {outcome.rerun_command}")
-    return lines
+MIN_DESCRIPTION_WIDTH = 30  # in a narrower terminal, a hanging indent would waste too much room
 
-
-def short_failure_lines(outcome: Outcome) -> list[str]:
-    """Format a failure without its reproducer.
-
-    If the finding has a script, the reproducer is only a short description, so the failure is formatted in full.
-    """
-    result = outcome.result
-    lines = failure_lines(outcome)
-    if not result.reproducer or (result.finding and result.finding.script):
-        return lines
-    return [lines[0], "    the program is in the report", lines[-1]]
+_STATUS_STYLES = {
+    Status.PASSED: styles.GOOD,
+    Status.SKIPPED: styles.FAINT,
+    Status.TIMED_OUT: styles.CAUTION,
+    Status.WARNING: styles.CAUTION,
+    Status.KNOWN: styles.CAUTION,
+    Status.ERROR: styles.BAD,
+    Status.FAILED: styles.BAD,
+}
+_VERDICT_STYLES = {Verdict.VALID: styles.GOOD, Verdict.INVALID: styles.BAD, Verdict.UNKNOWN: styles.CAUTION}
 
 
-def gate_summary_lines(run: Run) -> list[str]:
-    """Format a table for each file, followed by the warnings and by the ``output`` of the checks."""
-    rows = _technique_rows(run)
+def report(run: Run, display: Display, *, verbose: bool = False) -> None:
+    """Write the results directory, and print the findings, the summary table and the verdict."""
+    try:
+        write_results(run)  # first, because printing fails if the reader of a pipe is gone
+    finally:  # a full disk must not hide the findings
+        for group in run.groups:
+            display.write("", *group_lines(run, group, width=display.width, verbose=verbose))
+    display.write_commands(annotations(run))
+    display.write(*table_lines(run.rows, display.width if display.is_terminal else None))
+    display.write(*_output_lines(run))
+    if run.errors:
+        display.write("", *(message_line(Level.ERROR, error) for error in run.errors))
+    display.write("", *_closing_lines(run))
+
+
+def table_lines(rows: Sequence[Row], width: int | None = None) -> list[Text]:
+    """Format the summary table, with a heading for each file. Descriptions are wrapped only if there is a ``width``."""
+    rows = [row for row in rows if row.technique != UNJUDGED]
+    technique_width = max((len(row.technique) for row in rows), default=0)
+    label_width = max((len(row.label) for row in rows), default=0)
     lines = []
     for file in sorted({row.file for row in rows}):
-        lines += ["", file]
-        lines += [f"  {_format_row(row)}" for row in rows if row.file == file]
-    if not run.strict:  # otherwise the warnings have been printed as failures
-        lines += _warning_lines(run.outcomes)
-    if run.verdict is Verdict.VALID:
-        for outcome in run.outcomes:
-            if outcome.result.output:
-                lines += ["", f"{outcome.file} answers:", *outcome.result.output]
+        lines += [Text(), Text(file, styles.STRONG)]
+        for row in (row for row in rows if row.file == file):
+            cells = Text.assemble(
+                f"  {row.technique:<{technique_width}}  ",
+                (f"{row.label:<{label_width}}", _STATUS_STYLES[row.displayed_status]),
+                (f" {row.seconds:>6.1f} s  ", styles.FAINT),
+            )
+            lines += _with_description(cells, row.description, width)
     return lines
-
-
-def gate_closing_lines(run: Run, page: Path) -> list[str]:
-    return ["", f"seed     {run.seed}", *_report_and_verdict(run, page)]
 
 
 def chaos_heading(minutes: float, first_seed: int, processes: int) -> str:
-    return f"for {minutes:g} minutes, from seed {first_seed} on, {processes} at a time"
-
-
-def chaos_progress(checks: int, seconds_left: float) -> str:
-    return f"{checks:,} checks, about {seconds_left:.0f} s left"
-
-
-def chaos_closing_lines(run: Run, page: Path) -> list[str]:
-    table = [_format_row(row) for row in _technique_rows(run)]
-    return ["", *table, "", *_report_and_verdict(run, page)]
+    duration = "1 minute" if minutes == 1 else f"{minutes:g} minutes"
+    return f"running checks for {duration}, {processes} at a time, starting at seed {first_seed}"
 
 
 def known_failures_table(names: Iterable[str]) -> list[str]:
@@ -76,35 +75,33 @@ def known_failures_table(names: Iterable[str]) -> list[str]:
     lines = ["[tool.fencepost.known]"]
     for name in names:
         key = json.dumps(name, ensure_ascii=False)  # such a JSON string is also a TOML string
-        lines.append(f'{key} = "here goes a link to the issue"')
+        lines.append(f'{key} = "TODO: link to the issue"')
     return lines
 
 
-def _technique_rows(run: Run) -> list[Row]:
-    return tabulate(outcome for outcome in run.outcomes if not outcome.is_unjudged)
+def _with_description(cells: Text, description: str, width: int | None) -> list[Text]:
+    if width is None or width - cells.cell_len < MIN_DESCRIPTION_WIDTH:
+        return [cells + description]
+    first, *rest = styles.wrap(description, width - cells.cell_len)
+    return [cells + first, *(Text(" " * cells.cell_len + line) for line in rest)]
 
 
-def _format_row(row: Row) -> str:
-    return f"{row.technique:<11} {row.label:<9} {row.seconds:>5.1f} s  {row.description}"
+def _output_lines(run: Run) -> list[Text]:
+    """Return the results of each file without a model, which only the user can check."""
+    lines = []
+    if run.verdict is Verdict.VALID:
+        for outcome in run.outcomes:
+            if outcome.result.output:
+                lines += [Text(), Text(f"results of {outcome.file} without faults:", styles.STRONG)]
+                lines += map(Text, outcome.result.output)
+    return lines
 
 
-def _report_and_verdict(run: Run, page: Path) -> list[str]:
-    return [f"report   {page}", f"verdict: {verdict_with_caveats(run.verdict, _technique_rows(run))}"]
-
-
-def _warning_lines(outcomes: Sequence[Outcome]) -> list[str]:
-    """Format one line for each file and violated clause. Warnings without clauses get one line per technique."""
-    lines: dict[tuple[str, str], str] = {}
-    for outcome in outcomes:
-        result = outcome.result
-        if result.status is not Status.WARNING:
-            continue
-        finding = result.finding or Finding()
-        clauses = " ".join(clause.sentence for clause in finding.clauses)
-        # Findings of several severities can share a clause, so show the more specific message for the milder ones.
-        text = clauses if clauses and finding.severity == TOP_SEVERITY else result.message
-        lines.setdefault((outcome.file, clauses or outcome.check.technique), f"  {outcome.file}: {text}")
-    if not lines:
-        return []
-    count = "1 piece of advice" if len(lines) == 1 else f"{len(lines):,} pieces of advice"
-    return ["", f"{count}, without effect on the verdict; the report has reasons and programs:", *lines.values()]
+def _closing_lines(run: Run) -> list[Text]:
+    lines = [Text(f"found:   {count_groups(run.groups)}")] if run.groups else []
+    lines.append(Text(f"seed:    {run.seed}"))
+    lines.append(Text(f"report:  {relative_path(run.directory / page.FILE_NAME)}"))
+    verdict = Text.assemble("verdict: ", (run.verdict.value, _VERDICT_STYLES[run.verdict]))
+    if limits := caveats(run.verdict, run.rows):
+        verdict.append(f" ({limits})")
+    return [*lines, verdict]

@@ -1,8 +1,8 @@
 """Decides the verdict on a run from the outcomes of its checks.
 
-Passing checks prove little if the file has a blind spot: a driver whose statements Fencepost cannot see, or an
-operation that writes but was never disturbed. ``decide`` does not look for blind spots. Its callers first call
-``explain_blind_spots`` and record the explanation as an ``ERROR`` outcome, which rules out the verdict ``valid``.
+Passing checks prove little if the file has a blind spot: a driver whose statements Fencepost cannot intercept, or an
+operation that writes but never met a fault or a concurrent call. ``decide`` does not look for blind spots. Its callers
+first call ``explain_blind_spots`` and record the explanation as an ``ERROR`` outcome, which rules out ``valid``.
 """
 
 from collections.abc import Sequence
@@ -40,15 +40,15 @@ def explain_blind_spots(outcomes: Sequence[Outcome]) -> str | None:
         return None
     file = outcomes[0].file
     if drivers := {driver for result in results for driver in result.unseen_drivers}:
-        supported = "It sees sqlite3, psycopg 3, asyncpg, and Redis clients in Python"
-        return f"{file}: {messages.unseen_drivers(sorted(drivers))}. {supported}"
-    if writers := _undisturbed_writers(results):
-        return "; ".join(f"{file}: {_explain_undisturbed(writer, outcomes)}" for writer in writers)
+        supported = "use sqlite3, psycopg 3, asyncpg, or a Redis client written in Python"
+        return f"{file}: {messages.unseen_drivers(sorted(drivers))}; {supported}"
+    if writers := _untested_writers(results):
+        return "; ".join(f"{file}: {_explain_untested(writer, outcomes)}" for writer in writers)
     return None
 
 
-def _undisturbed_writers(results: Sequence[Result]) -> list[str]:
-    """Return each operation that is the ``writer`` of some result, but was not disturbed by any check."""
+def _untested_writers(results: Sequence[Result]) -> list[str]:
+    """Return each operation that is the ``writer`` of some result, but met no fault or concurrent call in any check."""
     writers = {result.writer for result in results if result.writer}
     for result in results:
         writers.difference_update(result.disturbed)
@@ -58,13 +58,13 @@ def _undisturbed_writers(results: Sequence[Result]) -> list[str]:
     return sorted(writers)
 
 
-def _explain_undisturbed(writer: str, outcomes: Sequence[Outcome]) -> str:
+def _explain_untested(writer: str, outcomes: Sequence[Outcome]) -> str:
     reasons = {
         f"{outcome.check.technique}: {_why_nothing_was_injected(outcome.result)}"
         for outcome in outcomes
         if outcome.result.writer == writer
     }
-    return f"{writer} writes, but no check injected a fault or a rival into it ({', '.join(sorted(reasons))})"
+    return f"{writer}() writes, but was never tested with a fault or a concurrent call ({'; '.join(sorted(reasons))})"
 
 
 def _why_nothing_was_injected(result: Result) -> str:
@@ -72,4 +72,4 @@ def _why_nothing_was_injected(result: Result) -> str:
         return "timed out"
     if result.status is Status.SKIPPED:
         return result.message
-    return "no statement or file access was seen"
+    return "no statement or file access was intercepted"

@@ -8,8 +8,12 @@ import json
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.report.outcomes import Outcome, Run, failing_statuses
-from fencepost.report.table import Row, caveats, tabulate
+from fencepost.diagnostics import Location
+from fencepost.kinds import Kind
+from fencepost.report.outcomes import Outcome, failing_statuses
+from fencepost.report.paths import relative_path
+from fencepost.report.run import Run
+from fencepost.report.table import Row, caveats
 from fencepost.reproducer.standalone import standalone
 from fencepost.results import Finding, JsonObject, Status
 
@@ -24,7 +28,35 @@ _STATUS_VALUES = {
     Status.ERROR: "unknown",
     Status.FAILED: "wrong",
 }
-_REMARK_LANE = -1  # takes the place of the client in a timeline row that is a remark
+_NO_ACTOR = -1  # in "lanes", for an entry that concerns all actors
+
+# The value of "harm" ranks the findings about whole workers. It is 0 for a lost job, and for all other findings.
+_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "together"})
+_WORKER_RANKS = {
+    Kind.JOB_DUPLICATED: 1,
+    Kind.JOB_DELAYED: 2,
+    Kind.SLOW_SHUTDOWN: 2,
+    Kind.PROCESS_EXIT: 2,
+    Kind.LEFTOVER_DATA: 3,
+}
+
+# An error has the same keys as a finding.
+_NO_FINDING: JsonObject = {
+    "kind": None,
+    "severity": None,
+    "location": None,
+    "clauses": [],
+    "reasons": [],
+    "variants": [],
+    "hints": [],
+    "followed": "",
+    "script": [],
+    "harm": 0,
+    "undisturbed": False,
+    "lanes": [],
+    "rows": [],
+    "files": [],
+}
 
 
 @dataclass(frozen=True)
@@ -49,7 +81,6 @@ def read_previous_run(directory: str) -> PreviousRun | None:
 
 def render(run: Run) -> str:
     """Return the contents of the file."""
-    rows = tabulate(run.outcomes)
     document = {
         "verdict": run.verdict.value,
         "seed": run.seed,
@@ -57,15 +88,15 @@ def render(run: Run) -> str:
         "strict": run.strict,
         "failed": [*_failed_test_ids(run), *run.earlier_failures],
         "warnings": list(run.warnings),
-        "caveats": caveats(run.verdict, rows) or "",
-        "techniques": [_encode_row(row) for row in rows],
-        "failures": [_encode_failure(outcome) for outcome in run.problems],
+        "caveats": caveats(run.verdict, run.rows) or "",
+        "techniques": [_encode_row(row) for row in run.rows],
+        "failures": [_encode_failure(outcome) for outcome in run.outcomes if outcome.result.status.is_problem],
     }
     return json.dumps(document, indent=1) + "\n"
 
 
 def _failed_test_ids(run: Run) -> list[str]:
-    """Return what ``fencepost replay`` should run. An unjudged file has no check to run again."""
+    """Return what ``fencepost replay`` should run. An error about a whole file is not a check that could run again."""
     statuses = failing_statuses(strict=run.strict)
     return [
         outcome.test_id for outcome in run.outcomes if outcome.result.status in statuses and not outcome.is_unjudged
@@ -89,7 +120,6 @@ def _encode_row(row: Row) -> JsonObject:
 
 def _encode_failure(outcome: Outcome) -> JsonObject:
     result = outcome.result
-    finding = result.finding or Finding()
     return {
         "test": outcome.test_id,
         "file": outcome.file,
@@ -97,18 +127,8 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "seed": outcome.check.seed,
         "verdict": _STATUS_VALUES[result.status],
         "headline": result.message,
-        "clauses": [clause.sentence for clause in finding.clauses],
-        "reasons": [clause.source for clause in finding.clauses],
-        "variants": finding.variants,
-        "hints": finding.hints,
-        "followed": finding.followed_variant or "",
+        **(_encode_finding(result.finding, outcome.check.technique) if result.finding else _NO_FINDING),
         "program": standalone(result.reproducer),
-        "script": finding.script,
-        "harm": finding.severity,
-        "undisturbed": finding.without_fault,
-        "lanes": [[_REMARK_LANE if row.client is None else row.client, row.text] for row in finding.timeline],
-        "rows": [[row.actual, row.expected] for row in finding.state],
-        "files": list(finding.files),
         "did": result.stats.by_key(),
         "seconds": result.seconds,
         "timed_out": "",  # a check that timed out is not a failure, but readers may rely on the key
@@ -117,3 +137,27 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "unseen_drivers": result.unseen_drivers,
         "again": outcome.rerun_command,
     }
+
+
+def _encode_finding(finding: Finding, technique: str) -> JsonObject:
+    diagnostic = finding.diagnostic
+    return {
+        "kind": diagnostic.kind.value,
+        "severity": diagnostic.kind.severity.value,
+        "location": _encode_location(diagnostic.location) if diagnostic.location else None,
+        "clauses": [clause.sentence for clause in finding.clauses],
+        "reasons": [clause.source for clause in finding.clauses],
+        "variants": finding.variants,
+        "hints": finding.hints,
+        "followed": finding.followed_variant or "",
+        "script": finding.script,
+        "harm": _WORKER_RANKS.get(diagnostic.kind, 0) if technique in _WORKER_TECHNIQUES else 0,
+        "undisturbed": finding.without_fault,
+        "lanes": [[_NO_ACTOR if entry.actor is None else entry.actor, entry.text] for entry in diagnostic.timeline],
+        "rows": [[row.actual, row.expected] for row in finding.state],
+        "files": list(finding.files),
+    }
+
+
+def _encode_location(location: Location) -> JsonObject:
+    return {"file": relative_path(location.path), "line": location.line, "function": location.function}

@@ -6,4 +6,4 @@ pytest contributes ``-k``, ``-x``, ``--collect-only`` and JUnit XML. It never ru
 from pathlib import Path
 
 INI_FILE = Path(__file__).with_name("gate.ini")
-"""Takes the place of the user's configuration, and silences pytest's own reporting."""
+"""Replaces the user's configuration, and silences pytest's own reporting."""

@@ -20,6 +20,7 @@ from fencepost.errors import ConfigError
 from fencepost.notices import Notice
 from fencepost.report import messages
 from fencepost.report.outcomes import UNJUDGED, Outcome, failing_statuses
+from fencepost.report.presentation import outcome_text
 from fencepost.results import Check, Result, Status
 from fencepost.runner import Runner, RunnerContext
 from fencepost.runner.protocol import TechniqueInfo
@@ -64,7 +65,7 @@ class TargetFile(pytest.File):
         for selector in self._selectors:
             selected = [check for check in checks if selector in (WHOLE_FILE, check.name, check.technique)]
             if not selected:
-                message = messages.unknown_check(selector, _similar_names(selector, checks))
+                message = messages.unknown_check(self.label, selector, _similar_names(selector, checks))
                 yield self.unjudged_item(Result(Status.ERROR, message), name=selector)
             for check in selected:
                 yield CheckItem.from_parent(self, name=check.name, file=self, check=check)
@@ -82,7 +83,7 @@ class TargetFile(pytest.File):
             result = runner.run(check)
         except ConfigError as error:
             return Result.from_config_error(error)
-        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not end the other checks
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not stop the other checks
             self._context.on_notice(Notice.internal_error(error, f"in {test_id}"))
             return Result(Status.ERROR, messages.internal_error(error)).printable()
         self._idle_runners.append(runner)
@@ -131,9 +132,9 @@ class CheckItem(pytest.Item):
         self.outcome = self.file.make_outcome(self.nodeid, self.check, result)
 
     def runtest(self) -> None:
-        result = self.outcome.result
-        if result.status in failing_statuses(strict=self.file.settings.strict):
-            pytest.fail("\n".join([result.message, *result.reproducer]), pytrace=False)
+        strict = self.file.settings.strict
+        if self.outcome.result.status in failing_statuses(strict=strict):
+            pytest.fail(outcome_text(self.outcome, strict=strict), pytrace=False)
 
 
 def target_files(

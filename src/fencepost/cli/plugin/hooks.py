@@ -1,6 +1,8 @@
 """The hooks of the plugin, in the order in which pytest calls them."""
 
-from collections.abc import Iterable, Iterator, Sequence
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from pathlib import Path
@@ -14,25 +16,28 @@ from fencepost.cli.plugin.scheduler import Scheduler
 from fencepost.cli.plugin.settings import GateSettings
 from fencepost.notices import Notice
 from fencepost.report import messages, terminal
-from fencepost.report.files import write_results
+from fencepost.report.display import Display
 from fencepost.report.issue import issue_lines
-from fencepost.report.live import LiveDisplay
 from fencepost.report.log import NoticeLog
-from fencepost.report.outcomes import Outcome, Run, path_of
+from fencepost.report.outcomes import Outcome, path_of
+from fencepost.report.progress import Progress, gate_progress, loading_progress
+from fencepost.report.run import Run
 from fencepost.report.verdict import decide, explain_blind_spots
-from fencepost.results import Check, Result, Status, Verdict
+from fencepost.results import Result, Status, Verdict
 from fencepost.runner import RunnerContext
 
 POLL_INTERVAL_S = 0.2  # how often warnings and progress are printed while no check finishes
+QUIET = -2  # the verbosity at which pytest prints nothing of its own; gate.ini starts from it
+COLOR_CHOICES = {"yes": True, "no": False, "auto": None}
 
 T = TypeVar("T")
 
 
 class GatePlugin:
-    """Runs the selected checks in parallel, prints failures as they come, and ends with the verdict."""
+    """Runs the selected checks in parallel, shows their progress, and reports on them at the end."""
 
-    _display: LiveDisplay
-    """Set by ``pytest_configure``, before which pytest has no terminal."""
+    _display: Display
+    """Set by ``pytest_configure``, before which pytest captures stdout."""
 
     def __init__(self, selections: Sequence[str], settings: GateSettings) -> None:
         self._selections = list(selections)  # each is FILE or FILE::CHECK
@@ -42,10 +47,13 @@ class GatePlugin:
         self._pool = ThreadPoolExecutor(settings.jobs)
         self._files: list[TargetFile] = []
         self._initial_sources: dict[Path, bytes] = {}
-        self._pending: dict[str, Check] = {}  # the selected checks that have no outcome yet, by test id
+        self._pending: dict[str, CheckItem] = {}  # the selected checks that have no outcome yet, by test id
         self._outcomes: list[Outcome] = []
         self._may_omit_checks = settings.is_filtered
         self._was_aborted = False
+        self._errors: list[str] = []
+        self._is_verbose = False
+        self._started = time.monotonic()
 
     def pytest_load_initial_conftests(self, parser: pytest.Parser, args: list[str]) -> None:
         """Handle the arguments that Fencepost's own parser left over. This is the first hook that sees them."""
@@ -54,16 +62,19 @@ class GatePlugin:
             raise pytest.UsageError(messages.unknown_option(unknown[0]))  # pytest would print its whole usage
         self._selections += options.file_or_dir  # argparse does not collect the files that follow an option
 
-    @pytest.hookimpl(trylast=True)  # after the terminal reporter has been registered
     def pytest_configure(self, config: pytest.Config) -> None:
-        self._display = LiveDisplay(_terminal_reporter(config), jobs=self._settings.jobs, strict=self._settings.strict)
+        self._display = Display(sys.stdout, color=COLOR_CHOICES[config.option.color])
+        self._is_verbose = config.option.verbose > QUIET
+        if not config.option.collectonly:
+            config.option.verbose = QUIET  # -v must not bring back pytest's own summary
         self._runner_context = replace(self._runner_context, capture_output=config.option.capture != "no")
         self._initial_sources = self._read_sources()
 
     def pytest_collection(self, session: pytest.Session) -> bool:
         """Load all files in parallel, and make an item of each selected check."""
         self._files = target_files(session, self._selections, self._settings, self._runner_context)
-        for loading in self._as_completed(self._pool.submit(file.load) for file in self._files):
+        loadings = [self._pool.submit(file.load) for file in self._files]
+        for loading in self._as_completed(loadings, lambda: loading_progress(self._elapsed_s())):
             loading.result()
 
         unique_items = {item.nodeid: item for file in self._files for item in file.collect()}  # selections may overlap
@@ -81,12 +92,13 @@ class GatePlugin:
     def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
         """Run the checks, and record each as soon as it finishes."""
         items = [item for item in session.items if isinstance(item, CheckItem)]
-        self._pending = {item.nodeid: item.check for item in items}
+        self._pending = {item.nodeid: item for item in items}
         if session.config.option.collectonly:
             return None  # leave that to pytest's own loop
 
         scheduler = Scheduler(items, self._settings.previous_failures)
-        for execution in self._as_completed(self._pool.submit(scheduler.execute_next) for _ in items):
+        executions = [self._pool.submit(scheduler.execute_next) for _ in items]
+        for execution in self._as_completed(executions, self._progress):
             self._record(execution.result())
             if session.shouldfail:  # -x or --maxfail
                 self._may_omit_checks = True
@@ -106,11 +118,13 @@ class GatePlugin:
 
     def pytest_keyboard_interrupt(self) -> None:
         self._was_aborted = True
-        self._display.write(messages.INTERRUPTED)
+        self._errors.append(messages.interrupted(len(self._pending)))
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_internalerror(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         self._was_aborted = True
+        self._display.clear_progress()
+        self._errors.append(messages.internal_error(excinfo.value))
         self._log.add(Notice.internal_error(excinfo.value, "in fencepost gate"))
 
     @pytest.hookimpl(tryfirst=True)
@@ -121,10 +135,9 @@ class GatePlugin:
         _suppress_banners(session)
         try:
             self._display.write(*self._log.take_unprinted())
-            self._display.show_deferred(self._outcomes)
             verdict = self._decide()
             session.exitstatus = verdict.exit_status
-            self._report(verdict)
+            self._report(verdict, session)
         finally:
             self._pool.shutdown()
 
@@ -138,7 +151,7 @@ class GatePlugin:
         paths = {path_of(selection) for selection in self._selections}
         return {path: path.read_bytes() for path in paths if path.is_file()}
 
-    def _as_completed(self, futures: Iterable[Future[T]]) -> Iterator[Future[T]]:
+    def _as_completed(self, futures: Iterable[Future[T]], progress: Callable[[], Progress]) -> Iterator[Future[T]]:
         """Yield each future once it is done, and print warnings and progress in the meantime."""
         waiting = list(futures)
         while waiting:
@@ -147,13 +160,20 @@ class GatePlugin:
             # In the order of submission, so that the output of ``-n 1`` does not depend on timing.
             yield from [future for future in waiting if future in done]
             waiting = [future for future in waiting if future not in done]
-            self._display.show_progress(self._outcomes, self._pending.values())
+            self._display.show_progress(progress())
+        self._display.clear_progress()
+
+    def _elapsed_s(self) -> float:
+        return time.monotonic() - self._started
+
+    def _progress(self) -> Progress:
+        remaining = [item.check for item in self._pending.values()]
+        return gate_progress(self._outcomes, remaining, self._settings.jobs, self._elapsed_s())
 
     def _record(self, item: CheckItem) -> None:
         item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)
         self._outcomes.append(item.outcome)
         self._pending.pop(item.nodeid, None)
-        self._display.show_latest(self._outcomes)
 
     def _record_blind_spots(self, file: TargetFile) -> None:
         outcomes = [outcome for outcome in self._outcomes if outcome.file == file.label]
@@ -163,40 +183,43 @@ class GatePlugin:
             self._record(item)
 
     def _decide(self) -> Verdict:
-        """Return the verdict. If it does not follow from the outcomes alone, print the reason."""
+        """Return the verdict. If it does not follow from the outcomes alone, add the reason to the errors."""
         verdict = decide(self._outcomes, is_finished=not self._pending, strict=self._settings.strict)
         if self._was_aborted:
             return Verdict.INVALID if verdict is Verdict.INVALID else Verdict.UNKNOWN
+        if not self._outcomes and not self._pending:
+            self._errors.append(messages.NO_CHECK_SELECTED)
         if verdict is Verdict.VALID and self._read_sources() != self._initial_sources:
-            self._display.write(messages.FILE_CHANGED)
+            self._errors.append(messages.FILE_CHANGED)
             return Verdict.UNKNOWN
         if self._ran_all_checks and verdict is not Verdict.UNKNOWN:
             passing = known.unexpectedly_passing(self._settings.known, self._outcomes)
             if passing:
-                self._display.write("", *(messages.known_failure_passes(name) for name in passing))
+                self._errors += [messages.known_failure_passes(name) for name in passing]
                 return Verdict.INVALID
         return verdict
 
-    def _report(self, verdict: Verdict) -> None:
+    def _report(self, verdict: Verdict, session: pytest.Session) -> None:
         settings = self._settings
+        positions = {item.nodeid: position for position, item in enumerate(session.items)}
         run = Run(
             verdict=verdict,
-            outcomes=self._outcomes,
+            # In the order of collection, which unlike that of completion is the same in every run.
+            outcomes=sorted(self._outcomes, key=lambda outcome: positions.get(outcome.test_id, len(positions))),
+            directory=settings.results,
             seed=settings.seed,
             effort=settings.effort,
             strict=settings.strict,
             warnings=self._log.warnings,
+            errors=self._errors,
+            unfinished=[(item.file.label, item.check) for item in self._pending.values()],
             earlier_failures=self._failures_not_retried(),
         )
-        self._display.write(*terminal.gate_summary_lines(run))
-        if not (self._outcomes or self._pending or self._was_aborted):
-            self._display.write("", messages.NO_CHECK_SELECTED)
-        page = write_results(settings.results, run)
-        self._display.write(*terminal.gate_closing_lines(run, page))
+        terminal.report(run, self._display, verbose=self._is_verbose)
         if settings.print_pins:
             self._display.write("", *terminal.known_failures_table(known.names_to_pin(run.outcomes, settings.project)))
         if settings.print_issues:
-            self._display.write(*issue_lines(run.outcomes))
+            self._display.write(*issue_lines(run))
 
     def _failures_not_retried(self) -> list[str]:
         """Return the previous run's failures that this run did not retry, so that they stay on record."""
@@ -208,13 +231,9 @@ class GatePlugin:
         return [test_id for test_id in previous if test_id not in retried]
 
 
-def _terminal_reporter(config: pytest.Config) -> Any:
-    """Return pytest's ``TerminalReporter``, a class that is public only from pytest 8.4 on."""
-    return config.pluginmanager.get_plugin("terminalreporter")
-
-
 def _suppress_banners(session: pytest.Session) -> None:
     """Keep pytest from printing a line of exclamation marks below the verdict, after ``-x`` or Ctrl-C."""
     session.shouldfail = ""
     # No option or hook turns off the banner for Ctrl-C, so patch the reporter, which only this session uses.
-    _terminal_reporter(session.config)._report_keyboardinterrupt = lambda: None  # noqa: SLF001
+    reporter: Any = session.config.pluginmanager.get_plugin("terminalreporter")
+    reporter._report_keyboardinterrupt = lambda: None  # noqa: SLF001

@@ -1,0 +1,126 @@
+"""Presents a finding or an error in the context of its run: which checks found it, and how to reproduce it."""
+
+from collections.abc import Sequence
+
+from rich.text import Text
+
+from fencepost.kinds import Trigger
+from fencepost.report import styles
+from fencepost.report.grouping import Group
+from fencepost.report.layout import Level, Remark, finding_lines, heading_lines, message_line
+from fencepost.report.outcomes import Outcome
+from fencepost.report.paths import relative_path
+from fencepost.report.run import Run
+from fencepost.results import Finding, Reproduction, Status
+from fencepost.text import indented, listed
+
+TRIGGER_NAMES = {
+    Trigger.NONE: "no fault",
+    Trigger.CONCURRENCY: "concurrent calls",
+    Trigger.LOCK_TIMEOUT: "lock timeout",
+    Trigger.MIXED_VERSIONS: "mixed versions",
+    Trigger.FORK: "fork",
+    Trigger.CANCELLATION: "task cancellation",
+    Trigger.SIGNAL: "signal",
+    Trigger.KILL: "SIGKILL",
+    Trigger.CONNECTION_LOSS: "connection loss",
+    Trigger.PAUSE: "long pause",
+    Trigger.IO_ERROR: "I/O error",
+    Trigger.CTRL_C: "Ctrl-C",
+    Trigger.POWER_LOSS: "power loss",
+}
+
+
+def level_of(status: Status, *, strict: bool) -> Level:
+    if status is Status.KNOWN:
+        return Level.KNOWN
+    if status is Status.WARNING and not strict:
+        return Level.WARNING
+    return Level.ERROR
+
+
+def group_lines(run: Run, group: Group, *, width: int = styles.PLAIN_WIDTH, verbose: bool = False) -> list[Text]:
+    """Lay out a bug or an error. Only ``verbose`` shows the reproducer, and the details of a known failure."""
+    level = level_of(group.status, strict=run.strict)
+    if not group.finding:
+        return [*_error_lines(group.best), *_rerun_lines(group.best)]
+    if level is Level.KNOWN and not verbose:
+        return heading_lines(group.finding.diagnostic, level)
+
+    lines = finding_lines(group.finding, level, width=width, notes=group_notes(run, group))
+    if reproducer := run.reproducers.get(group):
+        lines += _reproducer_lines(group.finding, relative_path(reproducer.path), reproducer.program if verbose else [])
+    return lines + _rerun_lines(group.best)
+
+
+def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = False) -> str:
+    """Return the message of a test that stands for a single check. Only ``verbose`` includes the reproducer."""
+    finding = outcome.result.finding
+    if not finding:
+        return styles.plain([*_error_lines(outcome), *_rerun_lines(outcome)])
+    lines = finding_lines(finding, level_of(outcome.result.status, strict=strict))
+    if verbose and (program := outcome.program):
+        lines += _reproducer_lines(finding, "", program)
+    return styles.plain([*lines, *_rerun_lines(outcome)])
+
+
+def group_notes(run: Run, group: Group) -> list[str]:
+    """Return what the run adds to the notes of a diagnostic."""
+    notes = []
+    if group.status is Status.WARNING and run.strict:
+        notes.append("--strict treats this warning as an error")
+    if group.finding and group.finding.files:
+        directory = relative_path(run.directory / group.best.evidence_directory)
+        notes.append(f"the files as they were at that moment are in {directory}")
+    if finders := _other_finders(group):
+        notes.append(f"also found by {listed(finders)}")
+    return notes
+
+
+def reproduction_caveat(finding: Finding) -> str | None:
+    """Return a note unless the reproducer is known to show the bug."""
+    if finding.reproduction is Reproduction.CONFIRMED:
+        return None
+    if finding.reproduction is Reproduction.NOT_SHOWN:
+        caveat = "the reproducer did not show the bug when Fencepost ran it"
+    else:
+        caveat = "Fencepost did not run the reproducer"
+    return f"{caveat}: {finding.reproduction_detail}" if finding.reproduction_detail else caveat
+
+
+def _other_finders(group: Group) -> list[str]:
+    """Name the other techniques that found the bug, each with the triggers that differ from the one shown."""
+    shown_trigger = group.finding.diagnostic.trigger if group.finding else None
+    triggers: dict[str, set[Trigger]] = {}
+    for outcome in group.others:
+        others = triggers.setdefault(outcome.check.technique, set())
+        finding = outcome.result.finding
+        if finding and finding.diagnostic.trigger is not shown_trigger:
+            others.add(finding.diagnostic.trigger)
+
+    finders = []
+    for technique, others in sorted(triggers.items()):
+        if others:
+            names = ", ".join(TRIGGER_NAMES[trigger] for trigger in Trigger if trigger in others)
+            finders.append(f"`{technique}` ({names})")
+        elif technique != group.best.check.technique:
+            finders.append(f"`{technique}`")
+    return finders
+
+
+def _error_lines(outcome: Outcome) -> list[Text]:
+    result = outcome.result
+    return [message_line(Level.ERROR, result.message), *map(Text, indented(result.reproducer))]
+
+
+def _reproducer_lines(finding: Finding, path: str, program: Sequence[str]) -> list[Text]:
+    lines = [Remark("reproducer", path).line()]
+    if program:
+        lines += [Text(), *map(Text, indented(program)), Text()]
+    if caveat := reproduction_caveat(finding):
+        lines.append(Remark("note", caveat).line())
+    return lines
+
+
+def _rerun_lines(outcome: Outcome) -> list[Text]:
+    return [] if outcome.is_unjudged else [Remark("reproduce", outcome.rerun_command).line()]

@@ -1,0 +1,53 @@
+"""Names the reproducers of a run, and writes them to the results directory."""
+
+import itertools
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from fencepost.diagnostics import Diagnostic
+from fencepost.report.grouping import Group
+from fencepost.report.outcomes import Outcome
+
+PREFIX = "reproduce_"  # also keeps pytest from collecting the reproducer of a check file named test_*.py
+MARKER = "# Written by Fencepost. The next run deletes this file, unless you rename it."
+
+
+@dataclass(frozen=True)
+class ReproducerFile:
+    path: Path
+    header: list[str]
+    program: list[str]
+
+
+def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, ReproducerFile]:
+    """Return a file with a distinct name for each bug that has a reproducer."""
+    files: dict[Group, ReproducerFile] = {}
+    for group in groups:
+        program = group.best.program
+        if not group.finding or not program:
+            continue
+        diagnostic = group.finding.diagnostic
+        taken = {file.path.name for file in files.values()}
+        name = next(name for name in _candidate_names(group.best, diagnostic) if name not in taken)
+        header = [MARKER, f"# {diagnostic.kind}: {diagnostic.message}", ""]
+        files[group] = ReproducerFile(directory / name, header, program)
+    return files
+
+
+def replace_reproducers(directory: Path, files: Iterable[ReproducerFile]) -> None:
+    """Delete the reproducers of earlier runs, and write these."""
+    for path in directory.glob(f"{PREFIX}*.py"):
+        if path.is_file() and path.read_bytes().startswith(MARKER.encode()):
+            path.unlink()
+    for file in files:
+        file.path.write_text("\n".join([*file.header, *file.program]) + "\n", encoding="utf-8")
+
+
+def _candidate_names(outcome: Outcome, diagnostic: Diagnostic) -> Iterator[str]:
+    subject = outcome.path.stem.removeprefix("check_")
+    stem = PREFIX + re.sub(r"\W+", "_", f"{subject}_{diagnostic.kind}")
+    yield f"{stem}.py"
+    for number in itertools.count(2):
+        yield f"{stem}_{number}.py"

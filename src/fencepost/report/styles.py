@@ -1,0 +1,43 @@
+"""The colors of the terminal output, and helpers for styled lines.
+
+A line is a ``rich.text.Text``. Its constructor does not interpret markup, so it can hold untrusted text. Color never
+carries information that the characters do not.
+"""
+
+from collections.abc import Iterable
+
+from rich.cells import cell_len, chop_cells
+from rich.text import Text
+
+from fencepost.text import printable
+
+PLAIN_WIDTH = 100
+"""The width of the layout in files and pipes."""
+
+STRONG = "bold"
+FAINT = "dim"
+GOOD = "bold green"
+CAUTION = "bold yellow"
+BAD = "bold red"
+MARGIN = "bold blue"
+HELP = "bold cyan"
+FAULT = "bold magenta"
+
+
+def plain(lines: Iterable[Text]) -> str:
+    """Join the lines without their styles, and make them safe to show."""
+    return "\n".join(printable(line.plain) for line in lines)
+
+
+def wrap(text: str, width: int, *, hanging_indent: int = 0) -> list[str]:
+    """Break text into lines of up to ``width`` terminal cells. Unlike ``textwrap``, this handles wide characters."""
+    if cell_len(text) <= width:
+        return [text]
+    lines: list[str] = []
+    for word in text.split():
+        if lines and cell_len(f"{lines[-1]} {word}") <= width:
+            lines[-1] += f" {word}"
+            continue
+        for piece in chop_cells(word, width - hanging_indent):
+            lines.append(" " * hanging_indent + piece if lines else piece)
+    return lines or [""]

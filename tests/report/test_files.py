@@ -1,0 +1,122 @@
+"""The results directory: reproducers, ``verdict.json`` and ``summary.md``."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from fencepost.kinds import Kind, Trigger
+from fencepost.report import summary, verdict_json
+from fencepost.report.files import write_results
+from fencepost.report.presentation import group_lines
+from fencepost.report.styles import plain
+from fencepost.results import Reproduction, Result, Status
+from fencepost.workers.events import TOGETHER, Event
+from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
+
+
+def reproducers_in(directory):
+    return {path.name: path.read_text().splitlines()[-1] for path in directory.glob("*.py")}
+
+
+def failures_of(*outcomes):
+    return json.loads(verdict_json.render(run_of(*outcomes)))["failures"]
+
+
+def test_each_bug_gets_a_reproducer_with_a_name_of_its_own(tmp_path):
+    outcomes = [
+        found(name="interleave[a]", reproducer=["first()"]),
+        found(name="interleave[b]", reproducer=["same_bug()"]),
+        found(replace(LOST_UPDATE, location=READ), "interleave[c]", reproducer=["second()"]),
+        found(PARTIAL_WRITE, file="tests/test my-shop.py", script=["script()"]),
+        found(replace(LOST_UPDATE, kind=Kind.HANG), reproducer=[]),
+        outcome_of("kill[a]", Result(Status.ERROR, "open() raised", ["# a hint"])),
+    ]
+    write_results(run_of(*outcomes, directory=tmp_path))
+    assert reproducers_in(tmp_path) == {
+        "reproduce_settings_lost_update.py": "first()",
+        "reproduce_settings_lost_update_2.py": "second()",
+        "reproduce_test_my_shop_partial_write.py": "script()",
+    }
+
+
+def test_a_run_removes_only_the_reproducers_that_fencepost_wrote(tmp_path):
+    write_results(run_of(found(), found(PARTIAL_WRITE), directory=tmp_path))
+    (tmp_path / "reproduce_settings_partial_write.py").rename(tmp_path / "kept.py")
+    (tmp_path / "reproduce_mine.py").write_text("mine()")
+    write_results(run_of(directory=tmp_path))
+    assert set(reproducers_in(tmp_path)) == {"kept.py", "reproduce_mine.py"}
+
+
+def test_an_existing_gitignore_is_kept(tmp_path):
+    (tmp_path / ".gitignore").write_text("mine\n")
+    write_results(run_of(directory=tmp_path))
+    assert (tmp_path / ".gitignore").read_text() == "mine\n"
+
+
+def test_the_evidence_belongs_to_the_finding_that_is_shown(tmp_path):
+    outcomes = [found(name=f"power_cut[{part}]", files={"data": part.encode()}) for part in "12"]
+    write_results(run_of(*outcomes, directory=tmp_path))
+    assert (tmp_path / "disk-check_settings-power_cut" / "data").read_text() == "1"
+
+
+@pytest.mark.parametrize(
+    ("reproduction", "detail", "notes"),
+    [
+        (Reproduction.CONFIRMED, "", []),
+        (
+            Reproduction.NOT_SHOWN,
+            "it printed 2",
+            ["  note: the reproducer did not show the bug when Fencepost ran it: it printed 2"],
+        ),
+        (Reproduction.NOT_RUN, "", ["  note: Fencepost did not run the reproducer"]),
+    ],
+)
+def test_a_finding_says_if_its_reproducer_is_not_confirmed(reproduction, detail, notes):
+    run = run_of(found(reproduction=reproduction, reproduction_detail=detail))
+    assert plain(group_lines(run, *run.groups)).splitlines()[-2 - len(notes) :] == [
+        "  reproducer: results/reproduce_settings_lost_update.py",
+        *notes,
+        "  reproduce: fencepost gate 'check_settings.py::interleave[short]' --seed 1",
+    ]
+
+
+def test_the_summary_shows_a_bug_once():
+    text = summary.render(run_of(found(), found(name="threads[1]"), errors=["interrupted"]))
+    assert text.startswith("## Fencepost: invalid\n\n**Error:** interrupted\n\n```text\nerror[lost-update]: ")
+    assert text.count("error[") == 1
+    assert text.endswith("| check_settings.py | threads | failed | 1 check failed |\n")
+
+
+def test_verdict_json_lists_every_failed_check_with_its_kind_severity_and_location():
+    first, second = failures_of(found(PARTIAL_WRITE, "kill[a]"), found(PARTIAL_WRITE, "kill[b]"))
+    assert (first["test"], second["test"]) == ("check_settings.py::kill[a]", "check_settings.py::kill[b]")
+    assert (first["verdict"], first["kind"], first["severity"]) == ("wrong", "partial-write", "high")
+    assert first["location"] == {"file": "settings.py", "line": 17, "function": "Settings.set"}
+    assert first["headline"] == PARTIAL_WRITE.message
+    assert first["lanes"][2:4] == [[0, "killed by SIGKILL"], [-1, "the process restarts"]]
+
+
+def test_an_error_has_the_same_keys_as_a_finding():
+    finding, error = failures_of(found(), outcome_of("kill[a]", Result(Status.ERROR, "open() raised")))
+    assert list(error) == list(finding)
+    assert (error["kind"], error["severity"], error["location"]) == (None, None, None)
+
+
+@pytest.mark.parametrize("technique", [*Event, TOGETHER])
+def test_the_findings_about_workers_keep_their_ranks(technique):
+    ranks = {
+        Kind.JOB_LOST: 0,
+        Kind.JOB_DUPLICATED: 1,
+        Kind.JOB_DELAYED: 2,
+        Kind.SLOW_SHUTDOWN: 2,
+        Kind.PROCESS_EXIT: 2,
+        Kind.LEFTOVER_DATA: 3,
+    }
+    failures = failures_of(*(found(replace(PARTIAL_WRITE, kind=kind), f"{technique}[1]") for kind in ranks))
+    assert {failure["kind"]: failure["harm"] for failure in failures} == ranks
+
+
+def test_a_call_that_exits_has_the_top_rank():
+    (failure,) = failures_of(found(replace(PARTIAL_WRITE, kind=Kind.PROCESS_EXIT, trigger=Trigger.NONE), "replay[1]"))
+    assert failure["harm"] == 0
