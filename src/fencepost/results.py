@@ -18,7 +18,6 @@ from fencepost.text import one_line, printable_lines
 CALL_TIMEOUT_S = 20.0  # no healthy call takes this long: drivers wait for a lock for a few seconds at most
 CHECK_TIMEOUT_S = 60.0
 SEED_LIMIT = 10**6  # a seed should be short enough to type
-TOP_SEVERITY = 0  # the larger the number, the milder the finding
 
 JsonObject = dict[str, Any]
 
@@ -152,8 +151,6 @@ class Finding:
     """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
     title: str | None = None
     """The message as the title of a bug report: "f() returns 1 instead of 2". If None, the message is used."""
-    severity: int = TOP_SEVERITY
-    """Ranks the findings of one technique."""
     clauses: list[Citation] = field(default_factory=list)
     """The clauses of the contract that are violated."""
     script: list[str] = field(default_factory=list)

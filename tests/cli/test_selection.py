@@ -39,7 +39,8 @@ def rerun_first_failure(directory):
 def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
     process = gate(tmp_path, f"{INBOX}::kill[taken]")
     assert process.returncode == 2
-    assert "error: inbox.py: unknown check `kill[taken]` (available: kill[short], kill[take], kill[open])" in process.stdout
+    available = "kill[short], kill[take], kill[open]"
+    assert f"error: inbox.py: unknown check `kill[taken]` (available: {available})" in process.stdout
 
 
 def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):

@@ -58,6 +58,12 @@ def test_different_bugs_stay_apart(other):
     assert len(names(found(), other)) == 2
 
 
+def test_a_lost_job_is_one_bug_wherever_the_fault_struck():
+    lost = replace(PARTIAL_WRITE, kind=Kind.JOB_LOST)
+    elsewhere = replace(lost, location=READ, trigger=Trigger.SIGNAL)
+    assert names(found(lost, "killed[a]"), found(elsewhere, "stopped[b]")) == [["stopped[b]", "killed[a]"]]
+
+
 def test_a_confirmed_reproducer_beats_a_short_timeline():
     unconfirmed = found(replace(LOST_UPDATE, timeline=[]), "a[1]", reproduction=Reproduction.NOT_SHOWN)
     assert names(unconfirmed, found(name="z[1]")) == [["z[1]", "a[1]"]]

@@ -17,6 +17,9 @@ _STATUS_ORDER = (Status.FAILED, Status.ERROR, Status.WARNING, Status.KNOWN)
 _NOUNS = {Status.FAILED: "bug", Status.ERROR: "error", Status.WARNING: "warning", Status.KNOWN: "known failure"}
 _REPRODUCTION_ORDER = (Reproduction.CONFIRMED, Reproduction.NOT_RUN, Reproduction.NOT_SHOWN)
 
+# The location of these findings is where the fault struck, and a fault at many points shows the same bug.
+_WORKER_KINDS = (Kind.JOB_LOST, Kind.JOB_DUPLICATED, Kind.JOB_DELAYED, Kind.SLOW_SHUTDOWN, Kind.LEFTOVER_DATA)
+
 _SortKey = tuple[int | str, ...]
 
 
@@ -69,6 +72,8 @@ def _cause(outcome: Outcome) -> Hashable:
     if not result.finding:
         return outcome.file, result.message
     diagnostic = result.finding.diagnostic
+    if diagnostic.kind in _WORKER_KINDS:
+        return outcome.file, diagnostic.kind
     if diagnostic.location:
         # Both kinds come from acting on a stale read. Which of them shows depends on the scenario.
         kind = Kind.LOST_UPDATE if diagnostic.kind is Kind.CHECK_THEN_ACT else diagnostic.kind

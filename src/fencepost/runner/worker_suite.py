@@ -126,7 +126,6 @@ def _result_of(target: WorkerTarget, evidence: Evidence) -> Result:
     is_warning = diagnostic.kind is Kind.LEFTOVER_DATA
     finding = Finding(
         diagnostic=diagnostic,
-        severity={Kind.JOB_LOST: 0, Kind.JOB_DUPLICATED: 1, Kind.LEFTOVER_DATA: 3}.get(diagnostic.kind, 2),
         clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
         script=standalone_script(target, evidence),
     )
