@@ -9,6 +9,7 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "src" / "fencepost"
+EXAMPLES_OF_KINDS = PACKAGE / "explain" / "kinds"  # check files, which the package only prints
 
 LAYERS = [
     {"__init__", "__main__"},
@@ -28,6 +29,8 @@ LAYERS = [
     {"problems", "public_tools"},
     {"timeline", "results", "histories"},
     {"model", "failpoints", "notices", "host", "diagnostics"},
+    {"tracing"},
+    {"traces"},
     {"errors", "kinds", "patching", "program", "settings", "stats", "text"},
 ]
 """From top to bottom. A part of the package may import itself, and the parts in lower layers."""
@@ -53,7 +56,7 @@ def modules_in_package():
     """Return the files of the package by module name, without those that it reaches through links."""
     modules = {}
     for file in PACKAGE.rglob("*.py"):
-        if file.resolve().is_relative_to(PACKAGE.resolve()):
+        if file.resolve().is_relative_to(PACKAGE.resolve()) and not file.is_relative_to(EXAMPLES_OF_KINDS):
             parts = file.relative_to(PACKAGE.parent).with_suffix("").parts
             modules[".".join(parts).removesuffix(".__init__")] = file
     return modules

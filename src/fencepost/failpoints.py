@@ -12,6 +12,7 @@ from enum import Enum, auto
 from threading import get_ident
 
 from fencepost.patching import patched
+from fencepost.tracing import paused
 
 # A call that reaches the same failpoint more often than this in a row is polling for another client's lock.
 MAX_REPEATS = 500
@@ -88,7 +89,8 @@ def announce(failpoint: Failpoint) -> None:
         return
     listener.on_failpoint = None  # the action may use the storage itself, which must not trigger it again
     try:
-        action(failpoint)
+        with paused():
+            action(failpoint)
     finally:
         listener.on_failpoint = action
 
@@ -102,7 +104,8 @@ def report_blocked() -> None:
     """Report that the calling thread waits, perhaps for a lock that only a paused client can release."""
     action = current_listener().on_blocked
     if action is not None:
-        action()
+        with paused():
+            action()
 
 
 def on_failpoint(action: FailpointAction | None) -> AbstractContextManager[None]:

@@ -103,12 +103,14 @@ class Trigger(Enum):
     CANCELLATION = auto()
     """An asyncio task is cancelled."""
     SIGNAL = auto()
-    """A signal other than SIGINT arrives, such as SIGTERM at a deployment, and its handler runs."""
+    """The process is asked to stop, as by SIGTERM at a deployment, and its handler runs."""
     KILL = auto()
     CONNECTION_LOSS = auto()
     """The connection to the server breaks, or the server restarts."""
     PAUSE = auto()
     """A process is suspended for a long time."""
+    SERVER_FULL = auto()
+    """The server refuses writes, because it is out of memory."""
     IO_ERROR = auto()
     CTRL_C = auto()
     POWER_LOSS = auto()

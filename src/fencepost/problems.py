@@ -1,13 +1,13 @@
-"""The ways in which a target can be wrong, as data. ``fencepost.report.headlines`` puts them into words.
+"""The ways in which a target can be wrong, as data. ``fencepost.diagnosis`` puts them into words.
 
 Problems travel between processes, so a problem describes a state as text, not with objects of the code under test.
 """
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol, Self
 
 from fencepost.model.history import Operation
+from fencepost.program.call_sites import CallStack
 from fencepost.timeline import Leak
 
 
@@ -28,23 +28,25 @@ class NotLinearizable:
 
 @dataclass(frozen=True)
 class WrongState:
-    """The stored state differs from the model's. This is the first value that differs."""
+    """The stored state differs from all that the model allows. This is the smallest part that shows it."""
 
     path: str
-    """Where the value is in the state, such as ``jobs[0].token``. Empty for the state as a whole."""
+    """Where the part is in the state, such as ``jobs[0].token``. Empty for the state as a whole."""
     actual: str
-    expected: str
+    expected: tuple[str, ...]
 
     @classmethod
-    def between(cls, actual: object, expected: object, path: str = "") -> Self:
-        """Find the first difference between two states, descending into tuples of the same length."""
-        if isinstance(actual, tuple) and isinstance(expected, tuple) and len(actual) == len(expected):
+    def between(cls, actual: object, *allowed: object, path: str = "") -> Self:
+        """Descend into tuples of the same length, to the first item that equals its counterpart in no allowed state."""
+        tuples = [state for state in allowed if isinstance(state, tuple)]
+        if isinstance(actual, tuple) and len(tuples) == len(allowed) and {*map(len, tuples)} == {len(actual)}:
             fields = getattr(actual, "_fields", None)
-            for index, (actual_item, expected_item) in enumerate(zip(actual, expected, strict=True)):
-                if actual_item != expected_item:
+            for index, item in enumerate(actual):
+                counterparts = [state[index] for state in tuples]
+                if item not in counterparts:
                     step = f".{fields[index]}" if fields else f"[{index}]"
-                    return cls.between(actual_item, expected_item, path + step)
-        return cls(path.lstrip("."), repr(actual), repr(expected))
+                    return cls.between(item, *counterparts, path=path + step)
+        return cls(path.lstrip("."), repr(actual), tuple(dict.fromkeys(map(repr, allowed))))
 
 
 @dataclass(frozen=True)
@@ -78,12 +80,25 @@ class OpenFailed:
     """``open`` raised an exception, although no other client was active."""
 
     error: str
-    """The type and the message of the exception, and the line that raised it."""
+    """The type and the message of the exception."""
+    stack: CallStack = ()
 
 
 @dataclass(frozen=True)
 class ProcessExited:
-    """A call ended its process, although no fault asked for that."""
+    """A call exited its process, although no fault asked for that."""
+
+    error: str = ""
+    """The name of the exception that did so, such as ``SystemExit``, if there was one."""
+    stack: CallStack = ()
+
+
+@dataclass(frozen=True)
+class CallHangs:
+    """The call with this text has not returned after this many seconds."""
+
+    call: str
+    seconds: float
 
 
 @dataclass(frozen=True)
@@ -113,6 +128,8 @@ class AcknowledgedWriteLost:
     """A power loss can undo this operation after it has returned."""
 
     operation: Operation
+    count: int = 1
+    """How many operations are lost in all: this one, and those after it."""
 
 
 @dataclass(frozen=True)
@@ -120,13 +137,15 @@ class BaselineChanged:
     """The results of a target without a model differ from the results that ``--keep`` saved in this file."""
 
     file_name: str
+    changes: tuple[str, ...]
+    """The lines that differ, each starting with "-" if it was saved or with "+" if it is new."""
 
 
 class CustomProblem(Protocol):
-    """A problem that ``fencepost.report`` does not know. It provides its own headline."""
+    """A problem that ``fencepost.diagnosis`` does not know: a violation of a contract, which describes itself."""
 
-    def headline(self, describe: Callable[[Operation], str], /) -> str:
-        """Return one line for the user. ``describe`` turns an operation into a line of code with its result."""
+    def headline(self) -> str:
+        """Return the message of the diagnostic."""
 
 
 Problem = (
@@ -135,6 +154,7 @@ Problem = (
     | StateProblem
     | OpenFailed
     | ProcessExited
+    | CallHangs
     | ResourceLeaked
     | ForkBlocked
     | AfterPowerLoss

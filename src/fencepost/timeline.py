@@ -4,12 +4,13 @@ A timeline is a list of steps. All of them are immutable and can be pickled, so 
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, Protocol, Self
 
 from fencepost.model.base import Call, Raised
 from fencepost.model.history import Operation
+from fencepost.traces import CallTrace
 
 ERROR_PREFIX = "raises"
 """The word that ``format_result`` puts in front of an error."""
@@ -58,7 +59,7 @@ class ProbesBegin:
 
     @property
     def text(self) -> str:
-        return "and now:"
+        return "read the final state"
 
 
 class Leak(Enum):
@@ -67,9 +68,9 @@ class Leak(Enum):
     If several things have leaked, the first one in this order is reported.
     """
 
-    SESSION = "a session is left on the server"
-    TASK = "a task is left"
-    THREAD = "a thread is left"
+    SESSION = "a server session is still open"
+    TASK = "a task is still running"
+    THREAD = "a thread is still running"
 
     @property
     def text(self) -> str:
@@ -119,6 +120,7 @@ class PendingCancellation:
     """A ``CancelledCall`` that has not returned. It occurs only in the timeline of a trial that hangs or exits."""
 
     call: CancelledCall
+    trace: CallTrace | None = field(default=None, compare=False)
 
 
 Annotation = Remark | ProbesBegin | Leak

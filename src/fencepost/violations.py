@@ -6,20 +6,21 @@ A *contract* is a list of written requirements, its *clauses*. A violation can n
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
-from enum import StrEnum
+from enum import Enum, auto
 
 from fencepost.model.history import Operation
 from fencepost.problems import Problem
 from fencepost.results import StateRow
 from fencepost.timeline import TimelineStep, operations_in
+from fencepost.traces import CallTrace
 
 
-class Force(StrEnum):
-    """How binding a clause is. The values are the words in the heading of a clause."""
+class Force(Enum):
+    """How binding a clause is."""
 
-    MUST = "must"
+    MUST = auto()
     """The source of the contract demands it explicitly."""
-    ADVICE = "advice"
+    ADVICE = auto()
     """The source is silent. Violating the clause is a warning."""
 
 
@@ -92,6 +93,10 @@ class Violation(Exception):
     """The operations with their times, for checking against variants of the model. None if no variant can help."""
     observation: str = ""
     """The ``repr`` of what ``observe`` returned, if the reproducer should end by showing it."""
+    opening: CallTrace | None = None
+    """The trace of the first ``open``, if its settings may be the cause."""
+    has_untraced_statements: bool = False
+    """Whether the traces lack the statements of a SQLite connection that threads share."""
     state: Sequence[StateRow] = ()
     files: Mapping[str, bytes] = field(default_factory=dict)
     """The contents of the storage, if they are the evidence."""
@@ -100,7 +105,7 @@ class Violation(Exception):
     topic: str = ""
     """The name of the operation that has the bug, if it is known."""
     is_mandatory: bool = False
-    """Whether this is a failure even if all its clauses are only advice."""
+    """Whether this is a failure even if all its clauses are only recommendations."""
     raised_at: float = field(default_factory=time.monotonic)
 
     def __reduce__(self) -> tuple[object, ...]:

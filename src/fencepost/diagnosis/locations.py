@@ -8,6 +8,8 @@ from collections.abc import Iterable
 from fencepost.diagnostics import Location
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
 
+MAX_CALLERS = 2
+
 
 class Locator:
     """Chooses lines for the events of one trial.
@@ -27,12 +29,17 @@ class Locator:
 
     def locate(self, stack: CallStack) -> Location | None:
         """Return the innermost line of the most relevant code, or None if the stack is empty."""
-        if not stack:
-            return None
-        best = min(map(self._distance, stack))
-        candidates = [site for site in stack if self._distance(site) == best]
-        specific = [site for site in candidates if site not in self._helper_sites]
-        return location_of((specific or candidates)[0])
+        sites = self._relevant_sites(stack)
+        return location_of(sites[0]) if sites else None
+
+    def callers(self, stack: CallStack) -> list[Location]:
+        """Return the nearest lines that lead to the one that ``locate`` returns, within equally relevant code."""
+        return [location_of(site) for site in self._relevant_sites(stack)[1 : 1 + MAX_CALLERS]]
+
+    def _relevant_sites(self, stack: CallStack) -> list[CallSite]:
+        nearest = min(map(self._distance, stack), default=0)
+        candidates = [site for site in stack if self._distance(site) == nearest]
+        return [site for site in candidates if site not in self._helper_sites] or candidates
 
     def _distance(self, site: CallSite) -> int:
         """Rank the user's own modules before installed libraries, and those before the check file."""

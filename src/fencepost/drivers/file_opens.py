@@ -6,9 +6,10 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.drivers.base import Interceptor
+from fencepost.drivers.file_trace import data_file_name
 from fencepost.failpoints import Failpoint, FailpointKind, announce, is_listening
 from fencepost.patching import audit_hook
-from fencepost.program.data_files import DATABASE_NAME, is_data_file
+from fencepost.program.data_files import is_data_file
 
 _is_data_file = functools.lru_cache(is_data_file)  # the same few files are opened in every trial
 
@@ -26,10 +27,4 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         return
     path = str(arguments[0])
     if _is_data_file(path, (os.getcwd(),)):  # a check runs in its scratch directory
-        announce(Failpoint(FailpointKind.FILE_OPEN, f"the opening of {_stable_name(path)}"))
-
-
-def _stable_name(path: str) -> str:
-    """Name a file without its scratch directory, which is different in each run."""
-    _, database_name, rest = path.partition(DATABASE_NAME)
-    return database_name + rest if database_name else "another file"
+        announce(Failpoint(FailpointKind.FILE_OPEN, f"opening {data_file_name(path) or 'a file'}"))

@@ -14,7 +14,9 @@ from typing import Any
 
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.clock import VirtualClock
+from fencepost.drivers.file_trace import record_stat
 from fencepost.patching import audit_hook, like_builtin, patched
+from fencepost.tracing import paused
 
 StatFunction = Callable[..., os.stat_result]
 
@@ -96,7 +98,7 @@ class FileTimeInterceptor(Interceptor):
         if self._directory is None or not self._was_written or not self._clock.is_frozen or self._is_stamping:
             return
         now_ns = time.time_ns()
-        with patched(self, "_is_stamping", value=True):  # the walk raises `os.scandir` events itself
+        with patched(self, "_is_stamping", value=True), paused():  # the walk raises `os.scandir` events itself
             for directory, _, names in os.walk(self._directory):
                 for name in names:
                     self._stamp(f"{directory}/{name}", now_ns)
@@ -114,6 +116,7 @@ class FileTimeInterceptor(Interceptor):
     def _with_virtual_times(self, real_stat: StatFunction) -> StatFunction:
         @functools.wraps(real_stat)
         def stat(*args: Any, **kwargs: Any) -> os.stat_result:
+            record_stat(args[0] if args else kwargs.get("path"))
             result = real_stat(*args, **kwargs)
             if not self._is_real(result.st_ctime_ns):  # any change sets a real ctime, so this file is old
                 return result

@@ -8,6 +8,7 @@ from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.file_locks import FileLockInterceptor
 from fencepost.drivers.file_opens import FileOpenInterceptor
 from fencepost.drivers.file_times import FileTimeInterceptor
+from fencepost.drivers.file_trace import FileTraceInterceptor
 from fencepost.drivers.sqlite import SqliteInterceptor
 from fencepost.drivers.threads import ThreadInterceptor
 
@@ -40,6 +41,7 @@ class Instruments:
             self.file_times,
             self.sqlite,
             FileOpenInterceptor(),
+            FileTraceInterceptor(),  # after the failpoint, at which other clients may run first
             FileLockInterceptor(),
             ThreadInterceptor(before_concurrency=self.untrace_shared_connections),
         ]

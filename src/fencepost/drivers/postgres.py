@@ -19,6 +19,8 @@ from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.server_clock import ServerClock
 from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, FailpointKind, announce
+from fencepost.traces import Statement
+from fencepost.tracing import record
 
 # The time between a statement and whatever comes before and after it: PostgreSQL's resolution.
 TICK_NS = 1000
@@ -66,13 +68,20 @@ class StatementMonitor:
         self._server_clock = server_clock
         self._check_pid: int | None = None  # the process that runs the check; any other is one of its forks
 
-    def announce(self, session: Session, statement: str) -> None:
-        """Announce the failpoint before a statement. Raise ``ConfigError`` if it needs a clock that cannot be set."""
+    def announce(self, session: Session, statement: str, *, begins_transaction: bool = False) -> None:
+        """Announce the failpoint before a statement. Raise ``ConfigError`` if it needs a clock that cannot be set.
+
+        ``begins_transaction`` says that the driver sends an implicit BEGIN along with the statement.
+        """
         self.last_session = session
         announce(Failpoint(FailpointKind.REQUEST, statement))
+        if begins_transaction:
+            record(Statement("BEGIN"))
+        record(Statement(statement))
         if self._server_clock is None and self._python_clock.is_frozen and _COMPUTES_WITH_TIME.search(statement):
             raise ConfigError(
-                "its SQL compares something with the server's time, and the clock of this server cannot be set"
+                "a statement computes with the server's current time, but Fencepost cannot control the clock of this "
+                "server; run without --database, on x86-64 Linux with the 'postgres' extra installed"
             )
 
     @contextlib.contextmanager

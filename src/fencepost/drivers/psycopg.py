@@ -22,8 +22,12 @@ class PsycopgInterceptor(Interceptor):
 
     def _before_request(self, request: PsycopgRequest) -> AbstractContextManager[None]:
         session = Session(request.connection, request.connection.info.backend_pid)
-        query = request.query
-        self._monitor.announce(session, "a command" if query is None else str(query))
+        is_idle = request.connection.info.transaction_status.name == "IDLE"
+        if request.query is None:
+            self._monitor.announce(session, _transaction_command(request, is_idle=is_idle))
+        else:
+            begins_transaction = is_idle and not request.connection.autocommit
+            self._monitor.announce(session, _query_text(request), begins_transaction=begins_transaction)
         request.steps = self._monitored(request.steps, session)
         request.options.setdefault("interval", POLL_INTERVAL_S)
         return nullcontext()
@@ -39,3 +43,33 @@ class PsycopgInterceptor(Interceptor):
                         poll()
             except StopIteration as stop:
                 return stop.value
+
+
+def _query_text(request: PsycopgRequest) -> str:
+    query: Any = request.query
+    if isinstance(query, bytes):
+        return query.decode(errors="replace")
+    if hasattr(query, "as_string"):  # composed with ``psycopg.sql``
+        return str(query.as_string(request.connection))
+    return str(query)
+
+
+def _transaction_command(request: PsycopgRequest, *, is_idle: bool) -> str:
+    """Return the SQL of a request for which psycopg has no query text. Only the name of its generator tells."""
+    generator: Any = request.steps
+    match getattr(generator, "__name__", ""):
+        case "_commit_gen":
+            return "COMMIT"
+        case "_rollback_gen":
+            return "ROLLBACK"
+        case "_enter_gen":
+            return "BEGIN" if is_idle else "SAVEPOINT"
+        case "_exit_gen":  # the end of a ``transaction()`` block
+            variables = generator.gi_frame.f_locals
+            transaction = variables.get("self")
+            is_nested = not getattr(transaction, "_outer_transaction", True)
+            if variables.get("exc_val") is not None or getattr(transaction, "force_rollback", False):
+                return "ROLLBACK TO SAVEPOINT" if is_nested else "ROLLBACK"
+            return "RELEASE SAVEPOINT" if is_nested else "COMMIT"
+        case _:
+            return "(a request without SQL)"

@@ -17,6 +17,8 @@ from fencepost.guard.rules import guard
 from fencepost.patching import patched
 from fencepost.program.resp import RedisCommand, data_commands
 from fencepost.program.socket_patch import Packet, discard_result, intercept_packets, send_all
+from fencepost.traces import Command
+from fencepost.tracing import record
 
 MAX_FAILPOINT_BYTES = 400  # values and scripts can be long, and a report shows only their beginning
 
@@ -101,6 +103,8 @@ class RedisInterceptor(Interceptor):
         self._last_packet_has_commands = bool(commands)
         if commands:
             announce(Failpoint(FailpointKind.REQUEST, _describe(commands)))
+            for command in commands:
+                record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="replace") for word in command)))
             server.sync_clock()
             data = with_short_timeouts(data)
 

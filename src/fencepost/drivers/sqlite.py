@@ -16,6 +16,8 @@ from fencepost.drivers.sqlite_library import database_pointer, set_busy_timeout
 from fencepost.failpoints import Failpoint, FailpointKind, announce
 from fencepost.patching import patched
 from fencepost.program.sqlite_patch import connect_with_factory, patch_sqlite
+from fencepost.traces import Statement
+from fencepost.tracing import record
 
 connect_unwatched = _sqlite3.connect
 """Opens a connection for Fencepost's own use. No patch reaches the extension module."""
@@ -31,6 +33,8 @@ class SqliteInterceptor(Interceptor):
         """The class that ``sqlite3.connect`` instantiates. It may be patched with a subclass of its value."""
         self.on_connect: Callable[[sqlite3.Connection], None] | None = None
         """Called with each new connection, before it is watched."""
+        self.untraced_count = 0
+        """How many connections ``untrace_shared_connections`` has affected so far."""
         self._clock = clock
         self._sql_follows_clock = False
         self._shared: weakref.WeakSet[sqlite3.Connection] = weakref.WeakSet()  # traced, and open to other threads
@@ -68,6 +72,7 @@ class SqliteInterceptor(Interceptor):
             connection = self._shared.pop()
             with contextlib.suppress(sqlite3.ProgrammingError):  # the connection is closed
                 connection.set_trace_callback(None)
+                self.untraced_count += 1
 
     def _configure(self, connection: sqlite3.Connection, *, is_shared: bool) -> None:
         if self.on_connect is not None:
@@ -88,3 +93,4 @@ class SqliteInterceptor(Interceptor):
         if "busy_timeout" in statement.lower():
             set_busy_timeout(database, self.lock_timeout_ms or 0)
         announce(Failpoint(FailpointKind.STATEMENT, statement))
+        record(Statement(statement))

@@ -25,6 +25,7 @@ from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.notices import post_internal_error
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import sweep
+from fencepost.target.operations import operation_error
 from fencepost.target.target import Target
 
 SECONDS_PER_DAY = 86_400
@@ -123,9 +124,8 @@ class Baseline:
         calls = prefix or (Call("open"),)
         name = calls[-1].function
         function = self._target.function("open" if name == WAIT else name)
-        symptom = "does not return" if hangs else "ends its process"
-        reason = f"{symptom}, although nobody disturbs it: {', '.join(map(str, calls))}"
-        return ConfigError(f"{function.line}: {name} {reason}", function=function.name, reason=reason)
+        symptom = "does not return" if hangs else "exits the process"
+        return operation_error(function, f"{symptom} without any fault, in the sequence {', '.join(map(str, calls))}")
 
 
 @contextlib.contextmanager

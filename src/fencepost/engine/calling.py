@@ -50,7 +50,7 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
     """Return what a function returned as the model sees it, and store the object for the call's ticket."""
     parts = returned if isinstance(returned, tuple) else (returned,)
     if any(map(inspect.isawaitable, parts)):
-        reason = "returns something that must be awaited: write await before it"
+        reason = "returns an awaitable; add 'await' to its return statement"
         raise operation_error(target.function(call.function), reason)
 
     if target.is_inferred:
@@ -61,7 +61,7 @@ def model_result(target: Target, call: Call, returned: object, tickets: Tickets)
     if call.ticket is None or returned is None:
         return returned
     if not isinstance(returned, tuple) or len(returned) != 2:
-        reason = f"must return None or (reply, ticket); it returns {returned!r}"
+        reason = f"returned {returned!r}, but a call with a ticket must return None or (result, object)"
         raise operation_error(target.function(call.function), reason)
     result, tickets[call.ticket] = returned
     return result
@@ -94,8 +94,8 @@ def error_result(
 def raise_if_mistake(target: Target, error: BaseException, *, uses_event_loop: bool) -> None:
     """Raise ``ConfigError`` if the error comes from a mistake in the check file, not in the code under test."""
     if uses_event_loop and isinstance(error, RuntimeError) and WRONG_EVENT_LOOP.search(str(error)):
-        advice = "whatever needs the event loop, which is that of asyncio, an async def must do, and begin in open"
-        raise ConfigError(f"{error}: {advice}") from None
+        remedy = "Fencepost runs an asyncio event loop; define open() and every function that needs it with 'async def'"
+        raise ConfigError(f"{error}: {remedy}") from None
 
     if not target.traits.may_have_mistakes or not _looks_like_a_typo(error):
         return

@@ -13,6 +13,7 @@ from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, on_failpoint
 from fencepost.guard.callers import raising_line
 from fencepost.problems import OpenFailed
+from fencepost.program.call_sites import raising_stack
 from fencepost.target.direct_state import DirectState, StateReader
 from fencepost.target.target import Target
 from fencepost.text import shorten
@@ -112,10 +113,10 @@ class Clients:
         self.close()  # an exception above skips the event loops and threads
 
     def _open_failure(self, client: int, error: Exception) -> Exception:
-        description = f"{type(error).__name__}: {shorten(str(error), OPEN_ERROR_WIDTH)} ({raising_line(error)})"
+        description = f"{type(error).__name__}: {shorten(str(error), OPEN_ERROR_WIDTH)}"
         if self._open_errors is OpenErrors.VIOLATIONS:
-            return Violation(OpenFailed(description), layout=OpenOnly(clients=client + 1), topic="open")
+            return Violation(OpenFailed(description, raising_stack(error)), layout=OpenOnly(client + 1), topic="open")
         kind = self._target.storage.kind
         given = f"the URL of a {kind} server" if kind else "the path of a file"
-        hint = f"# open() was given {given}. To choose, set STORAGE = 'files', 'postgresql' or 'redis'."
-        return ConfigError(f"open({self._address()!r}) raises {description}", [hint])
+        hint = f"# open() received {given}. To choose another storage, set STORAGE = 'files', 'postgresql' or 'redis'."
+        return ConfigError(f"{raising_line(error)}: open({self._address()!r}) raised {description}", [hint])

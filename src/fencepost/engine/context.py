@@ -31,7 +31,7 @@ class Coverage:
     stage: str = ""
     """With ``position``, how far the check got, for the report of a timeout: "round 1 of 16"."""
     position: str = ""
-    """Where the check is within its stage: "situation 2 of 6"."""
+    """Where the check is within its stage: "scenario 2 of 6"."""
     stopped_early: bool = False
     """Whether the technique noticed the deadline and returned by itself."""
     gap: str = ""
@@ -109,7 +109,7 @@ class CheckContext:
         chosen = self._shuffled_by_outcome(candidates)[: max(1, round(limit * self.effort))]
         # Short scenarios that write come first: they find the most, and give the best reproducers.
         chosen.sort(key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
-        for scenario in self.tracked(chosen, "situation"):
+        for scenario in self.tracked(chosen, "scenario"):
             if self.session.verify_prefix(scenario):
                 self.stats[SCENARIOS] += 1
                 yield scenario
@@ -117,7 +117,7 @@ class CheckContext:
     def short_scenarios(self, limit: int) -> Iterator[Scenario]:
         """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
         chosen = self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))]
-        for scenario in self.tracked(chosen, "situation"):
+        for scenario in self.tracked(chosen, "scenario"):
             if self.session.verify_prefix(scenario):
                 yield scenario
 

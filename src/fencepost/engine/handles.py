@@ -13,13 +13,14 @@ from fencepost.engine.calling import Tickets, error_result, model_result, start_
 from fencepost.engine.loops import EventLoops
 from fencepost.errors import DeadlineExceeded
 from fencepost.model.base import Call
-from fencepost.program.data_files import DATABASE_NAME
 from fencepost.target.operations import operation_error
 from fencepost.target.target import Target
+from fencepost.traces import Milestone
+from fencepost.tracing import current_recording, record, record_error
 
-# How a report names these calls if they hang. They match the source of a reproducer.
-OPEN_LABEL = f"open({DATABASE_NAME!r})"
-CLOSE_LABEL = "close(q)"
+# How a report names these calls if they hang.
+OPEN_LABEL = "open()"
+CLOSE_LABEL = "close()"
 
 
 class Handles(Protocol):
@@ -86,16 +87,18 @@ class LocalHandles:
 
     def _open(self, client: int) -> None:
         opener = self._target.function("open")
+        record(Milestone.OPENING)
         with self._running(OPEN_LABEL):
             handle = opener(self._address())
             if opener.is_coroutine:
                 handle = self._loops.resolve(handle)
+        record(Milestone.OPENED)
         self._handles[client] = handle
 
         if not self._has_opened:  # a mistake in the check file shows the first time
             self._has_opened = True
             if opener.is_coroutine and not opener.might_contain_await and _must_be_awaited(handle):
-                raise operation_error(opener, "returns something that must be awaited there")
+                raise operation_error(opener, "returns an awaitable; add 'await' to its return statement")
 
     def call(self, call: Call, client: int, tickets: Tickets) -> object:
         target = self._target
@@ -109,10 +112,14 @@ class LocalHandles:
             # unless the other clients are processes that keep running.
             longest_sleep_s = (target.instruments.lock_timeout_ms or 0) / 1000
             with self._running(str(call)), target.instruments.clock.skipping_sleeps(longest_sleep_s):
-                returned = self._loops.resolve(start_call(target, call, handle, tickets))
+                returned = start_call(target, call, handle, tickets)
+                if recording := current_recording():
+                    recording.coroutine = returned
+                returned = self._loops.resolve(returned)
         except (KeyboardInterrupt, SystemExit, DeadlineExceeded):
             raise  # these are no results of the call: they are injected by Fencepost, or they end the process
         except BaseException as error:  # noqa: BLE001 - this includes CancelledError and the like
+            record_error(error)
             return error_result(target, error, unrelated=unrelated, uses_event_loop=self._loops.in_use)
         return model_result(target, call, returned, tickets)
 

@@ -144,17 +144,22 @@ class InferredModel(Model):
             self._require_useful_operation(name, results[name])
         if all(after == state for (state, _), (after, _) in self._known_steps.items()):
             line = self._target.function("open").line
-            raise ConfigError(f"{line}: no call ever changes what is stored: does open use its path?")
+            raise ConfigError(f"{line}: no operation changes the stored data; make sure that open() uses its argument")
 
     def _require_useful_operation(self, name: str, results: Sequence[object]) -> None:
         function = self._target.function(name)
         if not results:
-            sources = " and ".join(domain.operation for domain in self._domains[name] if isinstance(domain, ResultOf))
-            raise operation_error(function, f"is never called: {sources} never returns anything for it")
+            sources = " and ".join(
+                f"{domain.operation}()" for domain in self._domains[name] if isinstance(domain, ResultOf)
+            )
+            raise operation_error(function, f"is never called, because {sources} never returns a value to pass to it")
         first = results[0]
         if isinstance(first, Raised) and all(result == first for result in results):
-            hint = "does open return it" if self._target.function("open").returns_nothing else "are its examples right"
-            error = operation_error(function, f"always raises {first.error}: {hint}?")
+            if self._target.function("open").returns_nothing:
+                hint = "make open() return the handle"
+            else:
+                hint = "check the example values of its parameters"
+            error = operation_error(function, f"always raises {first.error}; {hint}")
             error.program = [f"# {format_result(first)}"]
             raise error
 

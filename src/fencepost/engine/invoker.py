@@ -10,6 +10,8 @@ from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.target.target import Target
 from fencepost.timeline import CancelledCall
+from fencepost.traces import CallTrace
+from fencepost.tracing import Recording
 
 TIME_BETWEEN_CALLS_S = 0.001  # some libraries order their rows by a timestamp, so no two calls may share one
 
@@ -27,22 +29,23 @@ class Invoker:
         self._progress = progress
         self._clock = target.instruments.clock
 
-    def call(self, call: Call, client: int = 0) -> Operation:
-        """Make the call in the thread of the client."""
-        return self._clients.threads.run(client, partial(self.call_in_this_thread, call, client))
+    def call(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
+        """Make the call in the thread of the client. To have the trace of a call that may not return, pass one."""
+        return self._clients.threads.run(client, partial(self.call_in_this_thread, call, client, trace))
 
-    def call_in_this_thread(self, call: Call, client: int = 0) -> Operation:
+    def call_in_this_thread(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
         """Make the call. The calling thread must be that of the client."""
         if not self._target.traits.has_plain_calls:
             self._clock.advance(TIME_BETWEEN_CALLS_S)
         if call.function == WAIT:
             self._wait(*call.arguments)
             return Operation(call, None, client)
+        trace = trace or CallTrace()
         if isinstance(call, CancelledCall):
-            return Operation(call, self._tasks.run_cancelled(call, client), client)
-        with self._progress.during(Operation(call, INDETERMINATE, client)):
+            return Operation(call, self._tasks.run_cancelled(call, client, trace), client, trace=trace)
+        with self._progress.during(Operation(call, INDETERMINATE, client, trace=trace)), Recording(trace):
             result = self._clients.handles.call(call, client, self._progress.tickets)
-        return Operation(call, result, client)
+        return Operation(call, result, client, trace=trace)
 
     def _wait(self, seconds: float) -> None:
         self._clock.advance(seconds)

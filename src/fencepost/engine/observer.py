@@ -11,13 +11,12 @@ from fencepost.engine.normalization import normalize
 from fencepost.engine.reuse import HandleReuse
 from fencepost.guard.rules import guard
 from fencepost.model.queries import steps
-from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage.sqlite_files import fingerprint
 from fencepost.target.target import Target
 
 PROBING_CLIENT = -1
 """The client that makes the probes while handles are reused. No trial uses it, and it needs no thread of its own."""
-OBSERVE_LABEL = f"observe({DATABASE_NAME!r})"
+OBSERVE_LABEL = "observe()"
 """How a report names a call of ``observe`` that hangs."""
 
 
@@ -62,18 +61,7 @@ class Observer:
 
     def allowed_in(self, state: object) -> Sequence[Any]:
         """Return the observations that are correct if the model is in this state."""
-        model = self._target.model
-        if self._target.observer or self._target.is_inferred:
-            return [model.view(state)]
-        # A probe may have several correct results, each of which leads to a state of its own.
-        branches: list[tuple[object, tuple[object, ...]]] = [(state, ())]
-        for probe in model.probes:
-            branches = [
-                (after, (*results, result))
-                for before, results in branches
-                for after, result in steps(model, before, probe)
-            ]
-        return [results for _, results in branches]
+        return allowed_observations(self._target, state)
 
     def _cache_key(self) -> Hashable | None:
         """Return a key under which the observation can be cached, or None. Many trials end with the same bytes."""
@@ -99,3 +87,17 @@ class Observer:
                 return normalize(observation) if target.is_inferred else observation
         client = PROBING_CLIENT if self._reuse.is_active else 0
         return tuple(self._invoker.call(probe, client).result for probe in target.model.probes)
+
+
+def allowed_observations(target: Target, state: object) -> Sequence[Any]:
+    """Return the observations that are correct if the target's model is in this state."""
+    model = target.model
+    if target.observer or target.is_inferred:
+        return [model.view(state)]
+    # A probe may have several correct results, each of which leads to a state of its own.
+    branches: list[tuple[object, tuple[object, ...]]] = [(state, ())]
+    for probe in model.probes:
+        branches = [
+            (after, (*results, result)) for before, results in branches for after, result in steps(model, before, probe)
+        ]
+    return [results for _, results in branches]

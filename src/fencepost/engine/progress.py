@@ -16,6 +16,8 @@ class Progress:
     """The steps that lead from a new storage to the present."""
     pending: list[TimelineStep] = field(default_factory=list)
     """The calls that have not returned yet, and remarks on them. They end the reproducer of a hang."""
+    aborted: list[TimelineStep] = field(default_factory=list)
+    """The last pending steps, if an exception such as ``SystemExit`` has ended them."""
     is_reproducible: bool = True
     """Whether repeating the steps reproduces the state. It does not if the state was written directly."""
 
@@ -29,18 +31,21 @@ class Progress:
 
     def during(self, step: TimelineStep) -> "_Pending":
         """Return a context within which the step is pending."""
-        return _Pending(self.pending, step)
+        return _Pending(self, step)
 
 
 class _Pending:
     """Not a ``contextlib.contextmanager``: its call of ``next`` would count as a moment of the code under test."""
 
-    def __init__(self, pending: list[TimelineStep], step: TimelineStep) -> None:
-        self._pending = pending
+    def __init__(self, progress: Progress, step: TimelineStep) -> None:
+        self._progress = progress
         self._step = step
 
     def __enter__(self) -> None:
-        self._pending.append(self._step)
+        self._progress.pending.append(self._step)
+        self._progress.aborted.clear()
 
-    def __exit__(self, *_: object) -> None:
-        self._pending.remove(self._step)  # not pop(): a call in another thread may have started meanwhile
+    def __exit__(self, error_type: object, *_: object) -> None:
+        self._progress.pending.remove(self._step)  # not pop(): a call in another thread may have started since
+        if error_type is not None:
+            self._progress.aborted.insert(0, self._step)

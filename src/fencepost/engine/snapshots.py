@@ -102,6 +102,7 @@ class Snapshots:
                 os.unlink(path)
         self._progress.tickets = dict(snapshot.tickets)
         self._progress.completed = list(snapshot.operations)
+        self._progress.aborted.clear()
         self._progress.is_reproducible = True
 
     def go_to(self, scenario: Scenario | None) -> Snapshot:

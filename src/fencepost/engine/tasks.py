@@ -6,7 +6,7 @@ The *moments* of a coroutine are the start and the end of each of its waits, num
 import mmap
 import sys
 from collections.abc import Callable, Coroutine, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -15,13 +15,16 @@ from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.calling import error_result, model_result, start_call
 from fencepost.engine.clients import Clients
 from fencepost.engine.progress import Progress
+from fencepost.engine.task_tracing import traced
 from fencepost.failpoints import is_listening, on_failpoint, report_blocked
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.program.tasks import cancelled
+from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.target import Target
 from fencepost.timeline import CancelledCall, Fault, FaultEvent, PendingCancellation, TimelineStep
+from fencepost.traces import CallTrace, Milestone
+from fencepost.tracing import NO_THREAD, Recording, record_error
 
 TaskTool = Callable[..., Coroutine[Any, Any, int]]
 """``program.tasks.meanwhile``, or a function with the same parameters. Reproducers call the very same functions."""
@@ -77,13 +80,14 @@ class TaskRunner:
         """Give threads a fixed time instead of reading /proc until they are idle. strace could make that read fail."""
         self._watches_threads = False
 
-    def run_cancelled(self, call: CancelledCall, client: int) -> object:
+    def run_cancelled(self, call: CancelledCall, client: int, trace: CallTrace) -> object:
         """Make a call that is to be cancelled. Return its result if it finishes first, or else ``INDETERMINATE``."""
         moments = call.cancellation.moments
         plan = TaskPlan(
             tool=cancelled, moments=moments, patience_s=call.cancellation.patience_s, cancels_by_anyio=uses_anyio()
         )
-        outcome = self._run(call.plain, plan, PendingCancellation(call), client)
+        outcome = TaskOutcome(Operation(call.plain, INDETERMINATE, trace=trace))
+        self._run(outcome, plan, PendingCancellation(call, trace), client)
         if outcome.moment_count < moments[0]:
             return outcome.operation.result
         self._cancellations[0] += 1
@@ -94,24 +98,31 @@ class TaskRunner:
 
         ``fault`` describes the same plan for a reproducer. It is recorded first, so that a hang can be reported.
         """
-        rivals = tuple(Operation(rival, INDETERMINATE) for rival in plan.rivals)
-        return self._run(call, plan, FaultEvent(fault, Operation(call, INDETERMINATE), rivals), client=0)
+        outcome = TaskOutcome(_not_started(call), [_not_started(rival) for rival in plan.rivals])
+        self._run(outcome, plan, FaultEvent(fault, outcome.operation, tuple(outcome.rivals)), client=0)
+        return outcome
 
-    def _run(self, call: Call, plan: TaskPlan, pending: TimelineStep, client: int) -> TaskOutcome:
+    def _run(self, outcome: TaskOutcome, plan: TaskPlan, pending: TimelineStep, client: int) -> None:
+        """Make the calls of an outcome whose results are still indeterminate, and fill in their results."""
         handles = self._clients.handles
         handle = handles.get(client)
-        outcome = TaskOutcome(
-            Operation(call, INDETERMINATE), [Operation(rival, INDETERMINATE) for rival in plan.rivals]
-        )
+        operation = outcome.operation
+        rivals = outcome.rivals
+        recording = Recording(operation.trace or CallTrace())
 
         async def make_call() -> None:
-            outcome.operation = await self._operation(call, handle)
+            is_cancelled = plan.tool is not meanwhile
+            outcome.operation = await self._operation(operation.call, handle, recording, is_cancelled=is_cancelled)
 
         async def make_rival_calls() -> None:
+            recording.add(Milestone.PREEMPTED, recording.position())
+            if plan.moments[0] % 2 == 0:  # the call's wait is over, so no driver's thread is working for it
+                recording.paused_in = NO_THREAD
             outcome.rivals = []
-            for rival in plan.rivals:
-                if self._progress.has_tickets_for(rival):  # skip a call whose argument no earlier call returned
-                    outcome.rivals.append(await self._operation(rival, handle))
+            for rival in rivals:
+                if self._progress.has_tickets_for(rival.call):  # skip a call whose argument no earlier call returned
+                    with closing(Recording(rival.trace or CallTrace())) as rival_recording:
+                        outcome.rivals.append(await self._operation(rival.call, handle, rival_recording))
 
         # Tasks may use one SQLite connection from several threads, and tracing its statements could then deadlock. So
         # stop tracing, unless a technique is listening for those statements as failpoints.
@@ -120,23 +131,34 @@ class TaskRunner:
         coroutine = plan.tool(
             make_call,
             *plan.moments,
-            other=make_rival_calls if plan.rivals else None,
+            other=make_rival_calls if rivals else None,
             patience_s=plan.patience_s,
             scope=sys.modules["anyio"].CancelScope if plan.cancels_by_anyio else None,
             watch_threads=self._watches_threads,
         )
-        running = self._activity.running(f"{plan.tool.__name__}({call})", on_reused_handle=handles.are_reused)
-        with self._progress.during(pending), running:
+        running = self._activity.running(str(operation.call), on_reused_handle=handles.are_reused)
+        with self._progress.during(pending), running, closing(recording):
             # A task that waits may be waiting for a lock, which a paused client must then release.
             outcome.moment_count = self._clients.loops.resolve(await_polling(coroutine, report_blocked))
-        return outcome
 
-    async def _operation(self, call: Call, handle: object) -> Operation:
+    async def _operation(
+        self, call: Call, handle: object, recording: Recording, *, is_cancelled: bool = False
+    ) -> Operation:
         tickets = self._progress.tickets
         unrelated = sys.exception()
+        recording.start()
         try:
             coroutine: Any = start_call(self._target, call, handle, tickets)
-            returned = await coroutine
+            returned = await traced(coroutine, recording, is_cancelled=is_cancelled)
         except Exception as error:  # noqa: BLE001 - any error is a result; a cancellation is not an ``Exception``
-            return Operation(call, error_result(self._target, error, unrelated=unrelated, uses_event_loop=True))
-        return Operation(call, model_result(self._target, call, returned, tickets))
+            record_error(error)
+            result: object = error_result(self._target, error, unrelated=unrelated, uses_event_loop=True)
+        else:
+            result = model_result(self._target, call, returned, tickets)
+        finally:
+            recording.end()
+        return Operation(call, result, trace=recording.trace)
+
+
+def _not_started(call: Call) -> Operation:
+    return Operation(call, INDETERMINATE, trace=CallTrace())

@@ -14,12 +14,13 @@ from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation, next_time, overlapping
 from fencepost.model.linearizability import ANYTHING, final_states
-from fencepost.model.queries import first_by_repr, steps
+from fencepost.model.queries import steps
 from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
 from fencepost.results import StateRow
 from fencepost.storage.base import is_busy_message
 from fencepost.target.target import Target
 from fencepost.timeline import FaultEvent, ProbesBegin, Remark, TimelineStep, operations_in
+from fencepost.traces import CallTrace
 from fencepost.violations import RecordedResult, Violation
 
 BOTH_CLIENTS = (SECOND_CLIENT, FIRST_CLIENT)
@@ -47,12 +48,13 @@ class Trial:
         The state is not checked from then on, and the caller must not check any further result.
         """
         self._history = list(start.history)
+        self._untraced_before = session.target.instruments.sqlite.untraced_count
 
     # Recording
 
-    def call(self, call: Call, client: int = 0) -> Operation:
-        """Make a call, and neither record nor check it."""
-        return self.session.invoker.call(call, client)
+    def call(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
+        """Make a call, and neither record nor check it. To have the trace of a call that may not return, pass one."""
+        return self.session.invoker.call(call, client, trace)
 
     def can_call(self, call: Call) -> bool:
         """Return whether earlier calls returned all the objects that this call needs."""
@@ -161,13 +163,13 @@ class Trial:
         if observation in allowed:
             return
         if self.session.target.observer:
-            raise self._wrong_state(observation, first_by_repr(allowed))
+            raise self._wrong_state(observation, sorted(allowed, key=repr))
         raise self._wrong_probe(observation, allowed)
 
-    def _wrong_state(self, actual: object, expected: object) -> Violation:
-        violation = self.violation(WrongState.between(actual, expected))
+    def _wrong_state(self, actual: object, allowed: Sequence[object]) -> Violation:
+        violation = self.violation(WrongState.between(actual, *allowed))
         violation.observation = repr(actual)
-        violation.state = compare_states(actual, expected)
+        violation.state = compare_states(actual, allowed[0])
         return violation
 
     def _wrong_probe(self, results: tuple[object, ...], allowed: Sequence[tuple[object, ...]]) -> Violation:
@@ -193,6 +195,7 @@ class Trial:
             recorded_results=[RecordedResult(result, repr(result)) for result in results],
             layout=self.session.layout,
             history=tuple(self._history),
+            has_untraced_statements=self.session.target.instruments.sqlite.untraced_count > self._untraced_before,
             topic=calls[-1].function if calls else "open",
         )
 

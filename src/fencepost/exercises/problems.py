@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 
 from fencepost.problems import WrongState
-from fencepost.report.headlines import Describe, state_clause
 
 # Found by ``clauses``. ``expected_error`` is the name of an exception, and ``expected_value`` is source code.
 
@@ -16,7 +15,7 @@ class UnexpectedError:
     expected_error: str | None = None
     expected_value: str | None = None
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         error = f"{self.error_type}: {self.message}" if self.message else self.error_type
         return f"{self.statement} raised {error}; {_expectation(self.expected_error, self.expected_value)}"
 
@@ -28,7 +27,7 @@ class UnexpectedValue:
     expected_error: str | None
     expected_value: str | None
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         return f"{self.statement} returned {self.value}; {_expectation(self.expected_error, self.expected_value)}"
 
 
@@ -37,7 +36,7 @@ class AssertionFailed:
     statement: str
     actual: str | None = None
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         detail = f"; the actual value was {self.actual}" if self.actual else ""
         return f"{self.statement} failed{detail}"
 
@@ -58,7 +57,7 @@ def _expectation(error: str | None, value: str | None) -> str:
 class TablesNotWritable:
     message: str
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         return f"another connection cannot write to the solution's tables: {self.message}"
 
 
@@ -68,7 +67,7 @@ class WrongHooks:
     called: list[str]
     expected: list[str]
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         return f"{self.function}() called the hooks {self.called}; expected {self.expected}"
 
 
@@ -76,7 +75,7 @@ class WrongHooks:
 class TransactionLeftOpen:
     function: str
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         return f"{self.function}() left a transaction open"
 
 
@@ -87,10 +86,10 @@ class PartialCommit:
     function: str
     difference: WrongState
 
-    def headline(self, _describe: Describe, /) -> str:
-        return (
-            f"{self.function}() committed part of its change in a separate transaction: {state_clause(self.difference)}"
-        )
+    def headline(self) -> str:
+        difference = self.difference
+        state = f"{difference.path or 'the state'} was {difference.actual}, expected {' or '.join(difference.expected)}"
+        return f"{self.function}() committed part of its change in a separate transaction: {state}"
 
 
 # Found by ``tidy``.
@@ -102,5 +101,5 @@ class SideEffect:
     """The import or the call that caused the effect."""
     effect: str
 
-    def headline(self, _describe: Describe, /) -> str:
+    def headline(self) -> str:
         return f"{self.code} {self.effect}"

@@ -9,10 +9,11 @@ times, and lets ``in_sequence`` and ``overlapping`` assign logical ones::
 """
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final
 
 from fencepost.model.base import Call
+from fencepost.traces import CallTrace
 
 
 class _Indeterminate:
@@ -46,12 +47,18 @@ class Operation:
     end: float = 0
     contended: bool = False
     """Whether other clients may have been active during the call, so ``Model.excused`` and ``Model.beside`` apply."""
+    trace: CallTrace | None = field(default=None, compare=False, repr=False)
+    """What the call did, if that was recorded. It explains a violation, but never decides one."""
+
+    def timed(self, start: float, end: float, *, contended: bool) -> "Operation":
+        """Return a copy with these times. ``dataclasses.replace`` would be too slow for the engine's hottest path."""
+        return Operation(self.call, self.result, self.client, start, end, contended, self.trace)
 
 
 def in_sequence(operations: Iterable[Operation], start: float = 0) -> list[Operation]:
     """Assign logical times from ``start`` on, so that each operation precedes the next."""
     return [
-        Operation(operation.call, operation.result, operation.client, start + step, start + step, operation.contended)
+        operation.timed(start + step, start + step, contended=operation.contended)
         for step, operation in enumerate(operations)
     ]
 
@@ -74,7 +81,7 @@ def overlapping(operations: Sequence[Operation], start: float = 0) -> list[Opera
         else:
             own_start = start
             own_end = last_time
-        timed.append(Operation(operation.call, operation.result, operation.client, own_start, own_end, contended=True))
+        timed.append(operation.timed(own_start, own_end, contended=True))
     return timed
 
 

@@ -1,16 +1,22 @@
 """Builds the results of checks that end without a ``Violation``: a pass, a timeout, a hang, an exit or an error."""
 
+from fencepost.diagnosis.remedies import remedy_for_kind
+from fencepost.diagnosis.symptoms import hang_message
 from fencepost.diagnostics import Diagnostic
 from fencepost.engine.context import CheckContext, Coverage
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.guard.callers import raising_line
 from fencepost.kinds import Kind, Trigger
+from fencepost.problems import CallHangs
 from fencepost.report.findings import citations
 from fencepost.results import Check, Finding, Result, Status
 from fencepost.stats import SCENARIOS
 from fencepost.target.target import Target
 
-NOT_REPEATABLE = "the same calls do not always do the same (random on purpose, a memory in the object, or a bug)"
+NOT_REPEATABLE = (
+    "the same calls give different results without any fault, so Fencepost cannot infer a model"
+    " (the code may be random on purpose, keep state in the handle, or have a bug)"
+)
 
 
 def completed(context: CheckContext) -> Result:
@@ -26,48 +32,59 @@ def _why_nothing_was_tried(context: CheckContext) -> str | None:
     if context.part not in context.target.model.operations or context.stats.tried_anything:
         return None
     if not context.stats[SCENARIOS]:
-        return "the system does not get so far"
+        return "no scenario reaches this operation"
     if context.target.is_coroutine(context.part):
-        return "it never waits"
-    return "it comes to no place to be cut"
+        return "the coroutine never suspends"
+    return "the call reaches no failpoint"
 
 
 def timed_out(coverage: Coverage) -> Result:
     """Return the result of a check that reached its deadline without a finding."""
     position = ", ".join(text for text in (coverage.stage, coverage.position) if text)
-    return Result(Status.TIMED_OUT, f"in {position}" if position else "during set-up")
+    return Result(Status.TIMED_OUT, f"in {position}" if position else "during setup")
 
 
 def killed_at_limit(seconds: float) -> Result:
     """Return the result of a check that reached its hard limit, because it ignored its deadline or had none."""
-    return Result(Status.ERROR, f"did not come to an end in {seconds:g} s")
+    return Result(Status.ERROR, f"the check timed out after {seconds:g} s")
 
 
-def hang_message(call: str, check: Check) -> str:
-    return f"{call} does not return within {check.patience_s:g} s"
+def unexplained_hang(call: str, check: Check) -> Diagnostic:
+    """Describe a call that hangs where Python cannot run a signal handler, so that nothing else is known about it."""
+    return Diagnostic(
+        kind=Kind.HANG,
+        trigger=Trigger.NONE,
+        message=hang_message(CallHangs(call, check.patience_s)),
+        notes=["the call is blocked outside of Python code, so its position and any earlier faults are unknown"],
+        help=remedy_for_kind(Kind.HANG),
+    )
 
 
-def exit_message(error: BaseException | None = None) -> str:
-    """Say that a call ended its process. ``error`` is the exception that did so, such as ``SystemExit``, if any."""
-    if error is None:
-        return "ended its process"
-    return f"raises {type(error).__name__}, which ends its process"
+def unexplained_exit(call: str = "") -> Diagnostic:
+    """Describe a process that exited without raising an exception, such as by ``os._exit`` or a segmentation fault."""
+    return Diagnostic(
+        kind=Kind.PROCESS_EXIT,
+        trigger=Trigger.NONE,
+        message=f"{call or 'the code under test'} exits the process",
+        notes=["the process exited without an exception, so its position and any earlier faults are unknown"],
+        help=remedy_for_kind(Kind.PROCESS_EXIT),
+    )
 
 
-def fatal_call(message: str, target: Target | None, check: Check) -> Result:
-    """Return the result of a call that hung or ended its process. No fault excuses that, so it is always a failure."""
+def fatal_call(diagnostic: Diagnostic, target: Target | None, check: Check) -> Result:
+    """Return the result of a call that hung or exited. No fault excuses that, so it is always a failure."""
     clauses = (target.clauses_on(check.part) or target.clauses_on(check.technique)) if target else ()
     finding = Finding(
-        diagnostic=Diagnostic(kind=Kind.HANG, trigger=Trigger.NONE, message=message),
+        diagnostic=diagnostic,
         clauses=citations(clauses),
         followed_variant=check.variants[-1] if check.variants else None,
     )
-    return Result(Status.FAILED, message, finding=finding)
+    return Result(Status.FAILED, diagnostic.message, finding=finding)
 
 
 def exploration_failed(error: Exception, target: Target) -> Result:
     """Return the result for an exception from the user's model, or from the baseline of a file without a model."""
-    what = "set-up failed" if target.is_inferred else "its model cannot be explored"
+    what = "setup failed" if target.is_inferred else "exploring the model failed"
     return Result(Status.ERROR, f"{target.name}: {what}: {describe_error(error)} ({raising_line(error)})")
 
 

@@ -3,20 +3,14 @@
 import inspect
 from collections.abc import Sequence
 
-from fencepost.diagnostics import Diagnostic
-from fencepost.kinds import Kind, Trigger
-from fencepost.model.history import Operation
+from fencepost.diagnosis.changed_results import ChangedResults
+from fencepost.diagnosis.diagnose import diagnose
 from fencepost.model.linearizability import final_states
-from fencepost.report.changed_results import ChangedResults
-from fencepost.report.headlines import as_title, headline
-from fencepost.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult, TaskOvertaken
-from fencepost.reproducer.writer import NO_CLIENT, ReproducerWriter
-from fencepost.results import Check, Citation, Finding, Result, Status, TimelineRow
+from fencepost.reproducer.writer import ReproducerWriter
+from fencepost.results import Check, Citation, Finding, Result, Status
 from fencepost.target.target import Target
-from fencepost.timeline import FaultEvent, TimelineStep
+from fencepost.timeline import TimelineStep
 from fencepost.violations import AcrossVersions, Clause, FirstOpens, Force, Layout, Listing, OpenOnly, Violation
-
-SHARED_HINT = "; SHARED = False says that a handle is for one task"
 
 
 def writer_for(target: Target) -> ReproducerWriter:
@@ -24,49 +18,26 @@ def writer_for(target: Target) -> ReproducerWriter:
     return ReproducerWriter(target.module, dialect, is_inferred=target.is_inferred, close_style=target.close_style)
 
 
-def headline_of(violation: Violation, target: Target) -> str:
-    """Return the one line that says what is wrong."""
-    writer = writer_for(target)
-    changed_results = ChangedResults(violation.recorded_results)
-
-    def describe(operation: Operation) -> str:
-        return writer.describe(changed_results.restore(operation))
-
-    line = headline(violation.problem, describe, target.storage.dialect().address)
-    if any(map(_shares_handle_between_tasks, violation.steps)):
-        return line + SHARED_HINT
-    return line
-
-
-def _shares_handle_between_tasks(step: TimelineStep) -> bool:
-    if not isinstance(step, FaultEvent) or not step.rivals:
-        return False
-    return isinstance(step.fault, TaskOvertaken | TaskCancelled | TaskCancelledBeforeResult)
-
-
 def result_of_violation(violation: Violation, target: Target, check: Check, *, without_fault: bool = False) -> Result:
-    """Return the result of a check that found this violation. It is a warning if only advisory clauses are violated."""
+    """Return the result of a check that found this violation. It is a warning if only recommendations are violated."""
     clauses = (
         violation.clauses or target.clauses_on(check.technique) or target.clauses_on(violation.topic or check.part)
     )
-    is_only_advice = bool(clauses) and all(clause.force is Force.ADVICE for clause in clauses)
-    status = Status.WARNING if is_only_advice and not violation.is_mandatory else Status.FAILED
-    message = headline_of(violation, target)
+    is_only_recommended = bool(clauses) and all(clause.force is Force.ADVICE for clause in clauses)
+    status = Status.WARNING if is_only_recommended and not violation.is_mandatory else Status.FAILED
+    diagnostic = diagnose(violation, target)
     changed_results = ChangedResults(violation.recorded_results)
     steps = [changed_results.restore_step(step) for step in violation.steps]
-    lanes = writer_for(target).lanes(steps)
     finding = Finding(
-        diagnostic=Diagnostic(kind=Kind.WRONG_RESULT, trigger=Trigger.NONE, message=message),
-        title=as_title(message),
+        diagnostic=diagnostic,
         clauses=citations(clauses),
-        timeline=[TimelineRow(None if client == NO_CLIENT else client, text) for client, text in lanes],
         state=list(violation.state),
         files=dict(violation.files),
         without_fault=without_fault,
         variants=_variants_that_allow(violation, target),
         followed_variant=check.variants[-1] if check.variants else None,
     )
-    return Result(status, message, _reproducer(violation, steps, target), finding)
+    return Result(status, diagnostic.message, _reproducer(violation, steps, target), finding)
 
 
 def citations(clauses: Sequence[Clause]) -> list[Citation]:

@@ -25,6 +25,7 @@ TRIGGER_NAMES = {
     Trigger.KILL: "SIGKILL",
     Trigger.CONNECTION_LOSS: "connection loss",
     Trigger.PAUSE: "long pause",
+    Trigger.SERVER_FULL: "server out of memory",
     Trigger.IO_ERROR: "I/O error",
     Trigger.CTRL_C: "Ctrl-C",
     Trigger.POWER_LOSS: "power loss",

@@ -181,11 +181,12 @@ class CallSuite(Suite):
         match ending:
             case Result():
                 return ending
-            case Hang(activity, reproducer, stats):
-                result = endings.fatal_call(endings.hang_message(activity.call, check), self._target, check)
+            case Hang(activity, reproducer, stats, diagnostic):
+                diagnostic = diagnostic or endings.unexplained_hang(activity.call, check)
+                result = endings.fatal_call(diagnostic, self._target, check)
                 return replace(result, reproducer=reproducer, stats=stats)
-            case Exit():
-                return endings.fatal_call(endings.exit_message(), self._target, check)
+            case Exit(activity):
+                return endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check)
             case Killed(seconds):
                 return endings.killed_at_limit(seconds)
 

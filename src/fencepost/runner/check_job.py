@@ -5,12 +5,16 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import TypeGuard
 
+from fencepost.diagnosis.diagnose import diagnose
+from fencepost.diagnostics import Diagnostic
 from fencepost.engine.activity import Activity
 from fencepost.engine.context import CheckContext, Coverage
 from fencepost.engine.deadline import Deadline
 from fencepost.engine.exploration import Exploration
 from fencepost.errors import ConfigError, DeadlineExceeded, Unsupported, exception_chain
 from fencepost.notices import post_internal_error
+from fencepost.problems import CallHangs, Problem, ProcessExited
+from fencepost.program.call_sites import raising_stack
 from fencepost.report import endings
 from fencepost.report.findings import reproducer_so_far, result_of_violation
 from fencepost.results import Check, Result, Status
@@ -19,6 +23,7 @@ from fencepost.settings import RunSettings
 from fencepost.stats import Stats
 from fencepost.techniques.base import Profile
 from fencepost.techniques.simplify import with_fixed_schedule, without_faults
+from fencepost.tracing import record_hang
 from fencepost.violations import Violation
 
 
@@ -66,7 +71,18 @@ class CheckJob(Job[Result]):
         return replace(result, stats=context.stats, disturbed=sorted(context.coverage.disturbed))
 
     def describe_hang(self, activity: Activity) -> Hang:
-        return Hang(activity, self._reproducer_so_far(), self._technique_stats)
+        record_hang()
+        diagnostic = self._diagnose_unfinished(CallHangs(activity.call, self.check.patience_s))
+        return Hang(activity, self._reproducer_so_far(), self._technique_stats, diagnostic)
+
+    def _diagnose_unfinished(self, problem: Problem) -> Diagnostic:
+        """Explain a call that has not returned, with the steps that led to it."""
+        violation = Violation(problem)
+        if self._active_context and (session := self._active_context.current_session):
+            progress = session.progress
+            violation.steps = [*progress.completed, *(progress.pending or progress.aborted)]
+            violation.layout = session.layout
+        return diagnose(violation, self.exploration.target)
 
     def _reproducer_so_far(self) -> list[str]:
         """Return a program that leads up to the running call, or no lines if the recorded steps do not lead there."""
@@ -83,7 +99,8 @@ class CheckJob(Job[Result]):
         if isinstance(error, ConfigError):
             return Result.from_config_error(error)
         if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
-            return endings.fatal_call(endings.exit_message(error), context.target, check)
+            diagnostic = self._diagnose_unfinished(ProcessExited(type(error).__name__, raising_stack(error)))
+            return endings.fatal_call(diagnostic, context.target, check)
         if _is_genuine_violation(error, context.deadline):
             result = result_of_violation(error, context.target, check)
             return self._simpler_result(context, error) or result

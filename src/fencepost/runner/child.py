@@ -7,6 +7,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import NoReturn, Protocol, TypeVar
 
+from fencepost.diagnostics import Diagnostic
 from fencepost.engine.activity import Activity, ActivityMonitor
 from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL, Deadline
 from fencepost.engine.fork import confine_to
@@ -17,11 +18,12 @@ OutcomeT_co = TypeVar("OutcomeT_co", covariant=True)
 
 @dataclass(frozen=True)
 class Hang:
-    """A call did not return in time. The reproducer and the stats are empty if the child could not send them."""
+    """A call did not return in time. All but the activity are empty if the child could not send them."""
 
     activity: Activity
     reproducer: list[str] = field(default_factory=list)
     stats: Stats = field(default_factory=Stats)
+    diagnostic: Diagnostic | None = None
 
 
 @dataclass(frozen=True)

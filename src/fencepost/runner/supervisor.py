@@ -40,6 +40,8 @@ class Limits:
 class Exit:
     """The child exited without sending anything."""
 
+    activity: Activity
+
 
 @dataclass(frozen=True)
 class Killed:
@@ -92,7 +94,7 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
     while elapsed_s < kill_at_s:
         if child.pipe.poll(POLL_S):
             message = child.receive()
-            return Exit() if message is None else message
+            return Exit(monitor.current()) if message is None else message
         elapsed_s = stopwatch.elapsed()
         if monitor.current() != activity:
             activity = monitor.current()

@@ -117,7 +117,7 @@ class WorkerSuite(Suite):
         if isinstance(ending, Killed):
             return endings.killed_at_limit(ending.seconds)
         if isinstance(ending, Exit | Hang):
-            return endings.fatal_call(endings.exit_message(), target=None, check=check)
+            return endings.fatal_call(endings.unexplained_exit(), target=None, check=check)
         return ending
 
 

@@ -16,18 +16,16 @@ SAVED_SUFFIX = ".answers.txt"
 UNCHANGED = Clause(
     name="answers",
     force=Force.ADVICE,
-    sentence="A new version answers as the last one did.",
-    source="fencepost gate --keep keeps it.",
+    sentence="The results should match the saved baseline.",
+    source="`fencepost gate --keep` saves the baseline.",
 )
 
-ANSWERS = Stat("answers")
+ANSWERS = Stat("answers", plural="distinct results", singular="distinct result")
 
 
 class Answers(Technique):
     name = "answers"
-    summary = (
-        "What each function answers while nobody disturbs it: to be read, and to be compared with a later version."
-    )
+    summary = "Lists what each operation returns without faults, and compares that with the saved baseline."
     profile = Profile(injects_faults=False)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -48,5 +46,6 @@ class Answers(Technique):
 def _compare(saved: Path, lines: list[str]) -> None:
     saved_lines = saved.read_text(encoding="utf-8").splitlines()
     if saved_lines != lines:
-        changes = [f"# {line}" for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-"))]
-        raise Violation(BaselineChanged(saved.name), layout=Listing(tuple(changes)), clauses=[UNCHANGED])
+        changes = tuple(line for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-")))
+        listing = Listing(tuple(f"# {line}" for line in changes))
+        raise Violation(BaselineChanged(saved.name, changes), layout=listing, clauses=[UNCHANGED])

@@ -1,6 +1,6 @@
 """Holds a lock on another connection during a call: a read lock throughout, or a write lock from a failpoint on.
 
-The call must either succeed or fail with a lock error. Once the lock is released, both clients must be able to go on.
+The call must either succeed or fail with a lock error. Afterwards, both clients must be able to continue.
 The storage decides what a lock is: Redis has none, so there a write lock means that its memory is full.
 """
 
@@ -16,6 +16,8 @@ from fencepost.engine.session import Session
 from fencepost.engine.tasks import statements_stay_traced
 from fencepost.engine.trial import Trial, dry_run, recovery_variants
 from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
+from fencepost.guard.addresses import ServerKind
+from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario
 from fencepost.reproducer.faults import ReadLockHeld, WriteLockHeld
 from fencepost.stats import Stat
@@ -23,12 +25,14 @@ from fencepost.storage.base import LockUnavailable
 from fencepost.target.target import Target
 from fencepost.techniques.base import ScenarioTechnique
 from fencepost.timeline import Fault, FaultEvent, Remark
+from fencepost.traces import CallTrace
+from fencepost.tracing import append_fault, record_fault
 
 MAX_SCENARIOS = 25
-MAX_RETRIES = 50  # a call may retry for ever, so the other connection releases its lock after this many attempts
+MAX_RETRIES = 50  # a call may retry forever, so the other connection releases its lock after this many attempts
 
-READ_LOCKS = Stat("calls beside a reader")
-WRITE_LOCKS = Stat("beside a writer")
+READ_LOCKS = Stat("calls beside a reader", plural="calls under a read lock")
+WRITE_LOCKS = Stat("beside a writer", plural="calls under a write lock")
 
 
 @dataclass(frozen=True)
@@ -48,10 +52,7 @@ _Lock = _ReadLock | _WriteLock
 
 class Blocked(ScenarioTechnique):
     name = "blocked"
-    summary = (
-        "Another connection holds a lock during a call: it reads all the time, or begins to write in the middle of"
-        " the call."
-    )
+    summary = "Holds a read or write lock on another connection during a call."
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -104,6 +105,10 @@ class _OtherConnection(contextlib.ExitStack):
     def start_writing(self, _failpoint: Failpoint) -> None:
         with contextlib.suppress(LockUnavailable):  # this time, the call may be writing already
             self.enter_context(self._session.storage.locked(self._session.directory, writes=True))
+            if self._session.storage.kind is ServerKind.REDIS:
+                record_fault(Trigger.SERVER_FULL, "the server runs out of memory")
+            else:
+                record_fault(Trigger.LOCK_TIMEOUT, "another connection takes a write lock")
 
     def release_after_many_retries(self) -> None:
         """Note that the call is waiting for a lock, and release ours if it keeps doing so."""
@@ -117,21 +122,23 @@ def _call_under_lock(session: Session, scenario: Scenario, lock: _Lock, clients:
     trial = Trial(session, scenario)
     opening_failpoints = session.clients.open_and_count_failpoints()
     session.clients.open(SECOND_CLIENT)
+    trace = CallTrace()
     fault: Fault
     with contextlib.ExitStack() as stack:
         other = stack.enter_context(_OtherConnection(session))
         if isinstance(lock, _ReadLock):
             fault = ReadLockHeld()
-            stack.enter_context(session.progress.during(Remark("while another connection reads:")))
+            stack.enter_context(session.progress.during(Remark("another connection holds a read lock")))
             # Tracing also overrides a ``PRAGMA busy_timeout`` within the call, which would wait until the lock is gone.
             stack.enter_context(statements_stay_traced())
             other.start_reading()
+            append_fault(trace, Trigger.LOCK_TIMEOUT, "another connection takes a read lock")
         else:
             fault = WriteLockHeld(statement=opening_failpoints + lock.failpoint + 1)  # a reproducer counts from 1
-            stack.enter_context(session.progress.during(Remark("while another connection writes:")))
+            stack.enter_context(session.progress.during(Remark("another connection holds a write lock")))
             stack.enter_context(at_failpoint(lock.failpoint, other.start_writing))
         with on_blocked(other.release_after_many_retries):
-            operation = trial.call(scenario.call)
+            operation = trial.call(scenario.call, trace=trace)
     trial.check(FaultEvent(fault, operation), contended=True)
     trial.check_current_state()
     trial.check_recovery(clients)

@@ -1,4 +1,4 @@
-"""Cancels the task of a call, as when a request times out. The program goes on, on the same handle and on another.
+"""Cancels the task of a call, as when a request times out. The program continues, on the same handle and on another.
 
 The task is cancelled at the start and at the end of each wait; while a response is on its way; after another task has
 used the same handle; and once more during its cleanup. If the call still returns, it must have taken effect; otherwise
@@ -26,9 +26,9 @@ from fencepost.techniques.tally import tally
 MAX_SCENARIOS = 12
 NEVER = 10**6  # no call has this many moments
 
-BEFORE_THE_RESPONSE = Stat("early")
-WITH_A_RIVAL = Stat("beside another")
-TWICE = Stat("twice")
+BEFORE_THE_RESPONSE = Stat("early", plural="before the response")
+WITH_A_RIVAL = Stat("beside another", plural="after a concurrent call")
+TWICE = Stat("twice", plural="during cleanup")
 
 
 @dataclass(frozen=True)
@@ -43,10 +43,7 @@ class _Cancelled:
 
 class Cancel(Technique):
     name = "cancel"
-    summary = (
-        "The task of a call is cancelled, as when a request times out; the program goes on, on the same handle and"
-        " on others."
-    )
+    summary = "Cancels the task of a call at each await, as a request timeout does, and then makes more calls."
 
     def parts(self, target: Target) -> Sequence[str]:
         return operation_parts(target, coroutines=True)

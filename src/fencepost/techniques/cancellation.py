@@ -29,8 +29,8 @@ ResultT = TypeVar("ResultT")
 
 CLEANUP_PATIENCE_S = 0.5
 
-CANCELLATIONS = Stat("tasks cancelled")
-SWALLOWED = Stat("swallowed the cancellation")
+CANCELLATIONS = Stat("tasks cancelled", plural="cancellation points", singular="cancellation point")
+SWALLOWED = Stat("swallowed the cancellation", plural="cancellations swallowed")
 
 
 def retry_with_patience(attempt: Callable[[float], ResultT]) -> ResultT:

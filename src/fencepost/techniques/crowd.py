@@ -21,7 +21,7 @@ from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.techniques.crowd_process import LOCK_TIMEOUT_MS, CloseHandle, MakeCall, serve
 from fencepost.techniques.crowd_rounds import RoundDrawer
-from fencepost.techniques.forked_calls import receive_result
+from fencepost.techniques.forked_calls import receive_operation
 from fencepost.timeline import CancelledCall
 
 PARTS = ("1", "2", "3", "4")  # they differ only in their random choices
@@ -36,16 +36,16 @@ MAX_POSSIBLE_STATES = 24  # with more possible states, the model allows almost a
 
 # Labels for the progress display and the report.
 HISTORY_NOUN = "history"
-CLOSE_ACTIVITY = "close(q)"
-ROUND_REMARK = "at the same time:"
+CLOSE_ACTIVITY = "close()"
+ROUND_REMARK = "the following calls ran concurrently"
 
-CALLS = Stat("calls at the same time")
-KILLS = Stat("killed meanwhile")
+CALLS = Stat("calls at the same time", plural="concurrent calls", singular="concurrent call")
+KILLS = Stat("killed meanwhile", plural="kills")
 
 
 class Crowd(ScenarioTechnique):
     name = "crowd"
-    summary = "Several processes use one storage, in rounds: in each round, all of them make a call at the same time."
+    summary = "Runs rounds of concurrent calls in several real processes, and kills some of them."
     profile = Profile(depends_on_timing=True, runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -99,7 +99,7 @@ class _Processes:
         if never_opened:
             session.clients.open()  # every process may have been killed, or locked out, before it created the storage
         trial.check_final_state()
-        if rounds_left and not trial.states:  # the model can no longer judge results, so continue in a new history
+        if rounds_left and not trial.states:  # the model can no longer check results, so continue in a new history
             self.run_history(rounds_left)
 
     def _close_handles(self) -> None:
@@ -127,7 +127,7 @@ class _Processes:
             with session.storage.barrier(session.directory, len(calls)):
                 for fork, call in zip(forks, calls, strict=True):
                     fork.pipe.send(self._order(call, now, started_ns))
-            results = [receive_result(session, fork) for fork in forks]
+            operations = [receive_operation(session, forks[client], call, client) for client, call in enumerate(calls)]
         killed = [fork for fork in forks if fork.has_exited]
         for fork in killed:
             fork.kill()  # wait until its locks are released
@@ -139,7 +139,7 @@ class _Processes:
         self._context.stats[KILLS] += len(killed)
         if len(calls) > 1:
             self._context.coverage.disturbed.update(call.function for call in calls)
-        return [Operation(call, results[client], client) for client, call in enumerate(calls)]
+        return operations
 
     def _maybe_cancelled(self, call: Call) -> Call:
         cancelled = self._cancelled

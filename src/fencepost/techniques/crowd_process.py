@@ -1,7 +1,6 @@
 """What each process of ``crowd`` does, and the messages by which its parent directs it."""
 
 import asyncio
-import signal
 import time
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
@@ -10,9 +9,10 @@ from fencepost.engine.calling import Tickets
 from fencepost.engine.session import Session
 from fencepost.failpoints import Failpoint, at_failpoint
 from fencepost.model.base import Call
-from fencepost.model.history import INDETERMINATE
-from fencepost.techniques.forked_calls import send_result
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.techniques.forked_calls import die_at, send_outcome
 from fencepost.timeline import CancelledCall
+from fencepost.traces import CallTrace
 from fencepost.violations import Violation
 
 PAUSE_S = 0.001  # long enough for another process to get in between
@@ -38,7 +38,7 @@ class MakeCall:
 
 @dataclass(frozen=True)
 class CloseHandle:
-    """Tells a process that the history is over. It answers with the same message."""
+    """Tells a process that the history is over. It responds with the same message."""
 
 
 def serve(session: Session, pipe: Connection) -> None:
@@ -52,14 +52,14 @@ def serve(session: Session, pipe: Connection) -> None:
                 session.clients.close()
                 pipe.send(order)
                 continue
-            result = _make_call(session, order)
-            if not send_result(session, pipe, result):
+            operation = _make_call(session, order, pipe)
+            if not send_outcome(session, pipe, operation):
                 return
-            if result is INDETERMINATE:  # keep the event loop running, for the cleanup of the cancelled task
+            if operation.result is INDETERMINATE:  # keep the event loop running, for the cleanup of the cancelled task
                 session.clients.loops.resolve(asyncio.to_thread(pipe.poll, None))
 
 
-def _make_call(session: Session, order: MakeCall) -> object:
+def _make_call(session: Session, order: MakeCall, pipe: Connection) -> Operation:
     session.progress.tickets = order.tickets
     session.clock.storage_lag_s = order.storage_lag_s
     session.clock.move_to(order.time)
@@ -72,10 +72,12 @@ def _make_call(session: Session, order: MakeCall) -> object:
         except Violation:  # another process holds a lock, so make the call without the cancellation
             call = call.plain
 
-    def pause_or_die(_failpoint: Failpoint) -> None:
+    trace = CallTrace()
+
+    def pause_or_die(failpoint: Failpoint) -> None:
         if order.is_killed:
-            signal.raise_signal(signal.SIGKILL)
+            die_at(failpoint, pipe, trace)
         time.sleep(PAUSE_S)
 
     with at_failpoint(order.failpoint, pause_or_die):
-        return session.invoker.call(call).result
+        return session.invoker.call(call, trace=trace)

@@ -1,20 +1,43 @@
-"""Passes the result of a call, and its tickets, from a fork to its parent."""
+"""Passes the outcome of a call from a fork to its parent: its result, its tickets and its trace."""
 
 import pickle
+import signal
+from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
+from fencepost.engine.calling import Tickets
 from fencepost.engine.fork import Fork
 from fencepost.engine.session import Session
-from fencepost.model.history import INDETERMINATE
+from fencepost.failpoints import Failpoint, FailpointKind
+from fencepost.kinds import Trigger
+from fencepost.model.base import Call
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.text import shorten
+from fencepost.traces import CallTrace
+from fencepost.tracing import record_fault
+
+FAILPOINT_WIDTH = 60
 
 
-def send_result(session: Session, pipe: Connection, result: object) -> bool:
-    """In the fork: send a result. Return False, without sending, if it or a ticket cannot leave the process.
+@dataclass(frozen=True)
+class _Finished:
+    result: object
+    tickets: Tickets
+    trace: CallTrace | None
+
+
+@dataclass(frozen=True)
+class _Dying:
+    trace: CallTrace
+
+
+def send_outcome(session: Session, pipe: Connection, operation: Operation) -> bool:
+    """In the fork: send an outcome. Return False, without sending, if its result or a ticket cannot leave the process.
 
     The fork should then exit, so that its parent treats the call as killed.
     """
     try:
-        message = pickle.dumps((result, session.progress.tickets))
+        message = pickle.dumps(_Finished(operation.result, session.progress.tickets, operation.trace))
         pickle.loads(message)  # noqa: S301 - some objects fail only when they are unpickled
     except Exception:  # noqa: BLE001 - pickling runs arbitrary code
         return False
@@ -22,11 +45,25 @@ def send_result(session: Session, pipe: Connection, result: object) -> bool:
     return True
 
 
-def receive_result(session: Session, fork: Fork) -> object:
-    """In the parent: return the next result, or ``INDETERMINATE`` if the fork exited. Copy the fork's tickets, too."""
-    message = fork.receive()
-    if message is None:
-        return INDETERMINATE
-    result, tickets = message
-    session.progress.tickets.update(tickets)
-    return result
+def die_at(failpoint: Failpoint, pipe: Connection, trace: CallTrace) -> None:
+    """In the fork: send the trace of the call that is paused at this failpoint, and die of SIGKILL."""
+    record_kill(failpoint)
+    pipe.send(_Dying(trace))
+    signal.raise_signal(signal.SIGKILL)
+
+
+def record_kill(failpoint: Failpoint) -> None:
+    """Note in the trace of the paused call that its process is killed at this failpoint."""
+    preposition = "at the fault hook" if failpoint.kind is FailpointKind.HOOK else "before"
+    record_fault(Trigger.KILL, f"killed by SIGKILL {preposition} {shorten(failpoint.text, FAILPOINT_WIDTH)}")
+
+
+def receive_operation(session: Session, fork: Fork, call: Call, client: int = 0) -> Operation:
+    """In the parent: return the next operation, and copy the fork's tickets. If the fork exits, it has no result."""
+    trace = None
+    while message := fork.receive():
+        trace = message.trace
+        if isinstance(message, _Finished):
+            session.progress.tickets.update(message.tickets)
+            return Operation(call, message.result, client, trace=trace)
+    return Operation(call, INDETERMINATE, client, trace=trace)

@@ -1,13 +1,12 @@
 """Lets a fork use the handle that its parent has opened, as with gunicorn's preload or Celery's prefork.
 
 The fork closes the handle; or exits without closing it; or makes a call, and is perhaps killed in it. The parent must
-then be able to go on. In further parts, both make a call at the same time, and a thread forks while another one is in
-the middle of a call.
+then be able to continue. In further parts, both make a call at the same time, and a thread forks while another one is
+in the middle of a call.
 """
 
 import contextlib
 import gc
-import signal
 from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 
@@ -27,10 +26,11 @@ from fencepost.reproducer.faults import CalledInFork, ForkedDuringCall, RacingWi
 from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
-from fencepost.techniques.forked_calls import receive_result, send_result
+from fencepost.techniques.forked_calls import die_at, receive_operation, send_outcome
 from fencepost.techniques.moments import Moment, moments_of
 from fencepost.techniques.rivals import draw_rivals
 from fencepost.timeline import FaultEvent, Remark
+from fencepost.traces import CallTrace
 
 MAX_SCENARIOS = 10
 KILL_FAILPOINTS = 6  # the fork is killed at one of its first failpoints; if it has fewer, it survives
@@ -39,14 +39,12 @@ BLOCKED_AFTER_S = 5  # a fork whose call takes longer is taken to be deadlocked
 AT_THE_SAME_TIME = "at the same time"
 IN_THE_MIDDLE = "in the middle"
 
-FORKS = Stat("copies of the process", singular="copy of the process")
+FORKS = Stat("copies of the process", plural="forks")
 
 
 class Forks(Technique):
     name = "forks"
-    summary = (
-        "A copy of the process has the handle that was opened before, as with gunicorn's preload and celery's prefork."
-    )
+    summary = "Uses a handle in a forked process, as gunicorn --preload and Celery prefork workers do."
     profile = Profile(runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -101,16 +99,17 @@ def _fork_makes_call(session: Session, scenario: Scenario, killed_at: int | None
     session.clients.open()
 
     def make_call(pipe: Connection) -> None:
+        trace = CallTrace()
         with contextlib.ExitStack() as stack:
             if killed_at is not None:
-                stack.enter_context(at_failpoint(killed_at, lambda _: signal.raise_signal(signal.SIGKILL)))
-            result = trial.call(scenario.call).result
-        send_result(session, pipe, result)
+                stack.enter_context(at_failpoint(killed_at, lambda failpoint: die_at(failpoint, pipe, trace)))
+            operation = trial.call(scenario.call, trace=trace)
+        send_outcome(session, pipe, operation)
 
     with session.fork(make_call) as fork:
-        operation = Operation(scenario.call, receive_result(session, fork))
+        operation = receive_operation(session, fork, scenario.call)
     if operation.result is INDETERMINATE:
-        trial.remark("a copy of the process makes this call, and ends or is killed:")
+        trial.remark("a forked child makes this call, and exits or is killed before it returns")
         trial.check(operation)
     else:
         trial.check(FaultEvent(CalledInFork(), operation))
@@ -141,7 +140,7 @@ class _Race:
         self._session.clients.open()
         self._session.target.instruments.untrace_shared_connections()
         if moment is None:
-            with self._session.progress.during(Remark("meanwhile, a copy of this process makes a call:")):
+            with self._session.progress.during(Remark("a forked child makes a call concurrently")):
                 self._fork = self._session.fork(self._make_rival_call)
                 self._make_call()
         else:
@@ -151,12 +150,12 @@ class _Race:
 
         timeout_s = BLOCKED_AFTER_S if moment is None else 0  # at a moment, ``_fork_and_wait`` has waited already
         with self._fork:
-            result = self._rival_result(self._fork, timeout_s)
+            rival = self._rival_operation(self._fork, timeout_s)
         fault = RacingWithFork() if moment is None else ForkedDuringCall(moment.at)
-        event = FaultEvent(fault, self._operation, (Operation(self._rival, result),))
-        if result in (INDETERMINATE, LOCKED):
+        event = FaultEvent(fault, self._operation, (rival,))
+        if rival.result in (INDETERMINATE, LOCKED):
             self._trial.record_unchecked(event)
-            raise self._trial.violation(ForkBlocked(gives_up=result == LOCKED))
+            raise self._trial.violation(ForkBlocked(gives_up=rival.result == LOCKED))
         self._trial.check(event)
         self._trial.check_recovery(clients=[FIRST_CLIENT])
 
@@ -170,17 +169,17 @@ class _Race:
     def _make_rival_call(self, pipe: Connection) -> None:
         """In the fork: make the call. After a lock error, which the parent's call may cause, wait for a retry."""
         while True:
-            result = self._trial.call(self._rival).result
-            if not send_result(self._session, pipe, result) or result != LOCKED:
+            operation = self._trial.call(self._rival)
+            if not send_outcome(self._session, pipe, operation) or operation.result != LOCKED:
                 return
             pipe.recv()
 
-    def _rival_result(self, fork: Fork, timeout_s: float) -> object:
-        """Return the result of the fork, now that the parent's call is over. ``INDETERMINATE`` if it hangs."""
+    def _rival_operation(self, fork: Fork, timeout_s: float) -> Operation:
+        """Return the operation of the fork, now that the parent's call is over. It has no result if it hangs."""
         if not fork.pipe.poll(timeout_s):
-            return INDETERMINATE
-        result = receive_result(self._session, fork)
-        if result == LOCKED:
+            return Operation(self._rival, INDETERMINATE)
+        operation = receive_operation(self._session, fork, self._rival)
+        if operation.result == LOCKED:
             fork.pipe.send(None)  # ask for a retry, now that no lock is held
-            result = receive_result(self._session, fork)
-        return result
+            operation = receive_operation(self._session, fork, self._rival)
+        return operation

@@ -39,7 +39,8 @@ ROUNDS_ON_NEW_HANDLES = 2  # one with a pausing rival and one without; later rou
 RIVAL_FAILPOINTS = 8  # a rival pauses at one of its first failpoints; if it has fewer, it runs to its end
 MAX_WAITS = 99  # a coroutine that waits more often than this is polling
 
-RIVAL_CALLS = Stat("calls within another")
+INTERLEAVINGS = Stat("interleavings")
+RIVAL_CALLS = Stat("calls within another", plural="concurrent calls", singular="concurrent call")
 
 _Race = Callable[[Session, Scenario, int, int | None, Sequence[Call]], Sequence[Operation]]
 """``_race_on_two_handles`` or ``_race_in_two_tasks``."""
@@ -47,7 +48,7 @@ _Race = Callable[[Session, Scenario, int, int | None, Sequence[Call]], Sequence[
 
 class Interleave(ScenarioTechnique):
     name = "interleave"
-    summary = "One handle makes a few calls while another stands still in the middle of one, at each of its places."
+    summary = "Pauses a call at each failpoint, and runs other calls on a second handle in the meantime."
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -74,7 +75,7 @@ def _try_each_failpoint(
     for rival_pause in rival_pauses:
         for number in range(failpoint_count):
             operations = _race_on_two_handles(context.session, scenario, number, rival_pause, rivals)
-            context.count_fault(scenario.call, RIVAL_CALLS, len(operations))
+            _count(context, scenario, operations)
 
 
 @dataclass
@@ -163,7 +164,7 @@ class _Search:
         self, race: _Race, subject: _Subject, number: int, rivals: Sequence[Call], rival_pause: int | None = None
     ) -> Sequence[Operation]:
         """Run and count a race at the point with this number. Return the operations of the rivals that ran."""
-        self._context.coverage.position = f"at place {number + 1} of {subject.failpoint_count} of a call"
+        self._context.coverage.position = f"failpoint {number + 1} of {subject.failpoint_count}"
         may_reuse = self._round_number >= ROUNDS_ON_NEW_HANDLES
 
         def run_trial(pause: int | None, calls: Sequence[Call]) -> Sequence[Operation]:
@@ -171,9 +172,14 @@ class _Search:
             return self._session.reuse.run(trial, may_reuse=may_reuse)
 
         operations = run_and_shrink(run_trial, rival_pause, rivals)
-        if operations:
-            self._context.count_fault(subject.scenario.call, RIVAL_CALLS, len(operations))
+        _count(self._context, subject.scenario, operations)
         return operations
+
+
+def _count(context: CheckContext, scenario: Scenario, rivals: Sequence[Operation]) -> None:
+    if rivals:
+        context.count_fault(scenario.call, INTERLEAVINGS)
+        context.count_fault(scenario.call, RIVAL_CALLS, len(rivals))
 
 
 def _are_locked_out(operations: Sequence[Operation]) -> bool:
@@ -228,7 +234,7 @@ def _race_on_two_handles(
                 break  # the next rival would meet the same lock, and some libraries wait a long time for it
 
     def switch_to_rivals(failpoint: Failpoint) -> None:
-        trial.remark(f"before {failpoint.text.strip()}:")
+        trial.remark(f"the other call runs just before {failpoint.text.strip()}")
         second_client.start(make_rival_calls)
 
     try:

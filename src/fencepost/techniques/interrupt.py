@@ -1,6 +1,6 @@
 """Delivers Ctrl-C in the middle of a call, which the program catches. Also SIGTERM, if the target has a handler for it.
 
-The signal arrives after each response of the storage, and once at each other place in the target's own code where
+The signal arrives after each response of the storage, and once at each other point in the target's own code where
 Python can run a signal handler. A call that still returns must have taken effect; an interrupted one may or may not
 have. No lock may stay behind, and the next write on the same handle must not be lost.
 """
@@ -13,6 +13,7 @@ from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial, recovery_variants
+from fencepost.kinds import Trigger
 from fencepost.model.base import Raised
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
@@ -23,15 +24,17 @@ from fencepost.target.target import Target
 from fencepost.techniques.base import Technique
 from fencepost.techniques.moments import CodeLocation, Moment, moments_of
 from fencepost.timeline import FaultEvent
+from fencepost.traces import CallTrace
+from fencepost.tracing import record_fault
 
 MAX_SCENARIOS = 20
 
-INTERRUPTS = Stat("interrupts")
+INTERRUPTS = Stat("interrupts", plural="interrupt points", singular="interrupt point")
 
 
 class Interrupt(Technique):
     name = "interrupt"
-    summary = "Ctrl-C arrives in the middle of a call; the program catches it and goes on."
+    summary = "Delivers Ctrl-C in the middle of a call, catches it, and then makes more calls."
 
     def parts(self, target: Target) -> Sequence[str]:
         return operation_parts(target, coroutines=False)  # Ctrl-C cancels a coroutine, which ``cancel`` tries
@@ -81,15 +84,22 @@ def _interrupt(
     """Run one trial, after which these clients make another call. Return False if the call missed the moment."""
     trial = Trial(session, scenario)
     session.clients.open_two()
-    operation = Operation(scenario.call, INDETERMINATE)
+    trace = CallTrace()
+    operation = Operation(scenario.call, INDETERMINATE, trace=trace)
+
+    def record_signal() -> None:
+        if signal_number is signal.SIGINT:
+            record_fault(Trigger.CTRL_C, "Ctrl-C (KeyboardInterrupt)")
+        else:
+            record_fault(Trigger.SIGNAL, signal_number.name)
 
     def make_call() -> None:
         nonlocal operation
-        completed = trial.call(scenario.call)
+        completed = trial.call(scenario.call, trace=trace)
         if not isinstance(completed.result, Raised):  # the signal handler may have caused the error
             operation = completed
 
-    if not signal_at_moment(make_call, moment.matcher(), signal_number):
+    if not signal_at_moment(make_call, moment.matcher(record_signal), signal_number):
         return False
     trial.check(FaultEvent(Interrupted(moment.at, signal_number), operation))
     trial.check_current_state()

@@ -20,6 +20,7 @@ import psutil
 from fencepost.engine.context import CheckContext
 from fencepost.engine.trial import Trial
 from fencepost.failpoints import Failpoint, at_failpoint
+from fencepost.kinds import Trigger
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
@@ -30,14 +31,17 @@ from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.atomicity import CrashChecker, parts_with_first_open, scenarios_with_first_open, start_trial
 from fencepost.techniques.base import Profile, ScenarioTechnique
+from fencepost.techniques.forked_calls import record_kill
 from fencepost.techniques.tally import tally
 from fencepost.timeline import CancelledCall, FaultEvent
+from fencepost.traces import CallTrace
+from fencepost.tracing import append_fault
 
 MAX_SCENARIOS = 8
 
-KILLS = Stat("processes killed", singular="process killed")
-KILLS_AT_HOOKS = Stat("at a hook")
-NO_FAILPOINT = "it has no place, so it was killed only after it had returned"
+KILLS = Stat("processes killed", plural="kill points", singular="kill point")
+KILLS_AT_HOOKS = Stat("at a hook", plural="at fault hooks", singular="at a fault hook")
+NO_FAILPOINT = "the call has no failpoint, so the process was killed only after the call had returned"
 
 
 @dataclass(frozen=True)
@@ -48,14 +52,12 @@ class Pause:
     """None if the call has returned."""
     is_open: bool
     """Whether the handle is open. The first failpoints belong to ``open``, not to the call."""
+    trace: CallTrace
 
 
 class Kill(ScenarioTechnique):
     name = "kill"
-    summary = (
-        "A process is killed in the middle of a call: its change must be there whole or not at all,"
-        " and others can go on."
-    )
+    summary = "Kills the process at each failpoint of a call, and checks that the call is atomic."
     profile = Profile(runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -81,7 +83,7 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
         pause = _kill_at(trial, scenario.call, failpoint_number=len(passed))
         failpoint = pause.failpoint
         is_hook = failpoint is not None and failpoint.text in hooks
-        _record_kill(trial, scenario, failpoint, passed, hooks)
+        _record_outcome(trial, scenario, pause, passed, hooks)
         checker.check(trial)
 
         context.count_fault(scenario.call, KILLS, during_call=pause.is_open and failpoint is not None)
@@ -95,13 +97,19 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
     """Make the call in a new process, and kill it at this failpoint, or after the call if it never gets there."""
 
     def make_call(pipe: Connection) -> None:
+        trace = CallTrace()
+
         def wait_for_kill(failpoint: Failpoint | None) -> NoReturn:
-            pipe.send(Pause(failpoint, is_open=trial.session.clients.any_open))
+            if failpoint is None:
+                append_fault(trace, Trigger.KILL, "killed by SIGKILL after the call returned")
+            else:
+                record_kill(failpoint)
+            pipe.send(Pause(failpoint, trial.session.clients.any_open, trace))
             while True:  # ``pause()`` returns after any signal that has a handler, so call it again
                 signal.pause()
 
         with at_failpoint(failpoint_number, wait_for_kill):
-            trial.call(call)
+            trial.call(call, trace=trace)
         wait_for_kill(None)
 
     with trial.session.fork(make_call) as fork:
@@ -115,21 +123,22 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
     return pause
 
 
-def _record_kill(
+def _record_outcome(
     trial: Trial,
     scenario: Scenario,
-    failpoint: Failpoint | None,
+    pause: Pause,
     passed: Sequence[Failpoint],
     hooks: Mapping[str, bool],
 ) -> None:
     """Record the killed call. Its effect is uncertain, unless it had already returned or was at a hook."""
-    operation = Operation(scenario.call, INDETERMINATE)
+    failpoint = pause.failpoint
+    operation = Operation(scenario.call, INDETERMINATE, trace=pause.trace)
     if failpoint is None:
         trial.check(FaultEvent(Killed(statement=None), operation))
         if not isinstance(scenario.call, CancelledCall):  # a cancelled call may end without having done its work
             _require_effect(trial, scenario)
     elif failpoint.text in hooks:
-        trial.remark(f"its process is killed at {failpoint.text}:")
+        trial.remark(f"the process is killed at the fault hook {failpoint.text}")
         trial.check(operation)
         if hooks[failpoint.text]:
             _require_effect(trial, scenario)

@@ -5,6 +5,7 @@ Either can happen when a function written in C returns. ``fencepost.program.mome
 
 import sys
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass
 from types import FrameType
 from typing import Any
@@ -14,6 +15,8 @@ from fencepost.model.explore import Scenario
 from fencepost.program.moments import MomentMatcher, at_moment, nth_return
 from fencepost.reproducer.faults import FunctionReturn
 from fencepost.target.target import Target
+from fencepost.traces import Milestone
+from fencepost.tracing import record
 
 INSTRUMENTATION = {"fencepost", "time_machine"}
 """Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
@@ -29,6 +32,10 @@ class CodeLocation:
     offset: int
 
 
+def _record_preemption() -> None:
+    record(Milestone.PREEMPTED)
+
+
 @dataclass(frozen=True)
 class Moment:
     """The return of a C function within a call."""
@@ -37,12 +44,15 @@ class Moment:
     location: CodeLocation | None
     """Where the target's own code called the function. None if the function is a driver's call to the storage."""
 
-    def matcher(self) -> MomentMatcher:
-        """Return a matcher for one call."""
+    def matcher(self, on_match: Callable[[], object] = _record_preemption) -> MomentMatcher:
+        """Return a matcher for one call. It calls ``on_match`` at the moment, which adds that to the call's trace."""
         is_nth_return = nth_return(self.at.number, self.at.function)
 
         def matches(caller: FrameType, function: Any) -> bool:
-            return _package_of(caller) not in INSTRUMENTATION and is_nth_return(caller, function)
+            if _package_of(caller) in INSTRUMENTATION or not is_nth_return(caller, function):
+                return False
+            on_match()
+            return True
 
         return matches
 
@@ -56,7 +66,7 @@ def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
     returns: Counter[str] = Counter()
     own_packages = _own_packages(session.target)
 
-    def record(caller: FrameType, function: Any) -> bool:
+    def note_return(caller: FrameType, function: Any) -> bool:
         package = _package_of(caller)
         if package not in INSTRUMENTATION:
             returns[function.__name__] += 1
@@ -69,7 +79,7 @@ def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
 
     session.go_to(scenario)
     session.clients.open_two()
-    at_moment(lambda: session.invoker.call(scenario.call), record, action=lambda: None)
+    at_moment(lambda: session.invoker.call(scenario.call), note_return, action=lambda: None)
     return moments
 
 

@@ -21,12 +21,15 @@ from fencepost.techniques.disk.recorder import record
 from fencepost.techniques.disk.simulator import SimulatedDisk
 from fencepost.techniques.disk.strace import Message, wait_for_detach, wait_for_strace
 from fencepost.timeline import CancelledCall
+from fencepost.traces import CallTrace
+from fencepost.tracing import Recording as TraceRecording
 
 
 @dataclass(frozen=True)
 class RecordedRun:
     """Calls that were made on a new storage, and what they did to the disk."""
 
+    opening: CallTrace
     operations: Sequence[Operation]
     times: Sequence[float]
     """The target's clock after ``open``, and after each call."""
@@ -40,7 +43,9 @@ def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
     def make_calls(pipe: Connection) -> None:
         session.tasks.stop_watching_threads()
         wait_for_strace(pipe)
-        session.clients.open()
+        opening = CallTrace()
+        with TraceRecording(opening):
+            session.clients.open()
         operations = []
         times = [session.clock.now()]
         pipe.send(Message.CALL_RETURNED)
@@ -52,7 +57,7 @@ def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
         pipe.send(Message.CALL_RETURNED)
         pipe.send(Message.FINISHED)
         wait_for_detach(pipe)
-        pipe.send((operations, times))
+        pipe.send((opening, operations, times))
 
     with session.fork(make_calls) as fork:
         # The files that the fork writes must keep their timestamps, rather than get the time of this process.
@@ -61,9 +66,9 @@ def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
         message = fork.receive()
     if message is None:
         raise Trial(session).violation(ProcessExited())
-    operations, times = message
+    opening, operations, times = message
     _require_correct_results(session, operations)
-    return RecordedRun(operations, times, recording)
+    return RecordedRun(opening, operations, times, recording)
 
 
 def _require_correct_results(session: Session, operations: Sequence[Operation]) -> None:
@@ -77,7 +82,7 @@ def _require_correct_results(session: Session, operations: Sequence[Operation]) 
         trial = Trial(session)
         for operation in operations:
             trial.check(operation)
-    raise Unsupported("a call returns what is wrong: replay says more")
+    raise Unsupported("a call returns a wrong result even without a power loss; see the replay checks")
 
 
 @dataclass(frozen=True, kw_only=True)

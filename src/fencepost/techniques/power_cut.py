@@ -10,13 +10,14 @@ import itertools
 import math
 import stat
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.snapshots import Snapshot
 from fencepost.engine.trial import Trial
 from fencepost.errors import ConfigError
+from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario, random_writes
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.linearizability import final_states
@@ -34,11 +35,12 @@ from fencepost.storage.sqlite_files import IntegrityChecker
 from fencepost.target.options import PowerCut
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, ScenarioTechnique
-from fencepost.techniques.disk.losses import describe_loss
+from fencepost.techniques.disk.losses import NothingLost, describe_loss
 from fencepost.techniques.disk.strace import require_strace
 from fencepost.techniques.outages import Outage, RecordedRun, possible_outages, record_calls
 from fencepost.techniques.tally import tally
 from fencepost.text import shorten
+from fencepost.tracing import append_fault
 from fencepost.violations import Violation
 
 MAX_CALLS = 10
@@ -48,17 +50,19 @@ ERROR_WIDTH = 200
 PARTLY = 0.5
 """The number of calls that a disk holds is 2.5 if it holds two calls, and only some commits of the third."""
 
-DISKS = Stat("disks after a power cut")
-BROKEN_DISKS = Stat("of them broken")
-LOST_CALLS = Stat("calls that a cut can take back")
+DISKS = Stat("disks after a power cut", plural="crash states", singular="crash state")
+BROKEN_DISKS = Stat("of them broken", plural="inconsistent")
+LOST_CALLS = Stat(
+    "calls that a cut can take back", plural="acknowledged calls at risk", singular="acknowledged call at risk"
+)
 
 
 class PowerLoss(ScenarioTechnique):
     name = "power_cut"
-    summary = "The machine loses its power."
+    summary = "Simulates a power loss at each point, and checks the files that it can leave on the disk."
     profile = Profile(runs_in_chaos=True)
 
-    def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - a server is reported as not tried
+    def parts(self, target: Target) -> Sequence[str]:  # noqa: ARG002 - a server is reported as skipped
         return ["1"]
 
     def run(self, context: CheckContext) -> None:
@@ -124,7 +128,7 @@ class _DiskChecker:
         context.stats[LOST_CALLS] = most_lost if is_main_check else 0
         if is_durable:
             first_lost = self._run.operations[worst.returned - most_lost]
-            violation = self._violation(AcknowledgedWriteLost(first_lost), worst, call_count=worst.returned)
+            violation = self._violation(AcknowledgedWriteLost(first_lost, most_lost), worst, call_count=worst.returned)
             violation.is_mandatory = most_lost > 1  # the usual settings of SQLite can lose the last call
             raise violation
 
@@ -145,7 +149,9 @@ class _DiskChecker:
             return max(matches)
         if self._guarantee is PowerCut.NOTHING:
             return None
-        problem = self._explain(observation, expected=self._allowed[outage.started][0])
+        # Any prefix of the calls may have survived. Name the two that the reader expects: with and without the last.
+        counts = range(outage.started, max(outage.started - 2, -1), -1)
+        problem = self._explain(observation, [view for count in counts for view in self._allowed[count]])
         raise self._violation(AfterPowerLoss(problem), outage, call_count=outage.started)
 
     def _allowed_observations(self) -> dict[float, list[Any]]:
@@ -186,22 +192,34 @@ class _DiskChecker:
         except Exception as error:  # noqa: BLE001 - no other client is active, so no error is excusable
             return _Unreadable(UnreadableState(type(error).__name__, shorten(str(error), ERROR_WIDTH)))
 
-    def _explain(self, observation: Any, expected: Any) -> Problem:
+    def _explain(self, observation: Any, allowed: Sequence[Any]) -> Problem:
         if isinstance(observation, _Unreadable):
             return observation.problem
         target = self._context.target
         if target.observer:
-            return WrongState.between(observation, expected)
-        for probe, result, expected_result in zip(target.model.probes, observation, expected, strict=True):
-            if result != expected_result:
-                return WrongResult(Operation(probe, result), (expected_result,))
-        raise AssertionError("the observation is the expected one")
+            return WrongState.between(observation, *allowed)
+        for index, (probe, result) in enumerate(zip(target.model.probes, observation, strict=True)):
+            expected = tuple(view[index] for view in allowed)
+            allowed = [view for view in allowed if view[index] == result]
+            if not allowed:
+                return WrongResult(Operation(probe, result), expected)
+        raise AssertionError("the observation is one of the allowed ones")
 
     def _violation(self, problem: Problem, outage: Outage, call_count: int) -> Violation:
         trial = Trial(self._session)
-        trial.steps += self._run.operations[:call_count]
-        trial.remark(f"the power is cut here; missing on the disk: {describe_loss(outage.loss)}")
+        operations = list(self._run.operations[:call_count])
+        description = "power loss after the last call"
+        if call_count > outage.returned:
+            description = "power loss during the last call"
+            operations[-1:] = [replace(operation, result=INDETERMINATE) for operation in operations[-1:]]
+        if not isinstance(outage.loss, NothingLost):
+            description += f"; not on the disk: {describe_loss(outage.loss)}"
+        traces = [self._run.opening, *(operation.trace for operation in operations if operation.trace)]
+        append_fault(traces[-1], Trigger.POWER_LOSS, description)
+        trial.steps += operations
+        trial.remark(description)
         violation = trial.violation(problem)
+        violation.opening = self._run.opening
         violation.files = {name: entry.content for name, entry in outage.files.items() if stat.S_ISREG(entry.mode)}
         violation.is_mandatory = True
         return violation

@@ -37,7 +37,7 @@ They are drawn as bytes, because Hypothesis would try many near copies of a list
 """
 THOROUGH_INTERVAL = 3  # if handles are stateless, only one program in three gets new handles and the slow operations
 
-PROGRAMS = Stat("programs")
+PROGRAMS = Stat("programs", plural="call sequences", singular="call sequence")
 CALLS = Stat("calls")
 
 

@@ -15,19 +15,16 @@ from fencepost.violations import Violation
 
 PART_COUNT = 12
 
-DETOURS = Stat("also by another way")
-UNREACHED = Stat("on ways that it does not choose")
-REPETITIONS = Stat("calls again")
+DETOURS = Stat("also by another way", plural="repeated via a longer path")
+UNREACHED = Stat("on ways that it does not choose", plural="unreachable")
+REPETITIONS = Stat("calls again", plural="repeated calls", singular="repeated call")
 
 
 class Replay(Technique):
     """The part "3-of-12" covers every twelfth state, beginning with the third."""
 
     name = "replay"
-    summary = (
-        "Every transition of the model is made on the real thing; one of each kind also with an error in each of"
-        " its hooks."
-    )
+    summary = "Runs every transition of the model against the real code, and raises an error in each fault hook."
     profile = Profile(injects_faults=False, checks_the_model=True, runs_first=True)
 
     def parts(self, target: Target) -> Sequence[str]:

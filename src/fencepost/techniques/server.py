@@ -1,7 +1,7 @@
 """Lets the connection to a database server fail in the middle of a call, or crashes the server.
 
-A request is lost, or its response; the server ends the session; or it dies and recovers from its log. After an error,
-the call must have happened completely or not at all. A call that returns must have done what it says.
+A request is lost, or its response; the server terminates the session; or it crashes and recovers from its log. After
+an error, the call must have happened completely or not at all. A call that returns must have done what it says.
 """
 
 import itertools
@@ -16,6 +16,7 @@ from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
 from fencepost.errors import Unsupported
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
+from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario
 from fencepost.patching import patched
 from fencepost.reproducer.faults import RequestLost, ResponseLost
@@ -26,11 +27,12 @@ from fencepost.techniques.atomicity import check_failed_call
 from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.text import shorten
 from fencepost.timeline import Fault
+from fencepost.tracing import append_fault, record_fault
 
 MAX_SCENARIOS = 6
 STATEMENT_WIDTH = 60  # in the remark of a reproducer
 
-BROKEN_CALLS = Stat("broken calls")
+BROKEN_CALLS = Stat("broken calls", plural="connection faults", singular="connection fault")
 
 
 @dataclass(frozen=True)
@@ -46,7 +48,7 @@ class _Failure:
 
 class Server(ScenarioTechnique):
     name = "server"
-    summary = "The database is a server, and something happens to it in the middle of a call."
+    summary = "Loses a request or a response, terminates the session, or crashes the server during a call."
     profile = Profile(runs_in_chaos=True)
     adds_waits = True
 
@@ -71,7 +73,7 @@ class Server(ScenarioTechnique):
 
 def _server_of(target: Target) -> ServerStorage[Any]:
     if not isinstance(target.storage, ServerStorage):
-        raise Unsupported("its storage is no server")
+        raise Unsupported("the storage is not a server")
     return target.storage
 
 
@@ -80,7 +82,7 @@ def _crash(storage: ServerStorage[Any]) -> _Failure:
         storage.crash()
         return True
 
-    return _Failure("the server dies", inject, RequestLost)
+    return _Failure("the server crashes", inject, RequestLost)
 
 
 def _fail_at_each_request(context: CheckContext, scenario: Scenario, failure: _Failure) -> None:
@@ -107,6 +109,7 @@ def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, numbe
         if failpoint.kind is FailpointKind.REQUEST:
             requests.append(failpoint)
             if len(requests) == number + 1:
+                record_fault(Trigger.CONNECTION_LOSS, failure.description)
                 inject(during_call=True)
 
     # The response that matters is the one to the execution of a statement, not to its preparation.
@@ -114,14 +117,16 @@ def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, numbe
         operation = trial.call(scenario.call)
     was_reached = number < len(requests)
     if not was_reached:
+        if operation.trace:
+            append_fault(operation.trace, Trigger.CONNECTION_LOSS, f"{failure.description} after the call")
         inject(during_call=False)
     _recover(session)
 
     if was_reached:
-        remark = f"{failure.description} before {shorten(requests[number].text, STATEMENT_WIDTH)}:"
+        remark = f"{failure.description} at {shorten(requests[number].text, STATEMENT_WIDTH)}"
         check_failed_call(trial, scenario, operation, remark=remark, fault=failure.reproduce_at(number + 1))
     else:
-        check_failed_call(trial, scenario, operation, remark=f"{failure.description} after this call:")
+        check_failed_call(trial, scenario, operation, remark=f"{failure.description} after this call")
     trial.check_recovery(clients=[FIRST_CLIENT])
     return was_reached
 

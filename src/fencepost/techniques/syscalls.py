@@ -1,7 +1,7 @@
-"""Disturbs the system calls with which a call reads or writes its files: one fails, or the process is killed there.
+"""Injects faults into the system calls that a call uses for its files: one fails, or the process is killed there.
 
 These faults can hit the middle of a COMMIT. The change must be there completely or not at all, and a call that returns
-must have done what it says. Other processes must be able to go on, and so must this one once the disk works again.
+must have done what it says. Other processes must be able to continue, and so must this one once the disk works again.
 What a power loss would undo is the subject of ``power_cut``.
 """
 
@@ -17,6 +17,7 @@ from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import SHORT
 from fencepost.engine.fork import Fork
 from fencepost.errors import Unsupported
+from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import ProcessExited
@@ -34,6 +35,9 @@ from fencepost.techniques.atomicity import (
 from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.techniques.disk.injections import Injection, error_was_injected, injecting, possible_injections, tracing
 from fencepost.techniques.disk.strace import require_strace, wait_for_detach, wait_for_strace
+from fencepost.techniques.disk.streamed_trace import StreamedTrace, receive_event
+from fencepost.traces import CallTrace
+from fencepost.tracing import append_fault, prepend_fault
 from fencepost.violations import Violation
 
 MAX_SCENARIOS = 10
@@ -42,12 +46,12 @@ INJECTIONS = 40
 SHORT_INJECTIONS = 10
 INJECTIONS_PER_CANCELLATION = 5
 
-FAILED_SYSCALLS = Stat("system calls cut")
+FAILED_SYSCALLS = Stat("system calls cut", plural="system call faults", singular="system call fault")
 
 
 class Syscalls(ScenarioTechnique):
     name = "syscalls"
-    summary = "Each system call with which a call reads or writes its files fails once, or the process is killed there."
+    summary = "Fails the file system calls of a call one at a time, or kills the process there."
     profile = Profile(runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -58,9 +62,9 @@ class Syscalls(ScenarioTechnique):
         with context.session:
             scenarios = list(scenarios_with_first_open(context, MAX_SCENARIOS))
             if not scenarios:
-                raise Unsupported(f"{context.part} is never reached")
+                raise Unsupported("no scenario reaches this operation")
             if not _inject_at_random(context, scenarios, SHORT_INJECTIONS if context.part == SHORT else INJECTIONS):
-                raise Unsupported(f"{context.part} touches no file")
+                raise Unsupported("the call uses no file")
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         require_strace(context.target.storage)
@@ -84,11 +88,10 @@ def _inject_at_random(context: CheckContext, scenarios: Sequence[Scenario], limi
 
 @dataclass(frozen=True)
 class RunTrial:
-    """Tells the traced process to make a call and check it. It answers with the same message if all is well."""
+    """Tells the traced process to make a call and check it. It responds with the same message if all is well."""
 
     scenario_index: int
-    remark: str | None
-    """Describes the fault for the report. None if there is no fault."""
+    injection: Injection | None
     clients: tuple[int, ...]
     """The clients that make another call afterwards."""
 
@@ -104,10 +107,9 @@ class _TracedCaller(contextlib.ExitStack):
         self._trace_file = context.scratch / "trace"
         self._fork: Fork | None = None
         self._may_reuse_fork = True
-        # strace may make write() fail, but never send(). So the fork reports the end of its call through a socket.
-        receiver, sender = socket.socketpair()
-        self._call_ended_receiver = self.enter_context(receiver)
-        self._call_ended_sender = self.enter_context(sender)
+        receiver, sender = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self._event_receiver = self.enter_context(receiver)
+        self._event_sender = self.enter_context(sender)
 
     @property
     def was_killed(self) -> bool:
@@ -141,20 +143,27 @@ class _TracedCaller(contextlib.ExitStack):
             self._fork = self.enter_context(context.session.fork(self._serve))
         fork = self._fork
 
-        fork.pipe.send(RunTrial(index, remark, clients=(FIRST_CLIENT, SECOND_CLIENT) if continues else ()))
+        fork.pipe.send(RunTrial(index, injection, clients=(FIRST_CLIENT, SECOND_CLIENT) if continues else ()))
         strace = injecting(fork, injection, self._trace_file) if injection else tracing(fork, self._trace_file)
         with strace:
-            ready = wait([self._call_ended_receiver, fork.pipe])  # the pipe is ready if the fork has died
-            if self._call_ended_receiver in ready:
-                self._call_ended_receiver.recv(1)
+            call_trace = self._follow_call(fork)
         if fork.receive() is None:  # the fork died, so check the trial here
             fork.kill()
-            check_failed_call(trial, scenario, Operation(scenario.call, INDETERMINATE), remark=remark)
+            _note_fault(call_trace, injection)
+            check_failed_call(trial, scenario, Operation(scenario.call, INDETERMINATE, trace=call_trace), remark=remark)
             if injection is None or not injection.kills:
                 raise trial.violation(ProcessExited())
             self._crash_checker.check(trial)
             self._fork = None
         return self._trace_file.read_text()
+
+    def _follow_call(self, fork: Fork) -> CallTrace:
+        """Wait until the fork has ended its call or died, and return the trace of the call."""
+        trace = CallTrace()
+        while self._event_receiver in wait([self._event_receiver, fork.pipe]):  # the pipe is ready if the fork has died
+            if not receive_event(self._event_receiver, trace):
+                break
+        return trace
 
     def _serve(self, pipe: Connection) -> None:
         """In the fork: run trials. A violation ends it, and is raised in the parent."""
@@ -168,11 +177,23 @@ class _TracedCaller(contextlib.ExitStack):
                 session.clients.open()
 
             wait_for_strace(pipe)
-            operation = trial.call(scenario.call)
-            self._call_ended_sender.send(b".")
+            call_trace = StreamedTrace(sender=self._event_sender)
+            operation = trial.call(scenario.call, trace=call_trace)
+            call_trace.finish()
             wait_for_detach(pipe)
 
-            check_failed_call(trial, scenario, operation, remark=order.remark)
+            remark = order.injection.description if order.injection else None
+            _note_fault(call_trace, order.injection)
+            check_failed_call(trial, scenario, operation, remark=remark)
             trial.check_recovery(order.clients)
             session.clients.close()
             pipe.send(order)
+
+
+def _note_fault(trace: CallTrace, injection: Injection | None) -> None:
+    if injection is None:
+        return
+    if injection.kills and trace.ended_ns is None:
+        append_fault(trace, Trigger.KILL, injection.description)
+    elif not injection.kills:  # only strace knows when that happened
+        prepend_fault(trace, Trigger.IO_ERROR, f"during this call, {injection.description}")

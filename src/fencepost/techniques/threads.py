@@ -35,15 +35,12 @@ RACES_PER_ROUND = 40  # at full speed, the calls rarely overlap, so try many tim
 FULL_SPEED = "full speed"
 SQLITE_THREAD_ERROR = "in that same thread"  # from sqlite3, for a connection with check_same_thread=True
 
-RIVAL_CALLS = Stat("calls in another thread")
+RIVAL_CALLS = Stat("calls in another thread", plural="concurrent calls", singular="concurrent call")
 
 
 class Threads(Technique):
     name = "threads"
-    summary = (
-        "Two threads use one handle: the second makes a few calls while the first stands still in the middle of"
-        " its own."
-    )
+    summary = "Pauses a call at each possible thread switch, and runs other calls on the same handle."
 
     def parts(self, target: Target) -> Sequence[str]:
         return [*operation_parts(target), FULL_SPEED] if target.options.threads else []
@@ -97,7 +94,7 @@ def _race(
         preempt_at_moment(make_call, moment.matcher(), make_rival_calls, rival_matcher)
 
     if any(map(_was_refused, rival_operations)):
-        raise Unsupported("its handle refuses a second thread")
+        raise Unsupported("the handle cannot be used from a second thread")
     if rival_operations:
         (operation,) = own_operations
         trial.check(FaultEvent(fault, operation, tuple(rival_operations)))

@@ -129,7 +129,7 @@ class VersionHandles(Handles):
     def _receive(self, client: int) -> Response:
         response: Response | None = self._processes[client].receive()
         if response is None:
-            raise ConfigError(f"the process with version {client + 1} has ended")
+            raise ConfigError(f"the process that runs version {client + 1} exited unexpectedly")
         return response
 
     def _kill_processes(self) -> None:

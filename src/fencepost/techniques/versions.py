@@ -2,10 +2,10 @@
 
 from collections.abc import Sequence
 
+from fencepost.diagnosis.diagnose import diagnose
 from fencepost.engine.context import CheckContext
 from fencepost.engine.session import Session
 from fencepost.errors import Unsupported
-from fencepost.report.findings import headline_of
 from fencepost.target.environment import STORAGE_DIRECTORY
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
@@ -24,9 +24,7 @@ class Versions(Technique):
     """The part "1" pairs the first of the check file's ``VERSIONS`` with the second, and so on."""
 
     name = "versions"
-    summary = (
-        "Two versions of a library on one storage: each handle belongs to a process of its own, which has one of them."
-    )
+    summary = "Runs two versions of the code on one storage, each in its own process."
     profile = Profile(injects_faults=False, slow_imports=("hypothesis",))
 
     def parts(self, target: Target) -> Sequence[str]:
@@ -41,8 +39,9 @@ class Versions(Technique):
                 _run_pair(context, (version, version), context.effort * SOLO_EFFORT)
             except Violation as violation:
                 context.stats.clear()  # the pair has not been tried
-                headline = headline_of(violation, context.target)
-                raise Unsupported(f"version {version or 'installed'!r} is wrong alone: {headline}") from None
+                diagnostic = diagnose(violation, context.target)
+                name = f"version {version!r}" if version else "the installed version"
+                raise Unsupported(f"{name} fails by itself: {diagnostic.difference or diagnostic.message}") from None
         _run_pair(context, (old, new), context.effort)
 
 

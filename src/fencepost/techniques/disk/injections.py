@@ -14,6 +14,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.drivers.file_trace import display_name
 from fencepost.engine.fork import Fork
 from fencepost.techniques.disk.strace import traced
 from fencepost.techniques.disk.syscall_table import KIND_OF_SYSCALL, SYSCALL_GROUPS, SyscallKind
@@ -67,16 +68,16 @@ class Injection:
 
     @property
     def description(self) -> str:
-        """The line that introduces the disturbed call in a report."""
-        invocation = f"its {self.syscall} number {self.invocation}"
-        file = self.path or "its folder"
+        """The fault, in the words of a report."""
+        file = display_name(self.path) or "the directory"
+        invocation = f"{self.syscall}() #{self.invocation} on {file}"
         match self.kind:
             case InjectionKind.FAIL_FROM_THEN_ON:
-                return f"the disk says {self._error} from {invocation} on, on {file}:"
+                return f"{invocation} and each later {self.syscall}() fail with {self._error}"
             case InjectionKind.FAIL_ONCE:
-                return f"the disk says {self._error} at {invocation}, on {file}:"
+                return f"{invocation} fails with {self._error}"
             case InjectionKind.KILL:
-                return f"its process is killed at {invocation}, on {file}:"
+                return f"killed by SIGKILL at {invocation}"
 
     @property
     def _error(self) -> str:
@@ -84,7 +85,7 @@ class Injection:
 
 
 def tracing(process: Fork, trace_file: Path) -> AbstractContextManager[object]:
-    """Trace a fork without disturbing it, and write the trace that ``possible_injections`` reads."""
+    """Trace a fork without injecting a fault, and write the trace that ``possible_injections`` reads."""
     return traced(process, KIND_OF_SYSCALL, *_output_options(trace_file), "-y")  # -y shows the paths of descriptors
 
 
@@ -105,7 +106,7 @@ def error_was_injected(trace: str) -> bool:
 def possible_injections(trace: str, directory: Path) -> Iterator[Injection]:
     """Yield the possible faults for each invocation in the trace that works on this directory or a file in it.
 
-    An ``open`` is disturbed only if it can create a file.
+    An ``open`` gets a fault only if it can create a file.
     """
     # The directory must be followed by a slash or by the end of the path, so that /data does not match /data2.
     path_in_directory = re.compile(re.escape(str(directory)) + r'(?:/|(?=[">]))(?P<path>[^">]*)')

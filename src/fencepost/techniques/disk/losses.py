@@ -4,6 +4,7 @@ import enum
 from dataclasses import dataclass
 from typing import assert_never
 
+from fencepost.drivers.file_trace import display_name
 from fencepost.techniques.disk.units import FileMode, FileSize, FileUnit, Sector, Tick
 
 
@@ -93,43 +94,43 @@ Loss = (
 )
 
 _NAME_OPERATIONS = {
-    NameOperation.CREATE: "the new name",
-    NameOperation.RENAME: "the new name of",
+    NameOperation.CREATE: "the directory entry of",
+    NameOperation.RENAME: "the renaming of",
     NameOperation.DELETE: "the deletion of",
 }
 
 
 def describe_loss(loss: Loss) -> str:
-    """Return the words that follow "missing on the disk:" in a report."""
+    """Return the words that follow "not on the disk:" in a report."""
     match loss:
         case NothingLost():
             return "nothing"
         case AllUnsyncedLost():
-            return "all that was not synced"
+            return "every change that was not synced"
         case UnitLost(unit, path):
             return _describe_unit(unit, path)
         case NameLost(operation, path):
-            return f"{_NAME_OPERATIONS[operation]} {path}"
+            return f"{_NAME_OPERATIONS[operation]} {display_name(path)}"
         case ChangeLost(tick, last_tick):
-            return f"change {tick} of {last_tick}"
+            return f"unsynced change {tick} of {last_tick}"
         case LaterChangesLost(tick, last_tick):
-            return f"all after change {tick} of {last_tick}"
+            return f"the unsynced changes after change {tick} of {last_tick}"
         case OtherChangesLost(tick, last_tick):
-            return f"all but change {tick} of {last_tick}"
+            return f"the unsynced changes other than change {tick} of {last_tick}"
         case OtherSectorsLost(sector, path):
-            return f"all but {_describe_unit(sector, path)}"
+            return f"the unsynced data other than {_describe_unit(sector, path)}"
         case RandomPartLost(sample_number):
-            return f"a random part, number {sample_number}"
+            return f"a random subset of the unsynced changes (sample {sample_number})"
         case _:
             assert_never(loss)
 
 
 def _describe_unit(unit: FileUnit, path: str | None) -> str:
-    file = "a file without a name" if path is None else path
+    file = "an unnamed file" if path is None else display_name(path)
     match unit:
         case FileSize():
             return f"the size of {file}"
         case FileMode():
             return f"the permissions of {file}"
         case Sector(offset=offset):
-            return f"the sector at {offset} of {file}"
+            return f"the sector at offset {offset} of {file}"

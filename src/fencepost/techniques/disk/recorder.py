@@ -150,7 +150,7 @@ class _Recorder:
         if has_failed:
             return
         if name == "io_uring_enter":
-            raise Unsupported("it uses io_uring, as uvloop does: strace does not show what that writes")
+            raise Unsupported("the code uses io_uring, as uvloop does, and strace cannot see those writes")
         if name in ("sync", "syncfs"):
             self.events.append(AllSynced())
         elif name == "msync" and "MS_SYNC" in arguments:

@@ -47,9 +47,9 @@ class Message(enum.Enum):
 def require_strace(storage: object) -> None:
     """Raise ``Unsupported`` if strace is missing, or would not see the disk of this storage."""
     if not isinstance(storage, FileStorage):
-        raise Unsupported("its storage is a server")
+        raise Unsupported("the storage is a server")
     if not shutil.which("strace"):
-        raise Unsupported("needs strace")
+        raise Unsupported("strace is not installed")
 
 
 def wait_for_strace(pipe: Connection) -> None:
@@ -91,7 +91,7 @@ def traced(process: Fork, syscalls: Iterable[str], *options: str) -> Iterator[IO
         try:
             first_line = strace.stderr.readline()
             if "attached" not in first_line:
-                raise Unsupported(f"strace cannot trace: {first_line}")
+                raise Unsupported(f"strace cannot attach: {first_line}")
             process.pipe.send(Message.ATTACHED)
             yield strace.stdout
         finally:

@@ -1,0 +1,86 @@
+"""Assembles the diagnostic of a violation."""
+
+import inspect
+import os
+
+from fencepost.diagnosis.counterfactuals import Counterfactuals
+from fencepost.diagnosis.differences import difference_of, notes_on
+from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.faults import explain_lock, explain_power_loss, explain_write
+from fencepost.diagnosis.locations import Locator, location_of
+from fencepost.diagnosis.races import explain_race
+from fencepost.diagnosis.remedies import remedy
+from fencepost.diagnosis.symptoms import explain_generally, explain_symptom
+from fencepost.diagnosis.timelines import access_text, timeline_of
+from fencepost.diagnostics import Diagnostic, Location
+from fencepost.problems import CallHangs
+from fencepost.program.call_sites import CallSite
+from fencepost.target.target import Target
+from fencepost.violations import Violation
+
+SHARED_HANDLE_NOTE = "the two tasks share one handle; if that is not supported, set SHARED = False in the check file"
+UNTRACED_NOTE = "the timeline omits the statements of SQLite connections with check_same_thread=False"
+
+
+def diagnose(violation: Violation, target: Target) -> Diagnostic:
+    """Explain a violation. Run this in the process of the check, which has the model and the code under test."""
+    evidence = Evidence(violation)
+    try:
+        return _diagnose(evidence, Counterfactuals(violation, target), target)
+    except Exception:  # noqa: BLE001 - a model need not cope with a history that never happened, so do without those
+        return _diagnose(evidence, Counterfactuals(Violation(violation.problem), target), target)
+
+
+def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
+    conclusion = _conclude(evidence, counterfactuals)
+    statements = [(access_text(step.access), step.event.stack) for call in evidence.calls for step in call.steps]
+    locator = Locator(target.module.__file__, statements)
+    difference = difference_of(evidence, counterfactuals)
+    notes = notes_on(evidence, difference)
+    if evidence.shares_handle_between_tasks:
+        notes.append(SHARED_HANDLE_NOTE)
+    if evidence.violation.has_untraced_statements:
+        notes.append(UNTRACED_NOTE)
+    if callers := locator.callers(conclusion.stack):
+        notes.append(f"called from {', from '.join(map(_short_location, callers))}")
+    timeline = timeline_of(evidence, conclusion, counterfactuals, locator)
+    return Diagnostic(
+        kind=conclusion.kind,
+        trigger=conclusion.trigger,
+        message=conclusion.message,
+        location=locator.locate(conclusion.stack) or _definition(conclusion, target),
+        actors=evidence.actors if timeline else (),
+        timeline=timeline,
+        difference=difference,
+        notes=notes,
+        help=remedy(evidence, conclusion, target),
+    )
+
+
+def _conclude(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion:
+    """Apply the rules, those with the most direct evidence first."""
+    if isinstance(evidence.problem, CallHangs) and (conclusion := explain_lock(evidence)):
+        return conclusion
+    return (
+        explain_symptom(evidence)
+        or explain_power_loss(evidence)
+        or explain_lock(evidence)
+        or explain_race(evidence, counterfactuals)
+        or explain_write(evidence, counterfactuals)
+        or explain_generally(evidence)
+    )
+
+
+def _short_location(location: Location) -> str:
+    return f"{os.path.basename(location.path)}:{location.line} in {location.function}"
+
+
+def _definition(conclusion: Conclusion, target: Target) -> Location | None:
+    """Without any recorded line, point to the function of the check file through which the call was made."""
+    if not conclusion.calls or not target.traits.may_have_mistakes:  # otherwise, that file is Fencepost's own
+        return None
+    function = getattr(target.module, conclusion.calls[-1].operation.call.function, None)
+    if not inspect.isfunction(function):
+        return None
+    code = function.__code__
+    return location_of(CallSite(code.co_filename, code.co_firstlineno, code.co_qualname))

@@ -1,0 +1,100 @@
+"""Finds the one observation of a violation that is wrong, and the values that would have been correct."""
+
+from collections.abc import Iterable, Sequence
+from difflib import SequenceMatcher
+
+from fencepost.diagnosis.counterfactuals import Counterfactuals
+from fencepost.diagnosis.evidence import Evidence
+from fencepost.diagnosis.phrases import outcome, value_text, without_scratch_path
+from fencepost.diagnosis.traced_calls import TracedCall
+from fencepost.diagnostics import Difference
+from fencepost.model.base import LOCKED, Raised
+from fencepost.model.comparison import same_result
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.problems import (
+    AcknowledgedWriteLost,
+    BaselineChanged,
+    CorruptDatabase,
+    NotLinearizable,
+    OpenFailed,
+    ResourceLeaked,
+    UnreadableState,
+    WrongResult,
+    WrongState,
+)
+from fencepost.text import counted
+
+EXPECTED = "expected"
+MAX_CHANGES = 10  # of a saved baseline; the reproducer lists all
+
+
+def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Difference | None:
+    """Return the difference, or None if the problem is not a matter of one value."""
+    match evidence.problem:
+        case WrongResult(operation, expected):
+            reference = EXPECTED
+            if evidence.races and not evidence.faulted and (sequential := counterfactuals.sequential_results()):
+                expected = tuple(sequential)
+                is_unique = len({repr(result) for result in sequential}) == 1
+                reference = "every sequential order gives" if is_unique else "a sequential order gives"
+            return _of_result(evidence.printable(operation), "", reference, expected)
+        case NotLinearizable():
+            return _of_race(evidence, counterfactuals)
+        case WrongState(path, actual, expected_texts):
+            subject = f"afterwards, {path} is" if path[:1].isalpha() else f"afterwards, the state{path} is"
+            return Difference(subject, actual, EXPECTED, _most_similar_first(actual, expected_texts))
+        case _:
+            return None
+
+
+def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
+    """Return the facts about a problem that its difference does not cover."""
+    match evidence.problem:
+        case NotLinearizable() if difference is None:
+            return ["no sequential order of the concurrent calls gives all of these results"]
+        case UnreadableState(error_type, message):
+            return [without_scratch_path(f"reading the stored state raised {error_type}: {message}")]
+        case CorruptDatabase(message):
+            return [f"SQLite's integrity check reports: {message}"]
+        case OpenFailed(error):
+            return [without_scratch_path(f"open() raised {error}")]
+        case ResourceLeaked(leak):
+            return [f"after all handles have been closed, {leak.text}"]
+        case AcknowledgedWriteLost(operation, count):
+            others = f" and {counted(count - 1, 'later call')}" if count > 1 else ""
+            return [f"{operation.call}{others} had returned, but the effect is missing after the restart"]
+        case BaselineChanged(_, changes):
+            labels = {"-": "saved:", "+": "now:  "}
+            return [labels[change[0]] + change[1:] for change in changes[:MAX_CHANGES]]
+        case _:
+            return []
+
+
+def _of_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Difference | None:
+    """Blame one result, if changing it alone makes the race linearizable: an error if possible, or else the latest."""
+    race = evidence.episodes[-1].calls
+    suspects = [call for call in race if call.operation.result not in (INDETERMINATE, LOCKED)]
+    for call in sorted(suspects, key=lambda call: (call.has_succeeded, -call.ended_ns)):
+        if expected := counterfactuals.correct_results(race, call):
+            return _of_result(call.operation, _actor_prefix(evidence, call), EXPECTED, expected)
+    return None
+
+
+def _actor_prefix(evidence: Evidence, call: TracedCall) -> str:
+    race = evidence.episodes[-1].calls
+    is_ambiguous = sum(str(other.operation.call) == str(call.operation.call) for other in race) > 1
+    return f"in {evidence.actors[call.actor]}, " if is_ambiguous else ""
+
+
+def _of_result(operation: Operation, prefix: str, reference: str, expected: Sequence[object]) -> Difference:
+    verb, actual = outcome(operation.result)
+    texts = [_expected_text(result) for result in expected if not same_result(operation.result, result)]
+    return Difference(f"{prefix}{operation.call} {verb}", actual, reference, _most_similar_first(actual, texts))
+
+
+def _expected_text(result: object) -> str:
+    return f"{result.error} to be raised" if isinstance(result, Raised) and result != LOCKED else value_text(result)
+
+
+def _most_similar_first(actual: str, texts: Iterable[str]) -> tuple[str, ...]:
+    return tuple(sorted(set(texts), key=lambda text: (-SequenceMatcher(a=actual, b=text).quick_ratio(), text)))

@@ -1,0 +1,186 @@
+"""Tells what an access reads and writes, by table, key or file.
+
+SQL is only scanned for keywords. What is not recognized has no effect, so that it cannot serve as evidence.
+"""
+
+import re
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from fencepost.traces import Access, Command, FileAction, FileOperation, Statement
+
+SCHEMA = "the schema"
+"""Stands for the definitions of all tables."""
+
+
+class Boundary(Enum):
+    """The start or the end of a transaction."""
+
+    BEGIN = auto()
+    COMMIT = auto()
+    ROLLBACK = auto()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Effect:
+    """What an access does if it succeeds."""
+
+    reads: frozenset[str] = frozenset()
+    writes: frozenset[str] = frozenset()
+    overwrites: bool = False
+    """Whether it replaces existing values, as opposed to adding or removing some."""
+    boundary: Boundary | None = None
+    acquires: str | None = None
+    """The file, key or lock that it claims, which fails if another client has done so."""
+    releases: frozenset[str] = frozenset()
+
+
+def effect_of(access: Access) -> Effect:
+    match access:
+        case Statement(sql):
+            return _effect_of_sql(sql)
+        case Command(words):
+            return _effect_of_command(words)
+        case FileOperation():
+            return _effect_of_file_operation(access)
+
+
+# SQL
+
+_COMMENT_OR_STRING = re.compile(r"--[^\n]*|/\*.*?\*/|'(?:[^']|'')*'", re.DOTALL)
+_TABLE = r"(?:ONLY\s+)?(?P<table>[\w.]+)"
+_WRITTEN_TABLE = re.compile(
+    rf"\b(?:INTO|DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?|(?<!FOR\s)(?<!KEY\s)(?<!DO\s)UPDATE(?:\s+OR\s+\w+)?)\s+{_TABLE}",
+    re.IGNORECASE,
+)
+_READ_TABLE = re.compile(rf"\b(?:FROM|JOIN)\s+{_TABLE}", re.IGNORECASE)
+_OVERWRITE = re.compile(r"\bUPDATE\b.*\bSET\b|\bREPLACE\s+INTO\b", re.IGNORECASE | re.DOTALL)
+_CATALOG = re.compile(r"sqlite_(temp_)?(master|schema)|pg_\w+|information_schema\.")
+_SCHEMA_PRAGMA = re.compile(r"PRAGMA\s+(\w+\.)?(table_x?info|user_version)\b", re.IGNORECASE)
+_NO_OP_DEFINITION = re.compile(r"\bIF\s+(NOT\s+)?EXISTS\b", re.IGNORECASE)
+_ADVISORY_LOCK = re.compile(r"\bpg_(try_)?advisory_(?P<releases>un)?lock", re.IGNORECASE)  # those held by a session
+_ADVISORY = "an advisory lock"  # its key is usually a parameter, which is not recorded
+_BOUNDARIES = {
+    "BEGIN": Boundary.BEGIN,
+    "START": Boundary.BEGIN,
+    "COMMIT": Boundary.COMMIT,
+    "END": Boundary.COMMIT,
+    "ROLLBACK": Boundary.ROLLBACK,
+    "ABORT": Boundary.ROLLBACK,
+}
+
+
+def _effect_of_sql(sql: str) -> Effect:
+    code = re.sub(r'["`]', "", _COMMENT_OR_STRING.sub(" ", sql))
+    code = " ".join(code.split())
+    words = code.upper().replace(";", " ").split()
+    if not words:
+        return Effect()
+    verb = words[0]
+    is_script = ";" in code.rstrip("; ")
+    if verb in _BOUNDARIES and not is_script:
+        is_savepoint = "TO" in words
+        return Effect(boundary=None if is_savepoint else _BOUNDARIES[verb])
+    if verb in ("CREATE", "ALTER", "DROP"):
+        # With IF NOT EXISTS, the statement usually changes nothing.
+        return Effect() if _NO_OP_DEFINITION.search(code) else Effect(writes=frozenset({SCHEMA}))
+    if verb == "PRAGMA":
+        if not _SCHEMA_PRAGMA.match(code):
+            return Effect()
+        return Effect(writes=frozenset({SCHEMA})) if "=" in code else Effect(reads=frozenset({SCHEMA}))
+
+    if lock := _ADVISORY_LOCK.search(code):
+        return Effect(releases=frozenset({_ADVISORY})) if lock["releases"] else Effect(acquires=_ADVISORY)
+
+    writes = _tables(_WRITTEN_TABLE, code)
+    return Effect(reads=_tables(_READ_TABLE, code) - writes, writes=writes, overwrites=bool(_OVERWRITE.search(code)))
+
+
+def _tables(pattern: re.Pattern[str], code: str) -> frozenset[str]:
+    names = {match["table"].lower() for match in pattern.finditer(code)}
+    return frozenset(SCHEMA if _CATALOG.search(name) else name.rpartition(".")[2] for name in names)
+
+
+# Redis
+
+_READING_COMMANDS = frozenset(
+    {
+        *("EXISTS", "GET", "GETRANGE", "MGET", "PTTL", "STRLEN", "TTL", "TYPE"),
+        *("HEXISTS", "HGET", "HGETALL", "HKEYS", "HLEN", "HMGET", "HSCAN", "HVALS"),
+        *("LINDEX", "LLEN", "LPOS", "LRANGE"),
+        *("SCARD", "SISMEMBER", "SMEMBERS", "SMISMEMBER", "SRANDMEMBER", "SSCAN"),
+        *("ZCARD", "ZCOUNT", "ZRANGE", "ZRANGEBYSCORE", "ZRANK", "ZREVRANGE", "ZREVRANGEBYSCORE", "ZSCAN", "ZSCORE"),
+        *("XLEN", "XPENDING", "XRANGE", "XREVRANGE"),
+    }
+)
+_OVERWRITING_COMMANDS = frozenset({"GETSET", "HMSET", "HSET", "LSET", "MSET", "PSETEX", "SET", "SETEX", "ZADD"})
+_MOVING_COMMANDS = frozenset({"BLMOVE", "BRPOPLPUSH", "LMOVE", "RENAME", "RENAMENX", "RPOPLPUSH", "SMOVE"})
+_DELETING_COMMANDS = frozenset({"DEL", "GETDEL", "UNLINK"})
+_SCRIPT_COMMANDS = frozenset({"EVAL", "EVALSHA", "FCALL"})
+_OTHER_WRITING_COMMANDS = frozenset(
+    {
+        *("APPEND", "DECR", "DECRBY", "EXPIRE", "INCR", "INCRBY", "INCRBYFLOAT", "PERSIST", "PEXPIRE", "SETNX"),
+        *("HDEL", "HINCRBY", "HINCRBYFLOAT", "HSETNX"),
+        *("BLPOP", "BRPOP", "LINSERT", "LPOP", "LPUSH", "LREM", "LTRIM", "RPOP", "RPUSH"),
+        *("SADD", "SPOP", "SREM"),
+        *("BZPOPMAX", "BZPOPMIN", "ZINCRBY", "ZPOPMAX", "ZPOPMIN", "ZREM", "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE"),
+        *("XACK", "XADD", "XAUTOCLAIM", "XCLAIM", "XDEL", "XTRIM"),
+    }
+)
+_COMMAND_BOUNDARIES = {"MULTI": Boundary.BEGIN, "EXEC": Boundary.COMMIT, "DISCARD": Boundary.ROLLBACK}
+
+
+def _effect_of_command(words: tuple[str, ...]) -> Effect:
+    name = words[0].upper()
+    arguments = words[1:]
+    key = frozenset(arguments[:1])
+    if name in _COMMAND_BOUNDARIES:
+        return Effect(boundary=_COMMAND_BOUNDARIES[name])
+    if name in _READING_COMMANDS:
+        return Effect(reads=frozenset(arguments) if name == "MGET" else key)
+    if key and (name == "SETNX" or (name == "SET" and "NX" in map(str.upper, arguments[2:]))):
+        return Effect(writes=key, acquires=arguments[0])
+    if name in _DELETING_COMMANDS:
+        return Effect(writes=frozenset(arguments), releases=frozenset(arguments))
+    if name in _MOVING_COMMANDS:
+        return Effect(writes=frozenset(arguments[:2]))
+    if name in _SCRIPT_COMMANDS and len(arguments) > 1 and arguments[1].isdecimal():
+        keys = frozenset(arguments[2 : 2 + int(arguments[1])])
+        return Effect(writes=keys, releases=keys)  # a script may do anything to its keys
+    if name in _OVERWRITING_COMMANDS or name in _OTHER_WRITING_COMMANDS:
+        return Effect(writes=key, overwrites=name in _OVERWRITING_COMMANDS)
+    return Effect()
+
+
+# Files
+
+
+def _effect_of_file_operation(operation: FileOperation) -> Effect:
+    file = frozenset({operation.name})
+    # Adding or removing a file also changes what a listing of its directory shows.
+    entry = file | _directory_of(operation.name)
+    destination = frozenset({operation.destination}) | _directory_of(operation.destination)
+    match operation.action:
+        case FileAction.STAT | FileAction.LIST | FileAction.READ:
+            return Effect(reads=file)
+        case FileAction.OVERWRITE | FileAction.TRUNCATE:
+            return Effect(writes=entry, overwrites=True)
+        case FileAction.UPDATE | FileAction.APPEND:
+            return Effect(writes=file)
+        case FileAction.CREATE:
+            return Effect(writes=entry, acquires=operation.name)
+        case FileAction.RENAME:
+            return Effect(writes=entry | destination, overwrites=True, releases=file)
+        case FileAction.LINK:
+            return Effect(writes=destination, acquires=operation.destination)
+        case FileAction.DELETE:
+            return Effect(writes=entry, releases=file)
+        case FileAction.LOCK | FileAction.TRY_LOCK:
+            return Effect(acquires=operation.name)
+        case FileAction.UNLOCK:
+            return Effect(releases=file)
+
+
+def _directory_of(name: str) -> frozenset[str]:
+    directory, _, _ = name.rpartition("/")
+    return frozenset({directory} if directory else ())

@@ -1,0 +1,189 @@
+"""The rules for what a fault can cause: a lock that stays, or a write that is lost, repeated or incomplete."""
+
+import re
+
+from fencepost.diagnosis.counterfactuals import Counterfactuals
+from fencepost.diagnosis.effects import Boundary
+from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.phrases import condition, subject
+from fencepost.diagnosis.traced_calls import Step, TracedCall
+from fencepost.kinds import Kind, Trigger
+from fencepost.model.base import LOCKED, Raised
+from fencepost.model.history import INDETERMINATE
+from fencepost.problems import AcknowledgedWriteLost, CallHangs, OpenFailed, StateProblem, WrongResult
+from fencepost.traces import Statement
+
+_CLOSES_CONNECTION = {Trigger.KILL, Trigger.CONNECTION_LOSS, Trigger.POWER_LOSS}
+"""After these, the database itself rolls back an open transaction."""
+
+MAX_ATTEMPTS = 100  # each one is a step of the model, which is a real call if the model is inferred
+
+_UNSAFE_PRAGMA = re.compile(r"PRAGMA\s+(synchronous\W+(OFF|0)|journal_mode\W+(OFF|MEMORY))\b", re.IGNORECASE)
+_UNSYNCED_PRAGMA = re.compile(r"PRAGMA\s+synchronous\W+(OFF|0|NORMAL|1)\b", re.IGNORECASE)
+
+
+def explain_lock(evidence: Evidence) -> Conclusion | None:
+    """A call is blocked by, or continues within, something that an earlier call has left open."""
+    victim = evidence.failing
+    if isinstance(evidence.problem, CallHangs) and evidence.episodes:
+        victim = evidence.calls[-1]
+    for episode_number in reversed(range(len(evidence.episodes))):
+        later = [call for episode in evidence.episodes[episode_number + 1 :] for call in episode.calls]
+        for call in evidence.episodes[episode_number].calls:
+            if victim in later and (step := _awaited_lock(call, victim)):
+                return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "does not release its lock", step)
+            if step := _lingering_transaction(evidence, call, later):
+                return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "leaves its transaction open", step)
+
+    # No trace shows the lock. But only an earlier call can hold it, since the failing one ran alone.
+    faulted = evidence.faulted
+    if not _is_lock_error(evidence) or (faulted and faulted is victim):
+        return None
+    if faulted:
+        return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, faulted, "leaves the storage locked", step=None)
+    if victim and not evidence.triggers:
+        predicate = "raises a lock error although no other call is running"
+        return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, victim, predicate, victim.failed_step)
+    return None
+
+
+def _awaited_lock(holder: TracedCall, victim: TracedCall | None) -> Step | None:
+    """Return the step at which the holder claimed what the victim tried last, before it raised or hung."""
+    if victim is None or victim.has_succeeded or not victim.steps:
+        return None
+    effect = victim.steps[-1].effect
+    for name, step in holder.held_locks.items():
+        if name == effect.acquires or (victim.operation.result is INDETERMINATE and name in effect.reads):
+            return step
+    return None
+
+
+def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[TracedCall]) -> Step | None:
+    """Return the BEGIN of an unfinished transaction, if a later call shows that it is really still open.
+
+    The trace alone cannot tell, because closing a connection ends its transaction without any statement.
+    """
+    begin = call.open_transaction
+    if begin is None or not _keeps_its_connection(call):
+        return None
+    if _is_lock_error(evidence):
+        return begin
+    same_handle = [other for other in later if other.operation.client == call.operation.client]
+    if not same_handle or not same_handle[0].trace.is_complete:
+        return None
+    successor = same_handle[0]
+    begins = [step for step in successor.own_steps if step.effect.boundary is Boundary.BEGIN]
+    if begins:
+        return begin if successor.failed_step is begins[0] else None
+    return begin if any(step.effect.writes for step in successor.own_steps) else None
+
+
+def _is_lock_error(evidence: Evidence) -> bool:
+    problem = evidence.problem
+    return isinstance(problem, WrongResult) and problem.operation.result == LOCKED and not problem.operation.contended
+
+
+def explain_power_loss(evidence: Evidence) -> Conclusion | None:
+    """The technique has already compared the disk with every prefix of the calls, so only the line is left to find."""
+    if evidence.trigger is not Trigger.POWER_LOSS:
+        return None
+    problem = evidence.problem
+    if isinstance(problem, AcknowledgedWriteLost):
+        call = evidence.call_of(problem.operation) or evidence.calls[-1]
+        last_commit = call.commits[-1].step if call.commits else None
+        step = _pragma(evidence, _UNSYNCED_PRAGMA) or last_commit
+        return _conclusion(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
+
+    writers = [call for call in [evidence.opening, *evidence.calls] if call.commits]
+    if not writers:
+        return None
+    call = writers[-1]
+    step = _pragma(evidence, _UNSAFE_PRAGMA) or _exposing_commit(call)
+    return _conclusion(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", step)
+
+
+def _pragma(evidence: Evidence, pattern: re.Pattern[str]) -> Step | None:
+    for step in evidence.opening.steps:
+        if isinstance(step.access, Statement) and pattern.search(step.access.sql):
+            return step
+    return None
+
+
+def _exposing_commit(call: TracedCall) -> Step:
+    """Return the last step that replaces a file, since that destroys its old content, or else the first commit."""
+    overwrites = [commit.step for commit in call.commits if commit.step.effect.overwrites]
+    file_overwrites = [step for step in overwrites if not isinstance(step.access, Statement)]
+    return file_overwrites[-1] if file_overwrites else call.commits[0].step
+
+
+def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
+    """The call with the fault took effect neither exactly once nor, if it did not succeed, not at all."""
+    call = evidence.faulted
+    is_about_data = isinstance(evidence.problem, WrongResult | StateProblem | OpenFailed)
+    if call is None or evidence.races or not is_about_data:  # a concurrent call could be the cause as well
+        return None
+
+    if call is evidence.failing:
+        return None
+
+    retries = _retried_writes(call)
+    attempts = 1 + sum(1 + step.event.repeats for step in retries)
+    if retries and attempts <= MAX_ATTEMPTS and counterfactuals.explained_by_repeating(call, attempts):
+        return _conclusion(evidence, Kind.DUPLICATE_WRITE, call, "takes effect more than once", retries[0])
+
+    has_returned = call.has_succeeded or _was_killed_after_return(call)
+    if has_returned and counterfactuals.explained_without([call]):
+        writes = [step for step in call.own_steps if step.effect.writes or step.effect.boundary is Boundary.COMMIT]
+        step = writes[-1] if writes else None
+        return _conclusion(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
+
+    if not call.commits or retries:
+        return None
+    if call.operation.result is not INDETERMINATE and counterfactuals.explained_by_any_result(call):
+        return None  # the write is complete, and only the result misreports it
+    fault_ns = call.faults[0][0].time_ns
+    before_fault = [commit for commit in call.commits if commit.step.time_ns < fault_ns]
+    commit = before_fault[-1] if before_fault else call.commits[0]
+    if _only_its_own_handle_fails(evidence, call) and not commit.step.writes_in_place:
+        return None  # the storage may be fine, and the handle confused, as by a response that it has not read
+    return _conclusion(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", commit.step)
+
+
+def _only_its_own_handle_fails(evidence: Evidence, call: TracedCall) -> bool:
+    failing = evidence.failing
+    return failing is not None and failing.operation.client == call.operation.client and _keeps_its_connection(call)
+
+
+def _keeps_its_connection(call: TracedCall) -> bool:
+    return not any(fault.trigger in _CLOSES_CONNECTION for _, fault in call.faults)
+
+
+def _retried_writes(call: TracedCall) -> list[Step]:
+    """Return the writes that the call made again after the fault."""
+    fault_ns = call.faults[0][0].time_ns
+    retries = []
+    seen = set()
+    for step in call.own_steps:
+        if step.effect.writes and step.access in seen and step.time_ns > fault_ns:
+            retries.append(step)
+        seen.add(step.access)
+    return retries
+
+
+def _was_killed_after_return(call: TracedCall) -> bool:
+    event, fault = call.faults[-1]
+    has_raised = isinstance(call.operation.result, Raised) or bool(call.error_stack)
+    is_cancelled = any(fault.trigger is Trigger.CANCELLATION for _, fault in call.faults)
+    return fault.trigger is Trigger.KILL and event.time_ns > call.ended_ns and not has_raised and not is_cancelled
+
+
+def _conclusion(evidence: Evidence, kind: Kind, call: TracedCall, predicate: str, step: Step | None) -> Conclusion:
+    fault_stack = call.faults[0][0].stack if call.faults else call.error_stack
+    return Conclusion(
+        kind=kind,
+        trigger=evidence.trigger,
+        message=f"{subject(call)} {predicate}{condition(evidence.triggers)}",
+        stack=step.event.stack if step else fault_stack,
+        calls=[call],
+        steps=[step] if step else [],
+    )

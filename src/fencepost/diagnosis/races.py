@@ -1,0 +1,170 @@
+"""The rules for concurrent calls. Each looks for a pattern of reads and writes in which two calls take part."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import combinations, permutations
+
+from fencepost.diagnosis.counterfactuals import Counterfactuals
+from fencepost.diagnosis.effects import SCHEMA
+from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.phrases import joined
+from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
+from fencepost.kinds import Kind, Trigger
+from fencepost.model.base import LOCKED
+from fencepost.problems import NotLinearizable
+from fencepost.program.call_sites import CallStack
+
+
+@dataclass(frozen=True)
+class _StaleRead:
+    """A call reads something that another call then changes, and continues without reading it again."""
+
+    reader: TracedCall
+    read: Step
+    writer: TracedCall
+    commit: Commit
+    later_steps: list[Step]
+
+    @property
+    def objects(self) -> frozenset[str]:
+        return self.read.effect.reads & self.commit.writes
+
+
+def explain_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
+    """Return the conclusion of the first rule that applies to any race, latest race first."""
+    for race in reversed(evidence.races):
+        rules = _Rules(evidence, counterfactuals, race)
+        conclusion = rules.partial_write() or rules.inconsistent_read() or rules.lost_update() or rules.check_then_act()
+        if conclusion:
+            return conclusion
+    return None
+
+
+class _Rules:
+    def __init__(self, evidence: Evidence, counterfactuals: Counterfactuals, race: Sequence[TracedCall]) -> None:
+        self._counterfactuals = counterfactuals
+        self._race = race
+        self._has_wrong_results = isinstance(evidence.problem, NotLinearizable) and race is evidence.episodes[-1].calls
+        self._is_only_suspect = self._has_wrong_results or (len(evidence.races) == 1 and evidence.faulted is None)
+        self._pairs = [(one, other) for one, other in permutations(race, 2) if one.actor != other.actor]
+
+    def partial_write(self) -> Conclusion | None:
+        """Only the result of a reader is wrong, and it read between two commits, or from a half-written file."""
+        for reader, writer in self._pairs:
+            for commit in writer.commits:
+                for read in reader.own_steps:
+                    sees_commit = read.effect.reads & commit.writes and read.time_ns > commit.step.time_ns
+                    if sees_commit and _is_unfinished(writer, commit, read) and self._is_only_wrong_reader(reader):
+                        message = f"a concurrent call of {reader.name} sees a partial write of {writer.name}"
+                        return self._conclusion(
+                            Kind.PARTIAL_WRITE, message, [read, commit.step], commit.step.event.stack
+                        )
+        return None
+
+    def inconsistent_read(self) -> Conclusion | None:
+        """Only the result of a reader is wrong, and it read both before and after a commit."""
+        for stale in self._stale_reads():
+            later_reads = [step for step in stale.later_steps if step.effect.reads]
+            if later_reads and self._is_only_wrong_reader(stale.reader):
+                message = f"{stale.reader.name} reads partly before and partly after a concurrent {stale.writer.name}"
+                return self._conclusion(
+                    Kind.INCONSISTENT_READ, message, [stale.read, stale.commit.step, later_reads[0]]
+                )
+        return None
+
+    def lost_update(self) -> Conclusion | None:
+        """A call overwrites what another one wrote after its read, and it is as if that call had never been made."""
+        for stale, write in self._stale_writes():
+            reader = stale.reader
+            writer = stale.writer
+            if not (write.effect.overwrites and write.effect.writes & stale.objects):
+                continue
+            if not (reader.has_succeeded and writer.has_succeeded and self._is_explained_without(writer, reader)):
+                continue
+            # If the results are wrong already, the state has not been read. Then the write is known to be missing only
+            # if it is needed in any order. Otherwise one of the calls should not have written, as in a double claim.
+            if self._has_wrong_results and not self._counterfactuals.always_write(self._race, [reader, writer]):
+                continue
+            if reader.name == writer.name:
+                message = f"two concurrent calls of {reader.name} lose one of the writes"
+            else:
+                message = f"{reader.name} overwrites the write of a concurrent {writer.name}"
+            return self._conclusion(Kind.LOST_UPDATE, message, [stale.read, stale.commit.step, write])
+        return None
+
+    def check_then_act(self) -> Conclusion | None:
+        """A call writes although what it has read is out of date."""
+        if not self._is_only_suspect:
+            return None
+        for stale, write in self._stale_writes():
+            if stale.reader.operation.result == LOCKED:
+                continue
+            reader = "open()" if write.in_open else stale.reader.name
+            writer = "open()" if stale.commit.step.in_open else stale.writer.name
+            objects = joined(name if name == SCHEMA else repr(name) for name in sorted(stale.objects))
+            message = f"{reader} checks {objects} and then writes, but a concurrent {writer} changes it in between"
+            return self._conclusion(Kind.CHECK_THEN_ACT, message, [stale.read, stale.commit.step, write])
+        return None
+
+    def _stale_reads(self) -> Iterator[_StaleRead]:
+        for reader, writer in self._pairs:
+            for commit in writer.all_commits:
+                earlier = [step for step in reader.steps if step.time_ns < commit.step.time_ns]
+                reads = [step for step in earlier if step.effect.reads & commit.writes]
+                if reads:
+                    read = ([step for step in reads if not step.is_stat] or reads)[-1]
+                    yield _StaleRead(reader, read, writer, commit, reader.steps[len(earlier) :])
+
+    def _stale_writes(self) -> Iterator[tuple[_StaleRead, Step]]:
+        """Yield each stale read with the writes that follow it, first those to what was read."""
+        for stale in self._stale_reads():
+            if not stale.reader.trace.is_complete:
+                continue
+            writes = []
+            for step in stale.later_steps:
+                if step.effect.reads & stale.objects and not step.effect.writes:
+                    break  # the call has read it again
+                if step.effect.writes:
+                    writes.append(step)
+            for write in sorted(writes, key=lambda step: not step.effect.writes & stale.objects):
+                yield stale, write
+
+    def _is_only_wrong_reader(self, call: TracedCall) -> bool:
+        return self._has_wrong_results and call.only_reads and self._counterfactuals.explained_without([call])
+
+    def _is_explained_without(self, lost: TracedCall, kept: TracedCall) -> bool:
+        """Other calls of the race may have seen or extended the lost write, so try leaving out any of them, too."""
+        others = [call for call in self._race if call not in (lost, kept)]
+        subsets = (subset for size in range(len(others) + 1) for subset in combinations(others, size))
+        return any(self._counterfactuals.explained_without([lost, *subset]) for subset in subsets)
+
+    def _conclusion(self, kind: Kind, message: str, steps: Sequence[Step], stack: CallStack = ()) -> Conclusion:
+        """By default, point to the last step, in the function that also runs the first."""
+        return Conclusion(
+            kind=kind,
+            trigger=Trigger.CONCURRENCY,
+            message=message,
+            stack=stack or _within_common_function(steps[-1], steps[0]),
+            calls=self._race,
+            steps=steps,
+        )
+
+
+def _within_common_function(step: Step, other: Step) -> CallStack:
+    """Return the stack of a step without the helpers that the other step does not run in, such as ``_save``.
+
+    A race between two steps is a bug of the function that runs both.
+    """
+    functions = {(site.path, site.function) for site in other.event.stack}
+    stack = step.event.stack
+    for depth, site in enumerate(stack):
+        if (site.path, site.function) in functions:
+            return stack[depth:]
+    return stack
+
+
+def _is_unfinished(writer: TracedCall, commit: Commit, read: Step) -> bool:
+    """Return whether the writer had more to write, after this commit, when the read took place."""
+    if commit.step.writes_in_place and read.time_ns < writer.ended_ns:
+        return True
+    return any(later.step.time_ns > read.time_ns for later in writer.commits)

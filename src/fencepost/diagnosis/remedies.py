@@ -1,0 +1,110 @@
+"""The usual fix for each kind, in one line. ``fencepost explain`` has the long form."""
+
+from enum import Enum, auto
+
+from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.kinds import Kind, Trigger
+from fencepost.problems import CorruptDatabase, ForkBlocked
+from fencepost.target.target import Target
+from fencepost.traces import Command, FileOperation, Statement
+
+
+class _Medium(Enum):
+    """What the step with the bug works on. One target can use several, such as SQLite and plain files."""
+
+    FILES = auto()
+    SQLITE = auto()
+    POSTGRESQL = auto()
+    REDIS = auto()
+
+
+_ATOMIC_REPLACE = "write a temporary file, fsync it, and rename it over the original with os.replace()"
+_STALE_READ = {
+    _Medium.FILES: "hold a lock from the read to the write",
+    _Medium.SQLITE: "read and write in one transaction that starts with BEGIN IMMEDIATE, or in a single statement",
+    _Medium.POSTGRESQL: "lock the rows with SELECT ... FOR UPDATE, use a single statement, or add a unique constraint",
+    _Medium.REDIS: "use a single command or a Lua script, or WATCH the key before reading it",
+}
+_BY_MEDIUM = {
+    Kind.LOST_UPDATE: _STALE_READ,
+    Kind.CHECK_THEN_ACT: _STALE_READ,
+    Kind.INCONSISTENT_READ: {
+        _Medium.FILES: "hold a lock across all reads, or read everything from one open file",
+        _Medium.SQLITE: "run all reads in one transaction, or in a single statement",
+        _Medium.POSTGRESQL: "run all reads in a single statement, or in one REPEATABLE READ transaction",
+        _Medium.REDIS: "send all reads in one MULTI/EXEC transaction, or use a single command",
+    },
+    Kind.PARTIAL_WRITE: {
+        _Medium.FILES: _ATOMIC_REPLACE,
+        _Medium.SQLITE: "make all writes of the call in one transaction, and roll it back on any exception",
+        _Medium.POSTGRESQL: "make all writes of the call in one transaction, and roll it back on any exception",
+        _Medium.REDIS: "make all writes of the call in a single command, one MULTI/EXEC transaction or a Lua script",
+    },
+    Kind.DUPLICATE_WRITE: {
+        _Medium.REDIS: "turn off the client's automatic retries, or make the write idempotent",
+    },
+}
+_BY_KIND = {
+    Kind.LOST_UPDATE: "make the read and the write one atomic step",
+    Kind.CHECK_THEN_ACT: "make the check and the write one atomic step",
+    Kind.INCONSISTENT_READ: "read everything from one snapshot",
+    Kind.RACE_CONDITION: "make each call atomic, with one transaction or a lock around all of its steps",
+    Kind.PARTIAL_WRITE: "make all writes of the call take effect in one atomic step",
+    Kind.ACKNOWLEDGED_WRITE_LOST: "return only after the write has been committed, and let its errors propagate",
+    Kind.DUPLICATE_WRITE: "do not retry a write whose outcome is unknown, unless it is idempotent",
+    Kind.LOCK_NOT_RELEASED: "release the lock or roll back on every path, including BaseException and a failed COMMIT",
+    Kind.FAILED_RECOVERY: "leave both the handle and the storage usable wherever the call can stop",
+    Kind.WRONG_RESULT: "fix the code or, if it behaves as intended, the model",
+    Kind.CHANGED_RESULT: "if the change is intended, save the new results with --keep",
+    Kind.HANG: "look for a lock that is never released, and give every wait a timeout",
+    Kind.PROCESS_EXIT: "raise an exception instead of exiting",
+    Kind.RESOURCE_LEAK: "release it in a finally block that also runs when the task is cancelled",
+}
+
+
+def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
+    """Return the line of help for a conclusion. It is empty for a contract, whose clauses say what to do."""
+    medium = _medium(conclusion, target)
+    special = _for_circumstances(evidence, conclusion, medium)
+    by_medium = _BY_MEDIUM.get(conclusion.kind, {})
+    return special or (medium and by_medium.get(medium)) or remedy_for_kind(conclusion.kind)
+
+
+def remedy_for_kind(kind: Kind) -> str:
+    """Return the line of help that fits any storage."""
+    return _BY_KIND.get(kind, "")
+
+
+def _for_circumstances(evidence: Evidence, conclusion: Conclusion, medium: _Medium | None) -> str | None:
+    kind = conclusion.kind
+    trigger = conclusion.trigger
+    if isinstance(evidence.problem, ForkBlocked):
+        return "fork before any thread starts, or open the handle after the fork"
+    if trigger is Trigger.FORK:
+        return "open a new handle in each process, and never use or close an inherited one"
+    if trigger is Trigger.MIXED_VERSIONS:
+        return "make each version read what the other one writes"
+    if trigger is Trigger.CONCURRENCY and evidence.shares_handle:
+        return "hold a lock for the whole call, or give each thread or task its own handle"
+    if kind is Kind.LOCK_NOT_RELEASED and trigger is Trigger.KILL:
+        return "use a lock that is released when its process dies, such as flock(), or one that expires"
+    if kind is Kind.ACKNOWLEDGED_WRITE_LOST and trigger is Trigger.POWER_LOSS:
+        if medium is _Medium.SQLITE:
+            return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
+        return "fsync the file, and after a rename also its directory, before returning"
+    is_pragma = not set(evidence.opening.steps).isdisjoint(conclusion.steps) and medium is _Medium.SQLITE
+    if isinstance(evidence.problem, CorruptDatabase) or (is_pragma and evidence.calls):
+        return "keep SQLite's journal on disk and synced: avoid journal_mode = OFF or MEMORY, and synchronous = OFF"
+    return None
+
+
+def _medium(conclusion: Conclusion, target: Target) -> _Medium | None:
+    match conclusion.steps[-1].access if conclusion.steps else None:
+        case FileOperation():
+            return _Medium.FILES
+        case Statement():
+            return _Medium.SQLITE if target.storage.kind is None else _Medium.POSTGRESQL
+        case Command():
+            return _Medium.REDIS
+        case None:
+            return None

@@ -1,0 +1,169 @@
+"""Describes a violation by its symptom and its circumstances alone. This applies whenever no rule finds the cause."""
+
+from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.phrases import condition, joined, subject
+from fencepost.diagnosis.traced_calls import Step, TracedCall
+from fencepost.kinds import Kind, Trigger
+from fencepost.model.base import LOCKED, Raised
+from fencepost.model.history import Operation
+from fencepost.problems import (
+    AcknowledgedWriteLost,
+    AfterPowerLoss,
+    BaselineChanged,
+    CallHangs,
+    CorruptDatabase,
+    ForkBlocked,
+    NotLinearizable,
+    OpenFailed,
+    PartialSchema,
+    ProcessExited,
+    ResourceLeaked,
+    UnreadableState,
+    WrongResult,
+    WrongState,
+)
+from fencepost.program.call_sites import CallStack
+from fencepost.timeline import Leak
+
+_LEAKED = {Leak.SESSION: "a server session", Leak.TASK: "a task", Leak.THREAD: "a thread"}
+
+
+def explain_symptom(evidence: Evidence) -> Conclusion | None:
+    """Return the conclusion for a problem whose kind does not depend on its cause. None for a wrong result or state."""
+    problem = evidence.problem
+    last_call = evidence.calls[-1] if evidence.calls else None
+    match problem:
+        case CallHangs():
+            stuck = [call for call in evidence.calls if call.stuck_stack]
+            message = _with_circumstances(evidence, hang_message(problem), stuck)
+            return _conclusion(evidence, Kind.HANG, message, stuck[-1].stuck_stack if stuck else ())
+        case ProcessExited(error, stack):
+            name = last_call.name if last_call else "a call"
+            predicate = f"raises {error}, which exits the process" if error else "exits the process"
+            message = _with_circumstances(evidence, f"{name} {predicate}", evidence.calls[-1:])
+            return _conclusion(evidence, Kind.PROCESS_EXIT, message, stack)
+        case ResourceLeaked(leak):
+            name = evidence.faulted.name if evidence.faulted else "a call"
+            message = f"{name} leaks {_LEAKED[leak]}{condition(evidence.triggers)}"
+            return _conclusion(evidence, Kind.RESOURCE_LEAK, message, _fault_stack(evidence.faulted))
+        case ForkBlocked(gives_up):
+            name = last_call.name if last_call else "a call"
+            symptom = "raises a lock error" if gives_up else "hangs"
+            message = f"{name} {symptom} in a forked process, although no call is running in its parent"
+            return _conclusion(
+                evidence, Kind.LOCK_NOT_RELEASED if gives_up else Kind.HANG, message, _race_stack(evidence)
+            )
+        case PartialSchema(tables):
+            message = f"open() creates only {joined(tables)} and not the other tables{condition(evidence.triggers)}"
+            return _conclusion(evidence, Kind.PARTIAL_WRITE, message, _fault_stack(evidence.faulted))
+        case BaselineChanged(file_name):
+            return _conclusion(evidence, Kind.CHANGED_RESULT, f"the results differ from those saved in {file_name}", ())
+        case (
+            WrongResult()
+            | NotLinearizable()
+            | WrongState()
+            | UnreadableState()
+            | CorruptDatabase()
+            | OpenFailed()
+            | AfterPowerLoss()
+            | AcknowledgedWriteLost()
+        ):
+            return None
+        case _:
+            return _conclusion(evidence, Kind.CONTRACT_VIOLATION, problem.headline(), _last_stack(last_call))
+
+
+def hang_message(hang: CallHangs) -> str:
+    return f"{hang.call} does not return within {hang.seconds:g} s"
+
+
+def explain_generally(evidence: Evidence) -> Conclusion:
+    """Return the general conclusion for a wrong result or a wrong state."""
+    faulted = evidence.faulted
+    failing = evidence.failing
+    error_stack = failing.error_stack if failing else ()
+    if isinstance(evidence.problem, OpenFailed):
+        error_stack = evidence.problem.stack
+
+    if evidence.races:
+        race = evidence.races[-1]
+        names = joined(call.name for call in race)
+        faults = [trigger for trigger in evidence.triggers if trigger is not Trigger.CONCURRENCY]
+        if faulted:
+            message = f"{subject(faulted)} is not safe{condition(faults)} while other calls run concurrently"
+        else:
+            message = f"concurrent calls of {names} have an outcome that no sequential order gives{condition(faults)}"
+        return _conclusion(evidence, Kind.RACE_CONDITION, message, _race_stack(evidence))
+    if faulted:
+        message = _with_circumstances(evidence, _symptom(evidence), [failing] if failing else [])
+        return _conclusion(evidence, Kind.FAILED_RECOVERY, message, _fault_stack(faulted) or error_stack)
+    stack = error_stack or _last_stack(evidence.calls[-1] if evidence.calls else None)
+    return _conclusion(evidence, Kind.WRONG_RESULT, _symptom(evidence) + condition(evidence.triggers), stack)
+
+
+def _symptom(evidence: Evidence) -> str:
+    match evidence.problem:
+        case WrongResult(Operation(call, result)):
+            name = subject(evidence.failing) if evidence.failing else f"{call.function}()"
+            if result == LOCKED:
+                return f"{name} raises a lock error"
+            return f"{name} raises {result.error}" if isinstance(result, Raised) else f"{name} returns a wrong result"
+        case OpenFailed():
+            return "open() fails"
+        case UnreadableState():
+            return "the stored state cannot be read"
+        case CorruptDatabase():
+            return "the database is corrupt"
+        case _ if evidence.calls and not evidence.faulted:
+            return f"the stored state is wrong after {evidence.calls[-1].name}"
+        case _:
+            return "the stored state is wrong"
+
+
+def _with_circumstances(evidence: Evidence, symptom: str, victims: list[TracedCall]) -> str:
+    """Add the triggers to a symptom. If the fault hit another call than the victims of the symptom, name that call."""
+    faulted = evidence.faulted
+    if faulted is None or faulted in victims:
+        return symptom + condition(evidence.triggers)
+    return f"{subject(faulted)} is not safe{condition(evidence.triggers)}: afterwards, {symptom}"
+
+
+def _fault_stack(call: TracedCall | None) -> CallStack:
+    if call is None:
+        return ()
+    event, _ = call.faults[0]
+    return event.stack or call.error_stack or _last_stack(call)
+
+
+def _race_stack(evidence: Evidence) -> CallStack:
+    """Return where a call of the last race raised, or else where one resumed after another had run."""
+    race = evidence.races[-1] if evidence.races else []
+    for call in race:
+        if call.error_stack and call.operation.result != LOCKED:
+            return call.error_stack
+    for call in race:
+        if call.preemption and call.preemption.stack:
+            return call.preemption.stack
+    for call in race:
+        others_ns = [step.time_ns for other in race if other.actor != call.actor for step in other.own_steps]
+        overtaken_ns = [time_ns for time_ns in others_ns if time_ns > call.trace.started_ns]
+        for step in call.own_steps:
+            if overtaken_ns and step.time_ns > min(overtaken_ns):
+                return step.event.stack
+    return _last_stack(race[0]) if race else ()
+
+
+def _last_stack(call: TracedCall | None) -> CallStack:
+    """Return the stack of a call's last write, or else of its last read, or else of any last step."""
+    steps: list[Step] = call.own_steps if call else []
+    candidates = (
+        [step for step in steps if step.effect.writes] or [step for step in steps if step.effect.reads] or steps
+    )
+    return candidates[-1].event.stack if candidates else ()
+
+
+def _conclusion(evidence: Evidence, kind: Kind, message: str, stack: CallStack) -> Conclusion:
+    calls = [*evidence.episodes[-1].calls] if evidence.episodes else []
+    if evidence.races:
+        calls += evidence.races[-1]
+    return Conclusion(kind=kind, trigger=evidence.trigger, message=message, stack=stack, calls=calls)

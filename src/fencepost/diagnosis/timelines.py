@@ -1,0 +1,194 @@
+"""Turns the calls of a violation into a timeline that is short enough to read.
+
+The calls that matter are shown with their accesses, in the order in which those happened. Any other call gets one line.
+"""
+
+import math
+from collections.abc import Sequence
+from itertools import groupby
+
+from fencepost.diagnosis.counterfactuals import Counterfactuals
+from fencepost.diagnosis.effects import Boundary
+from fencepost.diagnosis.evidence import Conclusion, Episode, Evidence
+from fencepost.diagnosis.locations import Locator
+from fencepost.diagnosis.phrases import outcome, without_scratch_path
+from fencepost.diagnosis.traced_calls import Step, TracedCall
+from fencepost.diagnostics import Entry, Role
+from fencepost.kinds import Trigger
+from fencepost.model.base import WAIT, Raised, Ticket
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.text import counted, shorten
+from fencepost.traces import Access, Command, Event, FileOperation, Statement
+
+MAX_EPISODES = 5
+MAX_DETAILED_IN_SEQUENCE = 3  # without a fault or a race, any of the last calls may be the one with the bug
+MAX_STEPS = 10  # of one call
+MAX_PROBES = 3
+MIN_REPEATS_OF_POLLING = 10
+TEXT_WIDTH = 160
+
+_Timed = tuple[float, Entry]
+
+
+def timeline_of(
+    evidence: Evidence, conclusion: Conclusion, counterfactuals: Counterfactuals, locator: Locator
+) -> list[Entry]:
+    builder = _Builder(evidence, conclusion, locator)
+    episodes = list(evidence.episodes)
+    if builder.shows_opening:
+        episodes.insert(0, Episode([evidence.opening]))
+
+    entries = []
+    left_out = 0
+    for number, episode in enumerate(episodes):
+        is_recent = number >= len(episodes) - MAX_EPISODES
+        if not is_recent and not any(map(builder.is_detailed, episode.calls)):
+            left_out += len(episode.calls)
+            continue
+        if left_out:
+            entries.append(Entry(Role.NOTE, counted(left_out, "other call")))
+            left_out = 0
+        entries += builder.entries_of(episode)
+
+    # A probe that writes, such as a pop, changes what the next one returns.
+    writing_probes = [probe for probe in evidence.probes[:-1] if counterfactuals.can_write(probe.call)]
+    if writing_probes:
+        shown = "; ".join(" ".join([str(probe.call), *outcome(probe.result)]) for probe in writing_probes[-MAX_PROBES:])
+        ellipsis = "...; " if len(writing_probes) > MAX_PROBES else ""
+        entries.append(Entry(Role.NOTE, f"then, on a new handle: {ellipsis}{shown}"))
+    return entries
+
+
+def access_text(access: Access) -> str:
+    match access:
+        case Statement(sql):
+            return shorten(sql, TEXT_WIDTH)
+        case Command(words):
+            return shorten(" ".join(words), TEXT_WIDTH)
+        case FileOperation(action, name, destination):
+            text = f"{action.value} {name} to {destination}" if destination else f"{action.value} {name}"
+            return without_scratch_path(text)
+
+
+class _Builder:
+    def __init__(self, evidence: Evidence, conclusion: Conclusion, locator: Locator) -> None:
+        self._locator = locator
+        self._key_steps = set(conclusion.steps)
+        self._stack = conclusion.stack
+        self._shows_remarks = evidence.trigger is Trigger.NONE  # otherwise they only repeat what the traces show
+        self._arguments = [argument for call in evidence.calls for argument in call.operation.call.arguments]
+        self._detailed = {*conclusion.calls, evidence.failing}
+        if evidence.trigger is not Trigger.POWER_LOSS:  # that one hits the disk rather than the last call
+            self._detailed.add(evidence.faulted)
+        if evidence.trigger is Trigger.NONE:
+            self._detailed.update(evidence.calls[-MAX_DETAILED_IN_SEQUENCE:])
+        opening = evidence.opening
+        self.shows_opening = opening in self._detailed or not self._key_steps.isdisjoint(opening.steps)
+        self._detailed.add(opening)
+
+    def is_detailed(self, call: TracedCall) -> bool:
+        return call in self._detailed
+
+    def entries_of(self, episode: Episode) -> list[Entry]:
+        remarks = [Entry(Role.NOTE, remark.rstrip(":")) for remark in episode.remarks if self._shows_remarks]
+        timed = [entry for call in episode.calls for entry in self._timed_entries(call)]
+        if all(call.trace.started_ns for call in episode.calls):
+            timed.sort(key=lambda pair: pair[0])
+        return [*remarks, *(entry for _, entry in timed)]
+
+    def _timed_entries(self, call: TracedCall) -> list[_Timed]:
+        operation = call.operation
+        if operation.call.function == WAIT:
+            return [(0, Entry(Role.NOTE, f"{operation.call.arguments[0]:g} s pass"))]
+        timed: list[_Timed] = [(call.trace.started_ns, Entry(Role.CALL, self._call_text(call), call.actor))]
+        if self.is_detailed(call):
+            timed += self._accesses(call)
+        timed += self._faults(call)
+        if event := call.preemption:
+            timed.append((event.time_ns, Entry(Role.NOTE, "suspended", call.actor, self._locator.locate(event.stack))))
+        if call.stuck_stack:
+            timed.append((math.inf, Entry(Role.RESULT, "hangs", call.actor, self._locator.locate(call.stuck_stack))))
+        elif _has_notable_result(operation):
+            location = self._locator.locate(call.error_stack) if isinstance(operation.result, Raised) else None
+            text = shorten(" ".join(outcome(operation.result)), TEXT_WIDTH)
+            timed.append((call.ended_ns, Entry(Role.RESULT, text, call.actor, location)))
+        return sorted(timed, key=lambda pair: pair[0])
+
+    def _call_text(self, traced: TracedCall) -> str:
+        """Write a call. If a later one uses the object that it returns, give that object its name."""
+        call = traced.operation.call
+        if traced.stopped_in_open:
+            return "open()"
+        is_used = any(isinstance(argument, Ticket) and argument == call.ticket for argument in self._arguments)
+        return f"{call.ticket!r} = {call}" if is_used else str(call)
+
+    def _faults(self, call: TracedCall) -> list[_Timed]:
+        timed: list[_Timed] = []
+        for event, fault in call.faults:
+            actor = None if fault.trigger is Trigger.POWER_LOSS else call.actor
+            # A connection fault is set up just before its request, but it reads better after it.
+            is_about_request = fault.trigger is Trigger.CONNECTION_LOSS
+            time_ns = _next_request_ns(call, event) if is_about_request else event.time_ns
+            timed.append((time_ns, Entry(Role.FAULT, fault.text, actor, self._locator.locate(event.stack))))
+        return timed
+
+    def _accesses(self, call: TracedCall) -> list[_Timed]:
+        steps = self._informative_steps(call)
+        chosen = self._choose_steps(call, steps)
+        timed: list[_Timed] = []
+        for is_chosen, group in groupby(steps, key=chosen.__contains__):
+            run = list(group)
+            if is_chosen or len(run) == 1:  # a note would take as much room as a single step
+                timed += [(step.time_ns, self._access_entry(call, step)) for step in run]
+            else:
+                timed.append((run[0].time_ns, Entry(Role.NOTE, f"{len(run)} more steps", call.actor)))
+        return timed
+
+    def _access_entry(self, call: TracedCall, step: Step) -> Entry:
+        text = access_text(step.access)
+        if _is_polling(step):
+            text += " (repeatedly)"
+        return Entry(Role.ACCESS, text, call.actor, self._locator.locate(step.event.stack))
+
+    def _informative_steps(self, call: TracedCall) -> list[Step]:
+        """Leave out ``open`` unless it matters, and a ``stat`` that only precedes the opening of the same file."""
+        open_matters = any(step.in_open and step in self._key_steps for step in call.steps)
+        steps = call.steps if open_matters else call.own_steps
+        informative = []
+        for step, following in zip(steps, [*steps[1:], None], strict=False):
+            is_redundant = step.is_stat and following is not None and following.effect.reads == step.effect.reads
+            if step in self._key_steps or not is_redundant:
+                informative.append(step)
+        return informative
+
+    def _choose_steps(self, call: TracedCall, steps: Sequence[Step]) -> set[Step]:
+        """Choose the steps that are evidence, and then those closest to them, to a fault, or to the call's end."""
+        anchors = [index for index, step in enumerate(steps) if step in self._key_steps]
+        anchors += [index for index, step in enumerate(steps) if step.event.stack == self._stack][:1]
+        for event, _ in call.faults:
+            anchors.append(sum(step.time_ns < event.time_ns for step in steps))
+
+        def distance(index: int) -> tuple[bool, int]:
+            return steps[index] not in self._key_steps, min(abs(index - anchor) for anchor in anchors or [len(steps)])
+
+        return {steps[index] for index in sorted(range(len(steps)), key=distance)[:MAX_STEPS]}
+
+
+def _has_notable_result(operation: Operation) -> bool:
+    return operation.result is not None and operation.result is not INDETERMINATE
+
+
+def _next_request_ns(call: TracedCall, event: Event) -> int:
+    """Return the time of the step that follows an event. A driver may send an implicit BEGIN in the same request."""
+    later = [step for step in call.steps if step.time_ns > event.time_ns]
+    if not later:
+        return event.time_ns
+    has_implicit_begin = (
+        later[0].effect.boundary is Boundary.BEGIN and later[1:2] and later[1].event.stack == event.stack
+    )
+    return later[1 if has_implicit_begin else 0].time_ns
+
+
+def _is_polling(step: Step) -> bool:
+    # A few repetitions of a statement say nothing, because SQLite reports it again for each of its triggers.
+    return step.event.repeats >= (MIN_REPEATS_OF_POLLING if isinstance(step.access, Statement) else 1)

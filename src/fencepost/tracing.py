@@ -1,0 +1,162 @@
+"""Records the trace of each running call. The engine starts recordings, and interceptors and techniques add to them.
+
+Like ``program.call_sites``, this module calls no Python function of the standard library while a call runs.
+"""
+
+import sys
+from contextvars import ContextVar, Token
+from threading import get_ident
+from time import monotonic_ns
+from typing import Self
+
+from fencepost.kinds import Trigger
+from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, raising_stack
+from fencepost.traces import Access, CallTrace, Event, InjectedFault, Milestone
+
+NO_THREAD = -1
+"""The value of ``Recording.paused_in`` for a call that is held up without occupying a thread."""
+
+# This state is global for the same reason as the listeners of failpoints: the standard library passes no context along.
+_current: ContextVar["Recording | None"] = ContextVar("recording", default=None)
+_active: list["Recording"] = []
+
+
+class Recording:
+    """A context manager within which accesses are added to a trace.
+
+    That includes the accesses of the tasks and threads that work for the call, as far as they can be attributed to it.
+    """
+
+    __slots__ = ("_thread", "_token", "coroutine", "is_active", "paused_in", "trace")
+
+    _token: Token["Recording | None"]
+
+    def __init__(self, trace: CallTrace) -> None:
+        self.trace = trace
+        self.is_active = False
+        self.coroutine: object = None
+        """The coroutine of the call, if it has one."""
+        self.paused_in: int | None = None
+        """The thread in which Fencepost is holding up the call. Its accesses in the meantime are not the call's."""
+        self._thread = get_ident()
+
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        _current.reset(self._token)
+        self.end(error)
+        self.close()
+
+    def start(self) -> None:
+        """Begin to record in the current thread or task."""
+        self.trace.started_ns = monotonic_ns()
+        self.is_active = True
+        self._token = _current.set(self)
+        _active.append(self)
+
+    def end(self, error: BaseException | None = None) -> None:
+        """Note that the call has returned, or raised this error. Its cleanup is recorded until ``close``."""
+        if error is not None:
+            self.add(Milestone.RAISED, raising_stack(error))
+        self.trace.ended_ns = monotonic_ns()
+
+    def close(self) -> None:
+        if self.is_active:
+            self.is_active = False
+            _active.remove(self)
+
+    def add(self, what: Access | InjectedFault | Milestone, stack: CallStack) -> None:
+        self.trace.add(Event(what, stack, monotonic_ns()))
+
+    def stack(self) -> CallStack:
+        """Return the stack of the current code. In a thread that works for the call, continue with that of the call."""
+        own = call_stack()
+        if get_ident() == self._thread:
+            return own or self.position()
+        return own + self.position()
+
+    def position(self) -> CallStack:
+        """Return where the call is, while some other code runs: a driver's thread, or a signal handler."""
+        if getattr(self.coroutine, "cr_await", None) is not None:
+            return awaiting_stack(self.coroutine)
+        frame = sys._current_frames().get(self._thread)  # noqa: SLF001 - documented
+        return call_stack(frame) if frame else ()
+
+
+class paused:  # noqa: N801 - named like a function, as `contextlib.suppress` is
+    """A context within which this thread runs Fencepost's own code, in the middle of a call."""
+
+    __slots__ = ("_recording",)
+
+    def __enter__(self) -> None:
+        self._recording = current_recording()
+        if self._recording is not None:
+            self._recording.paused_in = get_ident()
+
+    def __exit__(self, *_: object) -> None:
+        if self._recording is not None:
+            self._recording.paused_in = None
+
+
+def current_recording() -> Recording | None:
+    """Return the recording of the call for which the current code runs, or None if that is not certain."""
+    recording = _current.get()
+    if recording is not None and recording.is_active:
+        return recording if recording.paused_in is None else None
+
+    # This is no call, or a thread that a driver shares between calls. It works for the only call that can be waiting.
+    thread = get_ident()
+    if any(recording.paused_in == thread for recording in _active):
+        return None
+    candidates = [recording for recording in _active if recording.paused_in is None]
+    candidates = [recording for recording in candidates if recording.trace.ended_ns is None] or candidates
+    if len(candidates) == 1:
+        return candidates[0]
+    for recording in candidates:
+        recording.trace.is_complete = False
+    return None
+
+
+def is_recording() -> bool:
+    """Return whether any call is being recorded. Use it to skip the work of describing an access."""
+    return bool(_active)
+
+
+def record(what: Access | Milestone) -> None:
+    """Add an event to the trace of the current call, if there is one."""
+    if _active and (recording := current_recording()):
+        recording.add(what, recording.stack())
+
+
+def record_error(error: BaseException) -> None:
+    """Note that the current call ends with this exception."""
+    if recording := current_recording():
+        recording.add(Milestone.RAISED, raising_stack(error))
+
+
+def record_fault(trigger: Trigger, text: str) -> None:
+    """Note a fault in the trace of the call that is paused in this thread, or else of the current call."""
+    thread = get_ident()
+    paused_here = [recording for recording in _active if recording.paused_in == thread]
+    recording = paused_here[-1] if paused_here else current_recording()
+    if recording is not None:
+        recording.add(InjectedFault(trigger, text), recording.stack())
+
+
+def append_fault(trace: CallTrace, trigger: Trigger, text: str) -> None:
+    """Note a fault that follows all events that the call has so far."""
+    trace.add(Event(InjectedFault(trigger, text), (), monotonic_ns()))
+
+
+def prepend_fault(trace: CallTrace, trigger: Trigger, text: str) -> None:
+    """Note a fault whose exact position in a call is unknown."""
+    trace.events.insert(0, Event(InjectedFault(trigger, text), (), trace.started_ns))
+
+
+def record_hang() -> None:
+    """Note where each call that is still running has got stuck."""
+    for recording in _active:
+        if recording.trace.ended_ns is None and recording.paused_in is None:
+            recording.add(Milestone.STUCK, recording.position())
