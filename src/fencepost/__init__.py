@@ -1,4 +1,4 @@
-"""Find what crashes, races, interrupts and edge times break in code that keeps its state in a database.
+"""Find race conditions and crash bugs in code that keeps its state in files or in a database.
 
 Every check file and every short reproducer imports this module, so it must stay cheap to import: nothing here may load
 pytest, Hypothesis, asyncio or the driver of a database server.

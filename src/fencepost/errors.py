@@ -1,4 +1,4 @@
-"""The exceptions by which a check ends without a finding. A finding is a ``fencepost.violations.Violation``."""
+"""The exceptions that end a check without a finding. A finding is a ``fencepost.violations.Violation``."""
 
 from collections.abc import Iterator, Sequence
 
@@ -7,7 +7,7 @@ class ConfigError(Exception):
     """The check file or the options make checking impossible. The message is one line for the user.
 
     ``program`` holds lines of code that show the problem. If the problem is with one operation of a check file,
-    ``function`` is its name, and ``reason`` says what is wrong without naming its file and line.
+    ``function`` is its name, and ``reason`` is the part of the message that follows that name.
     """
 
     def __init__(
@@ -24,7 +24,7 @@ class Unsupported(Exception):
 
 
 class DeadlineExceeded(BaseException):
-    """The time of a check is up. It is not an ``Exception``, so that the code under test is unlikely to catch it."""
+    """A check has timed out. It is not an ``Exception``, so that the code under test is unlikely to catch it."""
 
 
 def exception_chain(error: BaseException) -> Iterator[BaseException]:

@@ -17,7 +17,7 @@ IMPORT_ROOT = Path(__file__).parents[1]
 def require_posix() -> None:
     """Raise ``ConfigError`` on a platform where the engine cannot even be imported."""
     if not hasattr(os, "fork") or not importlib.util.find_spec("fcntl"):
-        raise ConfigError("this platform is not supported: Fencepost needs Linux; on Windows, use WSL")
+        raise ConfigError("unsupported platform: Fencepost requires Linux; on Windows, use WSL")
 
 
 def require_linux() -> None:
@@ -25,7 +25,7 @@ def require_linux() -> None:
     require_posix()
     # A runner calls prctl to adopt the orphans of its checks, so that it can kill them.
     if sys.platform != "linux" or not hasattr(ctypes.CDLL(None), "prctl"):
-        raise ConfigError("this platform is not supported: Fencepost needs Linux; use a container or a virtual machine")
+        raise ConfigError("unsupported platform: Fencepost requires Linux; use a container or a virtual machine")
 
 
 def usable_cpus() -> int:

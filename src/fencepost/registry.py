@@ -56,7 +56,7 @@ def techniques_for(target: Target) -> list[Technique]:
 def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Check]:
     """Return all checks, in the order that finds a bug soonest.
 
-    Checks that need no exploration of the model come first. After that, the techniques take turns with one part each,
+    Checks that need no exploration of the model come first. After that, the techniques alternate, one part at a time,
     because each technique finds different bugs.
     """
     ranks = {}

@@ -5,7 +5,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any, Self
 
 DATABASE_VARIABLE = "FENCEPOST_DATABASE"
-"""The documented alternative to ``--database``."""
+"""The environment variable that provides the default of ``--database``."""
 
 
 def database_from_environment() -> str:
@@ -19,7 +19,7 @@ class RunSettings:
     exercise: str | None = None
     """The exercise that the file solves (``--worker`` or ``--client``); None for a check file."""
     database: str = field(default_factory=database_from_environment, repr=False)
-    """The URL of the user's PostgreSQL or Redis server (``--database``); empty to start a private one."""
+    """The URL of the user's PostgreSQL or Redis server (``--database``); empty to start a temporary one."""
     examples: str = field(default="", repr=False)
     """The directory or Redis URL where Hypothesis saves failing examples (``--examples``); empty to save none."""
     hypothesis_directory: str | None = None

@@ -6,6 +6,7 @@ import pytest
 
 from fencepost.cli.drafting import draft_for
 from fencepost.errors import ConfigError
+from tests.cli.errors import error_message
 from tests.cli.helpers import PLAIN_COMMAND, run
 
 BOX = """
@@ -26,6 +27,29 @@ class Box:
     def call(self, function: type(sys)): pass
     def _own(self): pass
 """
+CHECK_BOX = '''\
+"""A Fencepost check file for Box.
+
+open() returns the object to test, and every other function is an operation on it.
+A default that is a tuple lists the example values to try for that parameter.
+"""
+
+from box import Box
+
+
+def open(path):
+    return Box(path=path, size='a')
+
+
+def put(box, text=('a', 'b')):
+    return box.put(text)
+
+
+def get(box, newest=(True, False)):
+    return box.get(newest=newest, block=False)
+'''
+EXPECTED_NAME = "expected MODULE:CLASS as in an import, such as diskcache:Cache or shop.orders:Cart"
+WRITE_BY_HAND = "write a check file by hand, with an open(path) that creates the object"
 
 
 def draft(directory, class_name):
@@ -36,21 +60,60 @@ def test_a_draft_has_the_methods_that_work_and_explains_the_others(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
     process = draft(tmp_path, "box:Box")
     assert (process.returncode, process.stderr) == (0, "")
-    lines = (tmp_path / "check_box.py").read_text().splitlines()
-    assert "def open(path): return Box(path=path, size='a')" in lines
-    assert "def get(it, newest=(True, False)): return it.get(newest=newest, block=False)" in lines
-    assert [line for line in lines if "broken" in line or "later" in line or "_own" in line] == []
-    for left_out in ("broken: always raises OperationalError", "later: a coroutine", "call: no example of function"):
-        assert f"  {left_out}" in process.stdout
+    assert (tmp_path / "check_box.py").read_text() == CHECK_BOX
+    assert process.stdout.startswith(
+        f"wrote check_box.py:\n\n{CHECK_BOX}\n"
+        "skipped methods:\n"
+        "  later() is async; add an async operation for it by hand\n"
+        "  call() has a parameter 'function' for which no example value can be generated\n"
+        "  broken() always raises OperationalError"
+    )
     assert "  ('a',)               after put('a'), get(True)" in process.stdout
-    assert draft(tmp_path, "box:Box").stdout == "fencepost: check_box.py is there already\n"
+    assert process.stdout.endswith(", and run: fencepost gate check_box.py\n")
 
 
-@pytest.mark.parametrize("name", ["nowhere:Box", "box:Nothing", "box", "json:dumps", "fractions:Fraction"])
-def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name):
+def test_an_existing_file_is_not_overwritten(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
-    process = draft(tmp_path, name)
-    assert (process.returncode, process.stderr, len(process.stdout.splitlines())) == (2, "", 1)
+    (tmp_path / "check_box.py").write_text("mine")
+    message = error_message(draft(tmp_path, "box:Box"))
+    assert message == "check_box.py already exists; delete or rename it to generate a new one"
+    assert (tmp_path / "check_box.py").read_text() == "mine"
+
+
+@pytest.mark.parametrize(
+    ("name", "message"),
+    [
+        (
+            "nowhere:Box",
+            (
+                "cannot import nowhere:Box: ModuleNotFoundError: No module named 'nowhere';"
+                " install it in the same environment as Fencepost, or add its directory to PYTHONPATH"
+            ),
+        ),
+        ("box:Nothing", "cannot import box:Nothing: AttributeError: module 'box' has no attribute 'Nothing'"),
+        ("faulty:Box", "faulty.py:1: cannot import faulty:Box: ZeroDivisionError: division by zero"),
+        ("box.py:Box", f"invalid class name 'box.py:Box'; {EXPECTED_NAME}"),
+        ("src/box:Box", f"invalid class name 'src/box:Box'; {EXPECTED_NAME}"),
+        ("box", f"box is not a class; {EXPECTED_NAME}"),
+        ("json:dumps", f"json:dumps is not a class; {EXPECTED_NAME}"),
+        ("fractions:Fraction", f"Fraction() has no parameter for the path of its data; {WRITE_BY_HAND}"),
+    ],
+)
+def test_an_unusable_class_gets_one_line_and_no_file(tmp_path, name, message):
+    (tmp_path / "box.py").write_text(BOX)
+    (tmp_path / "faulty.py").write_text("1 / 0")
+    assert error_message(draft(tmp_path, name)) == message
+    assert list(tmp_path.glob("check_*")) == []
+
+
+def test_a_draft_that_cannot_open_the_class_is_shown_instead_of_written(tmp_path):
+    (tmp_path / "box.py").write_text(BOX.replace("sqlite3.connect(path,", "sqlite3.connect(path, size + 1,"))
+    process = draft(tmp_path, "box:Box")
+    output = process.stdout + process.stderr
+    assert process.returncode == 2
+    assert "the generated check file does not work: " in output
+    assert "    # To continue, save this as check_box.py and fix it:\n" in output
+    assert "    def open(path):\n        return Box(path=path, size='a')\n" in output
     assert list(tmp_path.glob("check_*")) == []
 
 
@@ -58,17 +121,27 @@ def test_a_constructor_parameter_without_an_example_is_named():
     class Store:
         def __init__(self, path, backend: ModuleType): ...
 
-    with pytest.raises(ConfigError, match="Store: no example of backend"):
+    with pytest.raises(ConfigError) as raised:
         draft_for(Store)
+    problem = "Store() has a parameter 'backend' for which no example value can be generated"
+    assert str(raised.value) == f"{problem}; {WRITE_BY_HAND}"
 
 
 def test_a_required_timeout_is_passed_once():
-    class Store:
+    class JobStore:
         def __init__(self, path): ...
         def get(self, timeout: float, score: float): ...
         def pop(self, *, block: bool): ...
 
-    assert draft_for(Store).operations == {
-        "get": "def get(it, score=(1.5, 2.5)): return it.get(0, score)",
-        "pop": "def pop(it): return it.pop(block=False)",
+    assert draft_for(JobStore).operations == {
+        "get": "def get(job_store, score=(1.5, 2.5)):\n    return job_store.get(0, score)",
+        "pop": "def pop(job_store):\n    return job_store.pop(block=False)",
     }
+
+
+def test_the_name_of_the_handle_does_not_collide_with_a_parameter():
+    class Tag:
+        def __init__(self, path): ...
+        def add(self, tag: str): ...
+
+    assert draft_for(Tag).operations == {"add": "def add(tag_, tag=('a', 'b')):\n    return tag_.add(tag)"}

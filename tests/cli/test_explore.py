@@ -1,6 +1,10 @@
 """``fencepost explore``, and the search for the variant of a model that a target follows."""
 
-from fencepost.runner import Check, Runner, Status
+import pytest
+
+from fencepost.report.explore import best_variant_lines
+from fencepost.runner import Check, Result, Runner, Status
+from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost
 
 
@@ -12,25 +16,44 @@ def explore(directory, source):
 def test_a_model_is_shown_by_its_size_and_its_results(tmp_path):
     process = explore(tmp_path, INBOX.read_text())
     assert (process.returncode, process.stderr) == (0, "")
-    assert "9 states, 36 steps" in process.stdout
+    assert "model: 9 states, 36 transitions" in process.stdout
     assert "raises ValueError    after take('a', 1), take('a', 5)" in process.stdout
 
 
 def test_threads_are_suggested_only_if_the_handle_allows_them(tmp_path):
     shareable = INBOX.read_text().replace("isolation_level=None)", "check_same_thread=False, isolation_level=None)")
-    assert "say THREADS = True" in explore(tmp_path, shareable).stdout
+    assert "set THREADS = True" in explore(tmp_path, shareable).stdout
     assert "THREADS" not in explore(tmp_path, INBOX.read_text()).stdout
 
 
-def test_a_broken_invariant_is_reported_with_the_shortest_call_sequence(tmp_path):
+def test_a_violated_invariant_is_reported_with_the_shortest_call_sequence(tmp_path):
     empty = "    empty = State()\n"
     invariants = '    invariants = {"at most 5": lambda before, call, after, result: after.total <= 5}\n'
     process = explore(tmp_path, INBOX.read_text().replace(empty, empty + invariants))
     assert process.returncode == 1
-    assert process.stdout == "an invariant of the model is broken: at most 5: not after take('a', 1), take('b', 5)\n"
+    assert process.stdout == "the model violates its invariant 'at most 5' after take('a', 1), take('b', 5)\n"
 
 
-def test_an_empty_file_is_refused(tmp_path):
+def test_an_exception_in_the_model_is_reported_at_its_line(tmp_path):
+    source = f"{INBOX.read_text()}\ntype(MODEL).take = lambda *_: 1 / 0\n"
+    line = source.count("\n")
+    message = error_message(explore(tmp_path, source))
+    assert message == f"mine.py:{line}: cannot explore the model: ZeroDivisionError: division by zero"
+
+
+@pytest.mark.parametrize(
+    ("status", "heading"),
+    [
+        (Status.FAILED, "no variant of the model matches the code under test; the closest is MODEL:"),
+        (Status.ERROR, "cannot compare the code under test with MODEL:"),
+        (Status.TIMED_OUT, "the comparison with MODEL found no difference, but is incomplete:"),
+    ],
+)
+def test_only_a_replay_that_passed_counts_as_a_match(status, heading):
+    assert best_variant_lines((), Result(status, "the reason")) == [heading, "    the reason"]
+
+
+def test_an_empty_file_is_rejected(tmp_path):
     assert explore(tmp_path, "").returncode == 2
 
 
@@ -67,7 +90,7 @@ def nack(q, ticket):
 def test_the_options_of_a_queue_are_inferred_from_its_behavior(tmp_path):
     last_line = explore(tmp_path, QUEUE).stdout.splitlines()[-1]
     options = "lease_s=10, ticket_ends='never', silent=True, jobs=1"
-    assert last_line == f"The file does all of this, if MODEL = LeaseQueue({options})."
+    assert last_line == f"the code under test does not match its MODEL, but matches MODEL = LeaseQueue({options})"
 
 
 def test_faults_are_checked_against_the_variant_that_the_target_follows(tmp_path):

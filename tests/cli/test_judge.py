@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.cli.errors import error_message
 from tests.cli.helpers import fencepost
 
 # In these histories, "{}" stands for the result of the last call.
@@ -87,45 +88,54 @@ def test_each_format_is_read(history, model, valid_results, invalid_result, tmp_
         assert (process.returncode, process.stderr) == (0, ""), result
     process = judge(tmp_path, history.replace("{}", invalid_result), "--model", model)
     assert process.returncode == 1
-    assert "no order explains the first " in process.stdout
+    assert "no sequential order gives these results" in process.stdout
+
+
+def test_a_counterexample_shows_the_times_and_the_outcome_of_each_call(tmp_path):
+    assert judge(tmp_path, LOG.replace("{}", "5")).stdout.splitlines()[1:] == [
+        "not linearizable after 5 calls: no sequential order gives these results",
+        "  1-3  write(3) returned 3",
+        "  2-4  cas(3, 4) returned (3, 4)",
+        "  6-7  cas(3, 5) failed",
+        "  8-  write(7) has no result",
+        "  10-11  read() returned 5",
+        "5 calls: invalid",
+    ]
 
 
 @pytest.mark.parametrize(
     ("history", "options", "message"),
     [
-        ("{:process 0", [], "line 1"),
-        (JSON, [], "has no take"),
-        (LOG, ["--model", "history"], "history"),
-        ("{:process 0, :type :ok, :f :read, :value nil}", [], "line 1: process 0 completes a call that it has not"),
-        ("{:process 0, :type :invoke, :f :read}\n" * 2, [], "line 2: process 0 invokes a call before"),
-        ("{:process 0, :type :invoke}", [], "line 1: the event has no f"),
-        (WRITE_1.replace('"ok"', '"timeout"'), [], "line 2: unknown type 'timeout'"),
-        (WRITE_1.replace('"ok"', '"OK"'), [], "line 2: unknown type 'OK'"),
-        (f"{WRITE_1}2026-01-01T10:00:00Z {WRITE_1}", [], "line 3: cannot read this event"),
+        ("{:process 0", [], "line 1: unexpected end of input inside a value"),
+        (JSON, [], "line 1: the model has no operation 'take' (available: read, write, cas); choose another model"),
+        (LOG, ["--model", "stor"], "unknown model 'stor' for --model; expected register, store, or the path of a .py"),
+        ("{:process 0, :type :ok, :f :read, :value nil}", [], "line 1: process 0 completes a call that it never"),
+        ("{:process 0, :type :invoke, :f :read}\n" * 2, [], "line 2: process 0 invokes a call while its call on"),
+        ("{:process 0, :type :invoke}", [], "line 1: missing field 'f'"),
+        (WRITE_1.replace('"ok"', '"timeout"'), [], "line 2: unknown event type 'timeout'"),
+        (WRITE_1.replace('"ok"', '"OK"'), [], "line 2: unknown event type 'OK'"),
+        (f"{WRITE_1}2026-01-01T10:00:00Z {WRITE_1}", [], "line 3: cannot parse this event"),
         (f"[{WRITE_1}", [], "is the file truncated?"),
-        (WRITE_1.replace('"ok"', '"ok", "time": 5'), [], "line 1: the event has no time"),
-        (WRITE_1.replace('"f"', '"time": "noon", "f"'), [], "neither a number nor"),
+        (WRITE_1.replace('"ok"', '"ok", "time": 5'), [], "line 1: missing field 'time'"),
+        (WRITE_1.replace('"f"', '"time": "noon", "f"'), [], "invalid time 'noon'; expected a number or"),
         pytest.param("{:value " + "[" * 10**5, [], "more than 100 levels", id="deep EDN"),
         pytest.param('{"value": ' + "[" * 10**5, [], "more than 100 levels", id="deep JSON"),
-        ("nothing", [], "holds no calls"),
+        ("nothing", [], "no calls found"),
     ],
 )
 def test_unreadable_input_gets_one_line(history, options, message, tmp_path):
-    process = judge(tmp_path, history, *options)
-    assert (process.returncode, process.stderr) == (2, "")
-    assert message in process.stdout
-    assert process.stdout.count("\n") == 1
+    assert message in error_message(judge(tmp_path, history, *options))
 
 
 def test_ignored_events_and_lines_are_counted(tmp_path):
     nemesis = "INFO  jepsen.util - :nemesis\t:info\t:start\tCut off {:n1 #{:n2}}\n"
     process = judge(tmp_path, LOG.replace("{}", "4") + nemesis)
-    assert process.stdout == "ignored 1 event of the nemesis\nskipped 1 line without an event: 5\n5 calls: valid\n"
+    assert process.stdout == "ignored 1 nemesis event\nskipped 1 line without an event (line 5)\n5 calls: valid\n"
 
 
-def test_each_key_of_a_store_is_a_part_of_its_own(tmp_path):
+def test_each_key_of_a_store_is_a_partition_of_its_own(tmp_path):
     process = judge(tmp_path, EDN.replace("{}", "x ") + EDN.replace("{}", "").replace('"a"', '"b"'), "--model", "store")
-    assert process.stdout == "4 calls in 2 parts: valid\n"
+    assert process.stdout == "4 calls in 2 partitions: valid\n"
 
 
 def test_a_search_that_cannot_finish_ends_in_unknown(tmp_path):
@@ -140,11 +150,8 @@ def test_a_search_that_cannot_finish_ends_in_unknown(tmp_path):
     assert "timed out after 0.2 s" in process.stdout
 
 
-def test_a_file_past_the_limit_is_refused(tmp_path):
+def test_a_file_over_the_limit_is_rejected(tmp_path):
     with (tmp_path / "large").open("wb") as file:
         file.truncate(2**30)
     process = fencepost(tmp_path, "judge", "large")
-    assert (process.returncode, process.stdout) == (
-        2,
-        "fencepost: large: the file is larger than the limit of 256 MiB\n",
-    )
+    assert error_message(process) == "large: the file exceeds the limit of 256 MiB"

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost, gate, written
 
 
@@ -12,9 +13,10 @@ from tests.cli.helpers import INBOX, fencepost, gate, written
         ("bench inbox.py --secs 1", "there is no option --secs"),
         ("gate inbox.py --techniques kill", "there is no option --techniques"),
         ("-x gate inbox.py", "there is no option -x"),
-        ("gate inbox.py --effort 0", "argument --effort: must be above 0"),
+        ("gate inbox.py --effort 0", "argument --effort: must be a finite number greater than 0"),
         ("gate inbox.py --seed x", "argument --seed: invalid int value: 'x'"),
         ("gate notes.txt", "notes.txt is no Python file"),
+        ("gate inbox.py --allow-host a:b", "invalid value 'a:b' for --allow-host; expected HOST, or HOST:PORT"),
         ("gate inbox.py --results inbox.py", "inbox.py: File exists"),
     ],
 )
@@ -42,19 +44,24 @@ def test_pyproject_supplies_files_and_options_also_in_a_subdirectory(tmp_path, b
     assert [failure["file"] for failure in verdict["failures"]] == [broken_inbox.name]
 
 
+def invalid(key, problem):
+    return f"pyproject.toml: invalid value for {key!r} in [tool.fencepost]: {problem}"
+
+
 @pytest.mark.parametrize(
     ("pyproject", "message"),
     [
         ("", "no file to judge: name one, or write files = [...] under [tool.fencepost] in pyproject.toml"),
         ("[tool.fencepost]\nfiles = ['inbx.py']\n", "no such file: inbx.py"),
-        ("[tool.fencepost]\nspeed = 7\n", "[tool.fencepost] knows no speed"),
-        ("[tool.fencpost]\nfiles = ['inbox.py']\n", "[tool.fencpost]: did you mean [tool.fencepost]?"),
+        ("[tool.fencepost]\nspeed = 7\n", "unknown option 'speed' in [tool.fencepost]; did you mean 'seed'?"),
+        ("[tool.fencpost]\nfiles = ['inbox.py']\n", "unknown table [tool.fencpost]; did you mean [tool.fencepost]?"),
         ("[tool.fencepost]\nfiles = 'inbx.py'\n", "no such file: inbx.py"),
-        ("[tool.fencepost]\neffort = -1\n", "argument --effort: must be above 0"),
-        ("[tool.fencepost]\nstrict = 'yes'\n", "strict must be true or false"),
-        ("[tool.fencepost]\nseed = true\n", "seed must not be true or false"),
-        ("[tool.fencepost]\nseed = [1]\n", "seed must be a single value"),
-        ("[tool]\nfencepost = 3\n", "[tool.fencepost] knows no fencepost"),
+        ("[tool.fencepost]\neffort = -1\n", invalid("effort", "must be a finite number greater than 0")),
+        ("[tool.fencepost]\nstrict = 'yes'\n", invalid("strict", "expected true or false")),
+        ("[tool.fencepost]\nseed = true\n", invalid("seed", "expected a string or a number, not a boolean")),
+        ("[tool.fencepost]\nseed = [1]\n", invalid("seed", "expected a single value, not an array or a table")),
+        ("[tool.fencepost]\nseed = 'x'\n", invalid("seed", "'x' is not a valid number for this option")),
+        ("[tool]\nfencepost = 3\n", "tool.fencepost must be a table; put the options below a [tool.fencepost] line"),
     ],
 )
 def test_a_mistake_in_pyproject_is_explained(tmp_path, pyproject, message):
@@ -62,3 +69,10 @@ def test_a_mistake_in_pyproject_is_explained(tmp_path, pyproject, message):
     process = gate(tmp_path)
     assert (process.stdout + process.stderr).endswith(f"{message}\n")
     assert process.returncode == 2
+
+
+def test_an_invalid_database_in_pyproject_is_reported_under_its_key(tmp_path):
+    (tmp_path / "pyproject.toml").write_text("[tool.fencepost]\ndatabase = 'sqlite:///shop.db'")
+    assert error_message(fencepost(tmp_path, "explore", INBOX)) == (
+        "'database' in [tool.fencepost]: unsupported URL scheme sqlite://; use postgresql:// or redis://"
+    )

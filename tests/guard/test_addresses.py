@@ -51,7 +51,7 @@ def test_urls_as_people_write_them(text, written):
     "text",
     ["host=db password=s3cret", "unix://:s3cret@/tmp/r.sock", "postgresql://me:s3cret/x@host", "redis://me:s3cret"],
 )
-def test_a_bad_url_is_refused_without_quoting_it(text):
+def test_a_bad_url_is_rejected_without_quoting_it(text):
     with pytest.raises(ConfigError) as refusal:
         ServerURL.parse(text)
     assert "s3cret" not in str(refusal.value)

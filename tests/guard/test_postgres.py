@@ -1,4 +1,4 @@
-"""A run leaves the user's own PostgreSQL as it was. The tests start a server that plays that part."""
+"""A run leaves the user's own PostgreSQL as it was. The tests start a server that stands in for it."""
 
 import signal
 import subprocess
@@ -11,7 +11,7 @@ import pytest
 
 from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.resources import Resources
-from tests.cli.helpers import COMMAND, environment
+from tests.cli.helpers import COMMAND, environment, fencepost
 from tests.guard import support
 from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
 
@@ -96,7 +96,7 @@ def test_another_database_of_the_given_server_is_refused_in_a_call(driver, shop,
     assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
 
 
-def test_collecting_tests_does_no_harm(shop, tmp_path):
+def test_collecting_tests_leaves_the_database_alone(shop, tmp_path):
     (tmp_path / "mine.py").write_text(WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\n" + JOBS)
     (tmp_path / "test_mine.py").write_text("import fencepost\ntest_mine = fencepost.checks('mine.py')\n")
     command = [sys.executable, "-m", "pytest", "--collect-only"]
@@ -115,11 +115,19 @@ def test_commands_without_a_runner_are_guarded(arguments, shop, tmp_path):
     assert "refused a connection" in run.stdout
 
 
+def test_bench_works_in_a_new_database_on_the_server_in_pyproject(shop, tmp_path):
+    (tmp_path / "pyproject.toml").write_text(f"[tool.fencepost]\ndatabase = {shop.text!r}")
+    (tmp_path / "mine.py").write_text(f"{JOBS}assert os.environ['PGPORT'] == '{shop.port}'\n")
+    run = fencepost(tmp_path, "bench", "mine.py", "--seconds", 0.1)
+    assert (run.returncode, run.stderr) == (EXIT_VALID, "")
+    assert "put (n=" in run.stdout
+
+
 def test_a_server_can_be_allowed_on_purpose(shop, tmp_path):
     text = f"import psycopg\nSTORAGE = 'files'\npsycopg.connect({shop.text!r}).execute('TABLE orders')\n{NOTES}"
     run = check(tmp_path, text, "-k", "answers", "--allow-host", f"localhost:{shop.port}")
     assert run.returncode == EXIT_VALID
-    assert "is allowed, but Fencepost neither resets nor checks its data" in run.stdout
+    assert f"--allow-host permits PostgreSQL at 127.0.0.1:{shop.port}, but its data is neither reset nor" in run.stdout
 
 
 @pytest.mark.parametrize(

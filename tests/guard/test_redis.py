@@ -15,7 +15,7 @@ def left(client): return client.llen("jobs")
 
 
 @pytest.mark.parametrize("is_host_allowed", [False, True])
-def test_another_database_is_refused_without_the_advice_to_allow_the_host(is_host_allowed, tmp_path):
+def test_another_database_is_refused_without_suggesting_allow_host(is_host_allowed, tmp_path):
     directory = tmp_path / "server"
     directory.mkdir()
     with Resources() as resources:
@@ -26,5 +26,5 @@ def test_another_database_is_refused_without_the_advice_to_allow_the_host(is_hos
         run = check(tmp_path, JOBS_IN_DATABASE_15.format(port=url.port), "-k", "answers", *options)
     assert run.returncode == EXIT_UNKNOWN
     assert f"refused a connection to database 15 of Redis at {url.endpoint}" in run.stdout
-    assert "Connect to the URL that open() receives, or to REDIS_URL." in run.stdout
+    assert "connect to the URL that open() receives (also in $REDIS_URL)" in run.stdout
     assert "pass --allow-host" not in run.stdout

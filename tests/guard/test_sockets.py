@@ -121,7 +121,7 @@ def test_an_outgoing_connection_is_reported_once(tmp_path):
     assert run.returncode == EXIT_VALID
     assert received
     assert run.stdout.count(warning) == 1
-    assert warning.startswith(f"mine.py:4 connects to 127.0.0.1:{port}")
+    assert warning.startswith(f"mine.py:4: the code under test connects to 127.0.0.1:{port}")
     assert "EFFECTS" in warning
     assert "--block-network" in (tmp_path / "fencepost-results" / "summary.md").read_text()
 

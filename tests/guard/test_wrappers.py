@@ -53,7 +53,7 @@ def test_a_stream_with_a_local_address_is_checked(other_server):
     assert received_by(other_server) == b""
 
 
-def test_a_server_of_the_code_under_test_may_send_a_reply_that_looks_like_a_command():
+def test_a_server_of_the_code_under_test_may_send_a_response_that_looks_like_a_command():
     with (
         installed(Policy(block_network=True)),
         socket.create_server(ANY_LOOPBACK_PORT) as server,

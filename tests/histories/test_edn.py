@@ -1,4 +1,4 @@
-"""The EDN reader reads back what was written, and refuses everything else with a ValueError."""
+"""The EDN reader reads back what was written, and rejects everything else with a ValueError."""
 
 import contextlib
 import json

@@ -1,5 +1,8 @@
 """What a subclass of Model gets by default."""
 
+import pytest
+
+from fencepost.errors import ConfigError
 from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.queries import steps
 from tests.model.counter import Counter
@@ -32,3 +35,13 @@ def test_the_ticket_of_a_call_is_its_last_argument():
             return state + amount, ticket
 
     assert steps(Desk(), 5, Call("take", (2,), Ticket(1))) == [(7, Ticket(1))]
+
+
+def test_an_operation_that_returns_only_a_state_is_named():
+    class Forgetful(Counter):
+        def add(self, state, amount):
+            return state + amount
+
+    with pytest.raises(ConfigError) as raised:
+        steps(Forgetful(), 5, Call("add", (2,)))
+    assert str(raised.value) == "Forgetful.add() must return a pair (new_state, result) or a list of pairs, not 7"

@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.model.base import ExplorationLimits
-from fencepost.model.explore import Broken, StateSpace, history_between
+from fencepost.model.explore import InvariantViolated, StateSpace, TooManyStates, history_between
 from fencepost.model.history import Operation, in_sequence
 from tests.model.counter import ADD, READ, TWICE, Counter, Dice
 
@@ -21,8 +21,22 @@ def test_a_violated_invariant_is_reported_by_name():
         def invariants(self):
             return {"never above 3": lambda _before, _call, after, _result: after <= 3}
 
-    with pytest.raises(Broken, match="never above 3"):
+    with pytest.raises(InvariantViolated) as raised:
         StateSpace(Bounded())
+    assert str(raised.value) == "the model violates its invariant 'never above 3' after twice(), twice()"
+
+
+def test_an_infinite_model_is_rejected():
+    class Unbounded(Counter):
+        def actions(self, _state):
+            return [ADD]
+
+    with pytest.raises(TooManyStates) as raised:
+        StateSpace(Unbounded())
+    assert str(raised.value) == (
+        "the model has too many states to explore (the last one was 501);"
+        " limit the calls that actions() returns, so that they lead to fewer states"
+    )
 
 
 @pytest.mark.parametrize(
@@ -34,7 +48,7 @@ def test_exploration_stops_at_the_limits_of_the_model(limits, expanded):
     assert StateSpace(model).expanded == expanded
 
 
-def test_a_detour_takes_another_way_and_adds_the_calls_that_change_nothing():
+def test_a_detour_takes_another_path_and_adds_the_calls_that_change_nothing():
     space = StateSpace(Counter())
     assert space.states[3].prefix == (ADD, TWICE)
     assert {scenario.prefix for scenario in space.scenarios_by_detour(3)} == {(TWICE, ADD, READ)}

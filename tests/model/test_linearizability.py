@@ -117,7 +117,7 @@ class TestSeveralCommits:
 
     def test_a_history_is_undecided_only_if_it_needs_a_write_between_two_commits(self):
         assert is_linearizable(Counter(), overlapping([Operation(TWICE, "done"), Operation(ADD, 3)]))
-        with pytest.raises(Undecided, match="cannot tell"):
+        with pytest.raises(Undecided, match="does not define what a call does"):
             is_linearizable(Counter(), overlapping([Operation(TWICE, "done"), Operation(ADD, 2)]))
 
 

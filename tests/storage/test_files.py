@@ -32,23 +32,23 @@ def test_files_are_not_a_server(storage):
 
 
 def test_a_restored_tree_has_its_links_permissions_and_times(storage, tmp_path):
-    (tmp_path / "folder").mkdir()
-    (tmp_path / "folder/file").write_text("content")
-    (tmp_path / "hard").hardlink_to(tmp_path / "folder/file")
-    (tmp_path / "soft").symlink_to("folder/file")
-    (tmp_path / "folder").chmod(0o500)
-    os.utime(tmp_path / "folder", (1, 1))
+    (tmp_path / "directory").mkdir()
+    (tmp_path / "directory/file").write_text("content")
+    (tmp_path / "hard").hardlink_to(tmp_path / "directory/file")
+    (tmp_path / "soft").symlink_to("directory/file")
+    (tmp_path / "directory").chmod(0o500)
+    os.utime(tmp_path / "directory", (1, 1))
     snapshot = storage.snapshot(tmp_path)
     (tmp_path / "later").touch()
 
     storage.restore(tmp_path, snapshot)
 
-    assert sorted(os.listdir(tmp_path)) == ["folder", "hard", "soft"]
+    assert sorted(os.listdir(tmp_path)) == ["directory", "hard", "soft"]
     assert (tmp_path / "soft").read_text() == "content"
     assert (tmp_path / "soft").is_symlink()
-    assert (tmp_path / "hard").samefile(tmp_path / "folder/file")
-    assert (tmp_path / "folder").stat().st_mode & 0o777 == 0o500
-    assert (tmp_path / "folder").stat().st_mtime == 1
+    assert (tmp_path / "hard").samefile(tmp_path / "directory/file")
+    assert (tmp_path / "directory").stat().st_mode & 0o777 == 0o500
+    assert (tmp_path / "directory").stat().st_mtime == 1
 
 
 def test_the_initial_state_is_an_empty_directory(storage, tmp_path):

@@ -1,4 +1,4 @@
-"""Scratch directories are deleted when nothing uses them any more, and not before."""
+"""Scratch directories are deleted once they are unused, and not before."""
 
 from fencepost.guard.addresses import SCRATCH_PREFIX
 from fencepost.storage.scratch import scratch_directory, sweep

@@ -1,4 +1,4 @@
-"""What can be told about an SQLite database from its file."""
+"""Inspecting an SQLite database through its file."""
 
 import sqlite3
 from contextlib import closing

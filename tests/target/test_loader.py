@@ -109,19 +109,19 @@ import json
 BUILTINS_IN_A_CLASS = """
 import fcntl, os, time
 
-class System:
+class Builtins:
     sleep = time.sleep
     stat = os.stat
     flock = fcntl.flock
     connect = sqlite3.connect
 
 def use(con):
-    system = System()
+    builtins = Builtins()
     descriptor = os.open(".", os.O_RDONLY)
-    system.sleep(0)
-    system.stat(".")
-    system.flock(descriptor, fcntl.LOCK_UN)
-    system.connect(":memory:")
+    builtins.sleep(0)
+    builtins.stat(".")
+    builtins.flock(descriptor, fcntl.LOCK_UN)
+    builtins.connect(":memory:")
     os.close(descriptor)
 """
 
@@ -177,8 +177,10 @@ def test_a_project_need_not_be_installed(file_name, import_line, tmp_path):
 @pytest.mark.parametrize(
     ("line", "message"),
     [
-        pytest.param("x = " + "-" * 10**5 + "1", "nested more deeply", id="nesting"),
-        pytest.param("#" * 2**24, "larger than the limit of 16 MiB", id="source"),
+        pytest.param(
+            "x = " + "-" * 10**5 + "1", "mine.py: the code is nested too deeply for Python to compile", id="nesting"
+        ),
+        pytest.param("#" * 2**24, "mine.py: the file exceeds the limit of 16 MiB", id="source"),
         pytest.param(
             "def grow(con): con.execute('INSERT INTO t VALUES (NULL, zeroblob(40000000))')",
             "the storage holds more than the limit of 32 MiB",
@@ -186,9 +188,108 @@ def test_a_project_need_not_be_installed(file_name, import_line, tmp_path):
         ),
     ],
 )
-def test_a_file_beyond_a_limit_is_refused(line, message, tmp_path):
+def test_a_file_beyond_a_limit_is_rejected(line, message, tmp_path):
     with pytest.raises(ConfigError, match=message):
         Runner(write_check_file(tmp_path, RACY + line)).close()
+
+
+MODEL_CLASS = """\
+import fencepost
+class Mine(fencepost.Model):
+    empty = 0
+    def actions(self, state): return []
+MODEL = Mine()
+"""
+OPEN = "def open(path): pass\n"
+MISTAKES = {
+    "syntax": (f"{OPEN}def put(:", "mine.py:2: SyntaxError: invalid syntax"),
+    "exception": (f"{OPEN}1 / 0", "mine.py:2: cannot import mine.py: ZeroDivisionError: division by zero"),
+    "missing module": (
+        f"{OPEN}import nowhere",
+        (
+            "mine.py:2: cannot import mine.py: ModuleNotFoundError: No module named 'nowhere';"
+            " install it in the same environment as Fencepost, or add its directory to PYTHONPATH"
+        ),
+    ),
+    "no open": (MODEL_CLASS, "mine.py: open() is missing; define open(path) to return the object to test"),
+    "open without a parameter": (
+        "def open(): pass",
+        "mine.py:1: open() has no parameter for the path or URL to open; define open(path)",
+    ),
+    "no operation": (
+        OPEN,
+        (
+            "mine.py: no operations found; define a function for each call to test,"
+            " with the handle that open() returns as its first parameter"
+        ),
+    ),
+    "no handle": (
+        f"{OPEN}def seed(): pass",
+        (
+            "mine.py:2: seed() has no parameter for the handle that open() returns;"
+            " add one, or rename the function to _seed if it is a helper"
+        ),
+    ),
+    "no type hint": (
+        f"{OPEN}def put(db, key): pass",
+        (
+            "mine.py:2: put() has no type hint for parameter 'key'; add one (key: str), give example values"
+            " (key=('a', 'b')), or name the parameter after the operation whose result it takes"
+        ),
+    ),
+    "undefined type": (
+        f"{OPEN}def put(db, key: 'Key'): pass",
+        (
+            "mine.py:2: put() has an unusable type hint for parameter 'key' (name 'Key' is not defined);"
+            " fix the hint, or give example values as its default, such as key=('a', 'b')"
+        ),
+    ),
+    "variadic": (
+        f"{OPEN}def put(db, *keys): pass",
+        "mine.py:2: put() takes *keys, which is not supported; use named parameters",
+    ),
+    "generator": (
+        f"{OPEN}def keys(db): yield",
+        "mine.py:2: keys() is a generator, so calling it does nothing; return a list instead",
+    ),
+    "threads with a coroutine": (
+        f"async {OPEN}THREADS = True",
+        (
+            "mine.py:2: THREADS cannot be used with an async open(), whose handle belongs to one event loop;"
+            " remove THREADS"
+        ),
+    ),
+    "not a model": (
+        f"{OPEN}MODEL = 3",
+        "mine.py:2: MODEL must be an instance of fencepost.Model, such as LeaseQueue(), not 3",
+    ),
+    "missing operations": (
+        f"{OPEN}import fencepost\nMODEL = fencepost.LeaseQueue(acks=False)",
+        "mine.py: missing put(), claim(); define a function for each operation of MODEL",
+    ),
+    "no initial state": (
+        MODEL_CLASS.replace("empty", "initial") + OPEN,
+        "mine.py:5: Mine has no initial state; set the class attribute 'empty'",
+    ),
+    "unhashable state": (
+        MODEL_CLASS.replace("empty = 0", "empty = []") + OPEN,
+        "mine.py:5: Mine.empty is not hashable; use tuples and frozensets for states",
+    ),
+    "no actions": (
+        MODEL_CLASS.replace("actions", "_calls") + OPEN,
+        "mine.py:5: Mine has no calls to try; define the method actions(self, state)",
+    ),
+    "no observer": (MODEL_CLASS + OPEN, "mine.py: cannot read the stored state; define observe(path) or Model.probes"),
+}
+
+
+@pytest.mark.parametrize("mistake", MISTAKES)
+def test_a_mistake_is_reported_with_its_location_and_its_fix(mistake, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # locations are relative to the current directory
+    text, message = MISTAKES[mistake]
+    with pytest.raises(ConfigError) as raised:
+        Runner(write_check_file(tmp_path, text)).close()
+    assert str(raised.value) == message
 
 
 @pytest.mark.parametrize("text", [RACY, INBOX.read_text()], ids=["without a model", "with a model"])

@@ -1,4 +1,4 @@
-"""An option with a bad value is refused, and one without any effect is pointed out."""
+"""An option with a bad value is rejected, and one without any effect gets a warning."""
 
 import pytest
 
@@ -20,15 +20,16 @@ reset = functools.partial(total, con=1)
     [
         ("POWER_CUT = 'Durable'", "POWER_CUT must be 'nothing', 'atomic' or 'durable', not 'Durable'"),
         ("ALONE = 'no'", "ALONE must be True or False"),
-        ("WAIT = '60'", "WAIT must be a number of seconds"),
+        ("WAIT = '60'", "WAIT must be a non-negative number of seconds"),
         ("VERSIONS = 'old'", "VERSIONS must be a list of at least two"),
-        ("EFFECTS = ['mail.send']", "EFFECTS must be a list of functions"),
+        ("VERSIONS = ['', 'old']", "the directory 'old' in VERSIONS does not exist; create it with: pip install"),
+        ("EFFECTS = ['mail.send']", "EFFECTS must be a list of Python functions"),
         ("STORAGE = 'mongodb'", "STORAGE must be 'files', 'postgresql' or 'redis'"),
         ("STORAGE = 're' + 'dis'", "STORAGE must be a string literal"),
     ],
 )
-def test_a_bad_value_is_refused(line, message, tmp_path):
-    with pytest.raises(ConfigError, match=message):
+def test_a_bad_value_is_rejected(line, message, tmp_path):
+    with pytest.raises(ConfigError, match=f"^mine.py:12: {message}"):
         Runner(write_check_file(tmp_path, RACY + line)).close()
 
 
@@ -36,7 +37,7 @@ def test_an_ignored_name_that_looks_like_an_option_or_an_operation_gets_a_warnin
     write_check_file(tmp_path, RACY + IGNORED_NAMES)
     gate(tmp_path, "mine.py", "-k", "answers")
     assert written(tmp_path)["warnings"] == [
-        "mine.py:12: POWERCUT is not an option; did you mean POWER_CUT?",
-        "mine.py:13: PROMISE has no effect in this kind of check file",
-        "mine.py:15: reset is not checked: it has no parameter for the handle",
+        "mine.py:12: unknown option POWERCUT is ignored; did you mean POWER_CUT?",
+        "mine.py:13: PROMISE is ignored; it applies only to check files that define a worker and no open()",
+        "mine.py:15: reset() is not checked because it has no parameter for the handle that open() returns",
     ]

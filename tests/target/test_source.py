@@ -1,4 +1,4 @@
-"""What the text of a check file says before it is imported."""
+"""What is read from the source of a check file before it is imported."""
 
 import pytest
 

@@ -1,10 +1,11 @@
 """``fencepost bench FILE...``: compares how long the operations of several files take on a real disk.
 
-Each file is measured in a process of its own. The files take short turns with the same calls, so that a change in the
-load of the machine affects all of them alike.
+Each file is measured in a process of its own. The files alternate in short turns with the same calls, so that a change
+in the load of the machine affects them equally.
 """
 
 import multiprocessing
+import os
 import signal
 import sys
 from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
@@ -13,15 +14,19 @@ from fencepost.cli.in_process import guarded
 from fencepost.cli.measurement import TURN_S, Measurement, measure_turn
 from fencepost.cli.options import BenchOptions
 from fencepost.errors import ConfigError
+from fencepost.host import changed_environment
 from fencepost.report import bench
+from fencepost.settings import DATABASE_VARIABLE
 
 DURABLE_PRAGMAS = {"journal_mode": "DELETE", "synchronous": "EXTRA"}
 """What ``--durable`` enforces: with these, SQLite keeps every commit through a power loss."""
 
 
 def run(options: BenchOptions) -> int:
+    if not os.path.isdir(options.directory):
+        raise ConfigError(f"--folder: no such directory: {options.directory}")
     pragmas = DURABLE_PRAGMAS if options.durable else {}
-    with guarded(options.policy):
+    with guarded(options.policy), changed_environment({DATABASE_VARIABLE: options.database}):
         measurements = _measure_in_turns(options, pragmas)
         names = [file.stem for file in options.files]
         print(*bench.timing_table(names, [measurement.microseconds for measurement in measurements]), sep="\n")
@@ -38,11 +43,12 @@ def _measure_in_turns(options: BenchOptions, pragmas: dict[str, str]) -> list[Me
         for turn in range(turns):
             for file, process, total in zip(options.files, processes, totals, strict=True):
                 future = process.submit(measure_turn, file, options.directory, pragmas, options.policy, seed=turn)
-                total.extend(future.result())
+                try:
+                    total.extend(future.result())
+                except BrokenExecutor:
+                    raise ConfigError(f"{file}: the process exited unexpectedly during the benchmark") from None
             if sys.stdout.isatty():
                 print("\r" + bench.progress(turn * TURN_S, options.seconds), end="\r", flush=True)
-    except BrokenExecutor:
-        raise ConfigError("a file ends its process") from None
     finally:
         for process in processes:
             process.shutdown(cancel_futures=True)

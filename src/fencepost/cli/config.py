@@ -7,19 +7,17 @@ so the command line overrides them, and argparse converts and validates both ali
 import argparse
 import os
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from difflib import get_close_matches
 from pathlib import Path
 
 from fencepost.errors import ConfigError
 
+TYPO_SIMILARITY = 0.8  # stricter than the default of difflib, which suggests unrelated keys
 LIST_KEYS = ("allow_host", "files", "known")
 SHARED_KEYS = ("allow_host", "block_network", "database")
-"""These keys say what a file may connect to, so they apply to each command that has the option of that name.
-
-Only ``gate`` and ``replay`` have ``--database``. All other keys apply only to ``gate``.
-"""
+"""These keys control what a file connects to, so other commands use them too. The rest apply only to ``gate``."""
 
 
 @dataclass(frozen=True)
@@ -49,9 +47,9 @@ def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
     for key, value in _read_table(path).items():
         name = key.replace("-", "_")
         if name not in actions:
-            raise ConfigError(f"{path}: [tool.fencepost] knows no {key}")
-        if mistake := _type_mistake(name, value, actions[name]):
-            raise ConfigError(f"{path}: {key} {mistake}")
+            raise ConfigError(f"{path}: unknown option {key!r} in [tool.fencepost]{_suggestion(name, actions)}")
+        if problem := _find_problem(name, value, actions[name]):
+            raise ConfigError(f"{path}: invalid value for {key!r} in [tool.fencepost]: {problem}")
         if name in LIST_KEYS:
             lists[name] = _as_list(value)
         else:
@@ -77,15 +75,15 @@ def _read_table(path: Path) -> Mapping[str, object]:
     try:
         document = tomllib.loads(path.read_text(encoding="utf-8-sig"))  # some editors on Windows write a BOM
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise ConfigError(f"{path}: {error}") from None
+        raise ConfigError(f"{path}: invalid TOML: {error}") from None
     tools = document.get("tool", {})
     if "fencepost" not in tools:
         if misspelled := get_close_matches("fencepost", tools, n=1):
-            raise ConfigError(f"{path}: [tool.{misspelled[0]}]: did you mean [tool.fencepost]?")
+            raise ConfigError(f"{path}: unknown table [tool.{misspelled[0]}]; did you mean [tool.fencepost]?")
         return {}
     table = tools["fencepost"]
     if not isinstance(table, dict):
-        raise ConfigError(f"{path}: [tool.fencepost] knows no fencepost")
+        raise ConfigError(f"{path}: tool.fencepost must be a table; put the options below a [tool.fencepost] line")
     return table
 
 
@@ -93,15 +91,30 @@ def _normalize(option: str) -> str:
     return option.lstrip("-").replace("-", "_")
 
 
-def _type_mistake(name: str, value: object, action: argparse.Action) -> str | None:
-    """Say what is wrong with the type of a value, or return None if the type is right."""
+def _suggestion(name: str, available: Collection[str]) -> str:
+    """Return the end of the message about an unknown key."""
+    keys = sorted(key.replace("_", "-") for key in available)
+    if similar := get_close_matches(name, keys, n=1, cutoff=TYPO_SIMILARITY):
+        return f"; did you mean {similar[0]!r}?"
+    return f" (available: {', '.join(keys)})"
+
+
+def _find_problem(name: str, value: object, action: argparse.Action) -> str | None:
+    """Describe what is wrong with a value, or return None if it is valid."""
     is_flag = action.nargs == 0
     if is_flag:
-        return None if isinstance(value, bool) else "must be true or false"
+        return None if isinstance(value, bool) else "expected true or false"
     if isinstance(value, bool):
-        return "must not be true or false"
+        return "expected a string or a number, not a boolean"
     if isinstance(value, list | dict) and name not in LIST_KEYS:
-        return "must be a single value"
+        return "expected a single value, not an array or a table"
+    if callable(action.type):  # argparse would report this too, but as a mistake on the command line
+        try:
+            action.type(str(value))
+        except argparse.ArgumentTypeError as error:
+            return str(error)
+        except ValueError:
+            return f"{value!r} is not a valid number for this option"
     return None
 
 

@@ -2,19 +2,24 @@
 
 import inspect
 import pkgutil
+import re
 import sys
 from pathlib import Path
 from typing import cast
 
-from fencepost.cli.drafting import Draft, draft_for
+from fencepost.cli.drafting import WRITE_BY_HAND, Draft, draft_for
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import DraftOptions
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
 from fencepost.errors import ConfigError
 from fencepost.report.answers import answer_table, distinct_answers
-from fencepost.report.draft import draft_lines
+from fencepost.report.draft import draft_lines, skipped_lines
 from fencepost.runner.loading import loaded_target
+from fencepost.target.source import import_error
+
+CLASS_NAME = re.compile(r"\w+(\.\w+)*(:\w+(\.\w+)*)?")
+EXPECTED_NAME = "expected MODULE:CLASS as in an import, such as diskcache:Cache or shop.orders:Cart"
 
 
 def run(options: DraftOptions) -> int:
@@ -22,25 +27,27 @@ def run(options: DraftOptions) -> int:
         cls = _import_class(options.class_name)
         path = Path(f"check_{cls.__name__.lower()}.py")
         if path.exists():
-            raise ConfigError(f"{path} is there already")
+            raise ConfigError(f"{path} already exists; delete or rename it to generate a new one")
         draft = draft_for(cls)
-        return_values = _write_what_works(draft, path, options.class_name)
-        print(*draft_lines(path, draft.source, draft.left_out, return_values), sep="\n")
+        return_values = _write_working_draft(draft, path, options.class_name)
+        print(*draft_lines(path, draft.source, draft.skipped, return_values), sep="\n")
     return 0
 
 
 def _import_class(name: str) -> type:
     sys.path.insert(0, "")  # the module may be in the current directory; the draft has to import it, too
+    if not CLASS_NAME.fullmatch(name) or name.partition(":")[0].endswith(".py"):
+        raise ConfigError(f"invalid class name {name!r}; {EXPECTED_NAME}")
     try:
         found = pkgutil.resolve_name(name)
-    except (ImportError, AttributeError, ValueError) as error:
-        raise ConfigError(str(error)) from None
+    except (Exception, SystemExit) as error:  # noqa: BLE001 - an import can raise anything
+        raise import_error(name, error) from None
     if not inspect.isclass(found):
-        raise ConfigError(f"{name} is no class: write it as MODULE:CLASS, such as diskcache:Cache")
+        raise ConfigError(f"{name} is not a class; {EXPECTED_NAME}")
     return found
 
 
-def _write_what_works(draft: Draft, path: Path, class_name: str) -> list[str]:
+def _write_working_draft(draft: Draft, path: Path, class_name: str) -> list[str]:
     """Write the draft, dropping one operation after another until it loads. Return its table of return values."""
     while draft.operations:
         path.write_text(draft.source, encoding="utf-8")
@@ -49,10 +56,18 @@ def _write_what_works(draft: Draft, path: Path, class_name: str) -> list[str]:
         except ConfigError as error:
             path.unlink()
             if error.function is None or error.function not in draft.operations:
-                raise
-            draft.leave_out(error.function, error.reason)
-    reasons = [f"{name}: {reason}" for name, reason in draft.left_out.items()]
-    raise ConfigError(f"{class_name}: nothing is left: {'; '.join(reasons)}")
+                # The message refers to lines of the file that was just deleted, so show its source.
+                details = [
+                    *error.program,
+                    f"# To continue, save this as {path} and fix it:",
+                    *draft.source.splitlines(),
+                ]
+                raise ConfigError(f"the generated check file does not work: {error}", details) from None
+            draft.skip(error.function, error.reason)
+    raise ConfigError(
+        f"{class_name} has no public method that can be called automatically; {WRITE_BY_HAND}",
+        skipped_lines(draft.skipped),
+    )
 
 
 def _tabulate_return_values(path: Path) -> list[str]:

@@ -1,8 +1,8 @@
-"""Guesses the source of a check file from the signatures of a class, for ``fencepost try``."""
+"""Generates the source of a check file from the signatures of a class, for ``fencepost try``."""
 
 import inspect
 import keyword
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from inspect import Parameter
 from typing import ForwardRef
@@ -12,6 +12,7 @@ from fencepost.reproducer.literals import is_literal
 from fencepost.target.arguments import EXAMPLES_BY_TYPE, examples_of
 from fencepost.target.functions import signature_of
 from fencepost.target.operations import RESERVED_NAMES
+from fencepost.target.source import WORD
 
 PATH_HINTS = ("path", "file", "dir", "folder", "db", "location", "url")
 """Words that suggest that a parameter is the location of the data. The likeliest come first."""
@@ -21,46 +22,69 @@ NON_BLOCKING_ARGUMENTS = {"block": False, "blocking": False, "wait": False, "tim
 
 CONTAINER_OPERATIONS = (
     # The special method, the name of the operation that stands for it, and the source of that operation.
-    ("__setitem__", "put", "def put(it, key: str, value: str): it[key] = value"),
-    ("__getitem__", "get", "def get(it, key: str): return it[key]"),
-    ("__delitem__", "remove", "def remove(it, key: str): del it[key]"),
-    ("__len__", "size", "def size(it): return len(it)"),
+    ("__setitem__", "put", "def put({handle}, key: str, value: str):\n    {handle}[key] = value"),
+    ("__getitem__", "get", "def get({handle}, key: str):\n    return {handle}[key]"),
+    ("__delitem__", "remove", "def remove({handle}, key: str):\n    del {handle}[key]"),
+    ("__len__", "size", "def size({handle}):\n    return len({handle})"),
 )
+
+WRITE_BY_HAND = "write a check file by hand, with an open(path) that creates the object"
+
+HEADER = '''\
+"""A Fencepost check file for {name}.
+
+open() returns the object to test, and every other function is an operation on it.
+A default that is a tuple lists the example values to try for that parameter.
+"""
+
+from {module} import {name}'''
 
 
 @dataclass
 class Draft:
-    """An unfinished check file, in which every function is one line."""
+    """An unfinished check file."""
 
-    import_line: str
-    open_line: str
+    header: str
+    open_function: str
     operations: dict[str, str] = field(default_factory=dict)
     """The source of each operation, by name."""
-    left_out: dict[str, str] = field(default_factory=dict)
-    """For each method that has no operation, the reason."""
+    skipped: dict[str, str] = field(default_factory=dict)
+    """For each method that has no operation, the reason, which continues a sentence about that method."""
 
     @property
     def source(self) -> str:
-        return "\n".join([self.import_line, "", "", self.open_line, *self.operations.values(), ""])
+        return "\n\n\n".join([self.header, self.open_function, *self.operations.values()]) + "\n"
 
-    def leave_out(self, operation: str, reason: str) -> None:
+    def skip(self, operation: str, reason: str) -> None:
         del self.operations[operation]
-        self.left_out[operation] = reason
+        self.skipped[operation] = reason
 
 
 def draft_for(cls: type) -> Draft:
-    """Return a draft with an operation for each method that can be called with made-up arguments."""
+    """Return a draft with an operation for each method that can be called with generated arguments."""
     public_module = cls.__module__.partition("._")[0]  # a class in a private module is usually exported by its package
-    draft = Draft(f"from {public_module} import {cls.__name__}", _open_line(cls))
+    draft = Draft(HEADER.format(module=public_module, name=cls.__name__), _open_function(cls))
+    methods = dict(_public_methods(cls))
+    handle = _handle_name(cls, methods.values())
     for special_method, name, source in CONTAINER_OPERATIONS:
         if hasattr(cls, special_method):
-            draft.operations[name] = source
-    for name, method in _public_methods(cls):
-        _add_method(draft, name, method)
+            draft.operations[name] = source.format(handle=handle)
+    for name, method in methods.items():
+        _add_method(draft, handle, name, method)
     return draft
 
 
-def _open_line(cls: type) -> str:
+def _handle_name(cls: type, methods: Iterable[Callable[..., object]]) -> str:
+    """Name the first parameter of the operations after the class: ``disk_cache`` for ``DiskCache``."""
+    taken = {"key", "value", "len"}  # as in CONTAINER_OPERATIONS
+    taken.update(name for method in methods for name in signature_of(method).parameters)
+    name = "_".join(WORD.findall(cls.__name__)).lower() or "handle"
+    while name in taken or keyword.iskeyword(name):
+        name += "_"
+    return name
+
+
+def _open_function(cls: type) -> str:
     """Return the function that creates an instance for a path."""
     signature = signature_of(cls)
     parameters = [parameter for parameter in signature.parameters.values() if parameter.kind != Parameter.VAR_KEYWORD]
@@ -70,16 +94,16 @@ def _open_line(cls: type) -> str:
 
     candidates = [*hinted, *required, *variadic]
     if not candidates:
-        raise ConfigError(f"{cls.__name__}{signature} has no parameter for a path")
+        raise ConfigError(f"{cls.__name__}() has no parameter for the path of its data; {WRITE_BY_HAND}")
     path_parameter = candidates[0]
     arguments = ["path" if path_parameter is parameters[0] else f"{path_parameter.name}=path"]
     others = [parameter for parameter in required if parameter is not path_parameter]
     for parameter in others:
         examples = _examples(parameter)
         if not examples:
-            raise ConfigError(f"{cls.__name__}: no example of {parameter.name}")
+            raise ConfigError(f"{cls.__name__}() {_lacks_examples(parameter)}; {WRITE_BY_HAND}")
         arguments.append(f"{parameter.name}={examples[0]!r}")
-    return f"def open(path): return {cls.__name__}({', '.join(arguments)})"
+    return f"def open(path):\n    return {cls.__name__}({', '.join(arguments)})"
 
 
 def _public_methods(cls: type) -> Iterator[tuple[str, Callable[..., object]]]:
@@ -94,9 +118,9 @@ def _public_methods(cls: type) -> Iterator[tuple[str, Callable[..., object]]]:
             yield name, member
 
 
-def _add_method(draft: Draft, name: str, method: Callable[..., object]) -> None:
+def _add_method(draft: Draft, handle: str, name: str, method: Callable[..., object]) -> None:
     if inspect.iscoroutinefunction(method):
-        draft.left_out[name] = "a coroutine"
+        draft.skipped[name] = "is async; add an async operation for it by hand"
         return
     _self, *parameters = signature_of(method).parameters.values()
     required = [
@@ -106,14 +130,18 @@ def _add_method(draft: Draft, name: str, method: Callable[..., object]) -> None:
     ]
     for parameter in required:
         if not _examples(parameter):
-            draft.left_out[name] = f"no example of {parameter.name}"
+            draft.skipped[name] = _lacks_examples(parameter)
             return
-    draft.operations[name] = _operation_line(name, parameters, required)
+    draft.operations[name] = _operation(handle, name, parameters, required)
 
 
-def _operation_line(name: str, parameters: Sequence[Parameter], required: Sequence[Parameter]) -> str:
+def _lacks_examples(parameter: Parameter) -> str:
+    return f"has a parameter {parameter.name!r} for which no example value can be generated"
+
+
+def _operation(handle: str, name: str, parameters: Sequence[Parameter], required: Sequence[Parameter]) -> str:
     """Return a function that calls the method. The default of each of its parameters is a tuple of examples."""
-    own_parameters = ["it"]
+    own_parameters = [handle]
     arguments = []
     for parameter in required:
         if parameter.name in NON_BLOCKING_ARGUMENTS:
@@ -125,7 +153,7 @@ def _operation_line(name: str, parameters: Sequence[Parameter], required: Sequen
     optional = [parameter.name for parameter in parameters if parameter not in required]
     blocking = [option for option in optional if option in NON_BLOCKING_ARGUMENTS]
     arguments += [f"{option}={NON_BLOCKING_ARGUMENTS[option]!r}" for option in blocking]
-    return f"def {name}({', '.join(own_parameters)}): return it.{name}({', '.join(arguments)})"
+    return f"def {name}({', '.join(own_parameters)}):\n    return {handle}.{name}({', '.join(arguments)})"
 
 
 def _has_no_default(parameter: Parameter) -> bool:

@@ -1,4 +1,4 @@
-"""``fencepost explore FILE``: shows what the model of a file promises, and which variant of it the file follows."""
+"""``fencepost explore FILE``: shows what the model of a check file guarantees, and which variant the code matches."""
 
 import sys
 from functools import partial
@@ -7,25 +7,28 @@ from fencepost.cli.in_process import guarded
 from fencepost.cli.options import ExploreOptions
 from fencepost.engine.exploration import SHORT, Exploration
 from fencepost.errors import ConfigError
-from fencepost.model.explore import Broken, Endless
+from fencepost.guard.callers import raising_line_if_known
+from fencepost.host import changed_environment
+from fencepost.model.explore import InvariantViolated
 from fencepost.report import explore
 from fencepost.results import Check, Result, Status, Variants, Verdict
 from fencepost.runner import Runner, RunnerContext
 from fencepost.runner.loading import loaded_target
 from fencepost.runner.variants import WHOLE_REPLAY, best_variant
+from fencepost.settings import DATABASE_VARIABLE
+from fencepost.target.target import Target
+from fencepost.text import one_line
 
 ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the end of the line
 
 
 def run(options: ExploreOptions) -> int:
-    with guarded(options.policy):
+    with guarded(options.policy), changed_environment({DATABASE_VARIABLE: options.database}):
         with loaded_target(options.file, undo_patches=False) as target:
             try:
-                print(*explore.model_lines(Exploration(target)), sep="\n")
-            except Endless as error:
-                raise ConfigError(str(error)) from None
-            except Broken as error:
-                print(explore.broken_invariant(error))
+                print(*_explore(target), sep="\n")
+            except InvariantViolated as error:
+                print(one_line(str(error)))
                 return Verdict.INVALID.exit_status
 
         with Runner(options.file, context=RunnerContext(policy=options.policy)) as runner:
@@ -34,6 +37,18 @@ def run(options: ExploreOptions) -> int:
             if target.model.variants:
                 _print_best_variant(runner)
     return Verdict.VALID.exit_status
+
+
+def _explore(target: Target) -> list[str]:
+    """Explore the model and describe it. An exception in the user's model is reported as a mistake at its line."""
+    try:
+        return explore.model_lines(Exploration(target))
+    except ConfigError:
+        raise
+    except Exception as error:
+        if line := raising_line_if_known(error):
+            raise ConfigError(f"{line}: cannot explore the model: {type(error).__name__}: {error}") from error
+        raise
 
 
 def _suggest_threads(runner: Runner) -> None:

@@ -17,7 +17,7 @@ from fencepost.model.linearizability import Undecided, shortest_failing_prefix
 from fencepost.model.registers import BUILT_IN_MODELS
 from fencepost.report import judge
 from fencepost.results import Verdict
-from fencepost.target.source import module_at
+from fencepost.target.source import import_error, module_at
 
 MIB = 2**20
 MAX_FILE_BYTES = 256 * MIB  # the whole file is parsed in memory
@@ -34,7 +34,7 @@ def run(options: JudgeOptions) -> int:
     except ValueError as error:
         raise ConfigError(f"{options.history}: {error}") from None
     if not parts:
-        raise ConfigError(f"{options.history}: it holds no calls")
+        raise ConfigError(f"{options.history}: no calls found; expected events in JSON or EDN, or a Jepsen log")
     for line in judge.ignored_input_lines(events):
         print(line)
 
@@ -58,9 +58,9 @@ class SearchBudget:
     def __call__(self, configurations: int) -> None:
         elapsed_s = time.monotonic() - self._started
         if elapsed_s > self._timeout_s:
-            raise Undecided(f"the search timed out after {self._timeout_s:g} s; --timeout allows more")
+            raise Undecided(f"the search timed out after {self._timeout_s:g} s; raise the limit with --timeout")
         if configurations > MAX_CONFIGURATIONS:
-            raise Undecided(f"the search reached its limit of {MAX_CONFIGURATIONS:,} configurations")
+            raise Undecided(f"the search stopped at its limit of {MAX_CONFIGURATIONS:,} configurations")
         if elapsed_s > self._next_progress_s:
             self._next_progress_s += PROGRESS_INTERVAL_S
             print(judge.progress(elapsed_s, self._timeout_s), file=sys.stderr, flush=True)
@@ -71,12 +71,15 @@ def _load_model(name: str) -> Model:
     if name in BUILT_IN_MODELS:
         return BUILT_IN_MODELS[name]
     path = Path(name)
+    if path.suffix != ".py" or not path.is_file():
+        built_in = ", ".join(BUILT_IN_MODELS)
+        raise ConfigError(f"unknown model {name!r} for --model; expected {built_in}, or the path of a .py file")
     try:
         model = getattr(module_at(path, path.stem), "MODEL", None)
     except Exception as error:
-        raise ConfigError(f"{name} cannot be imported: {type(error).__name__}: {error}") from error
+        raise import_error(name, error) from error
     if not isinstance(model, Model):
-        raise ConfigError(f"{name} defines no MODEL")
+        raise ConfigError(f"{name}: MODEL must be set to an instance of fencepost.Model")
     return model
 
 
@@ -84,7 +87,7 @@ def _read_text(path: Path) -> str:
     with path.open("rb") as file:
         data = file.read(MAX_FILE_BYTES + 1)  # the file may be a pipe, whose size is not known in advance
     if len(data) > MAX_FILE_BYTES:
-        raise ValueError(f"the file is larger than the limit of {MAX_FILE_BYTES // MIB} MiB")
+        raise ValueError(f"the file exceeds the limit of {MAX_FILE_BYTES // MIB} MiB")
     is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell writes with ">"
     text = data.decode("utf-16" if is_utf16 else "utf-8-sig")
     return text.replace("\r\n", "\n").replace("\r", "\n")
@@ -100,9 +103,13 @@ def _check_parts(model: Model, parts: Mapping[Hashable, Sequence[Operation]], bu
         except Undecided as error:
             undecided = error
             continue
+        except ConfigError:
+            raise
         except Exception as error:  # noqa: BLE001 - a user's model can raise anything
-            problem = f"{type(error).__name__}: {error}"
-            raise ConfigError(f"the model cannot make a call of this history: {problem}") from None
+            raise ConfigError(
+                f"the model raised {type(error).__name__}: {error};"
+                " check that its operations accept the keys and values of this history"
+            ) from None
         if counterexample:
             print(*judge.counterexample_lines(part, counterexample), sep="\n")
             return Verdict.INVALID

@@ -2,11 +2,10 @@
 
 import atexit
 import contextlib
-import os
 import random
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import islice
@@ -22,10 +21,15 @@ from fencepost.model.explore import random_writes
 from fencepost.model.history import Operation
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.model.linearizability import final_states
-from fencepost.program.data_files import DATABASE_NAME
+from fencepost.notices import Topic, post
 from fencepost.runner.loading import loaded_target
+from fencepost.storage.base import ServerStorage
+from fencepost.storage.scratch import scratch_directory
+from fencepost.target.environment import STORAGE_DIRECTORY
+from fencepost.target.operations import operation_error
 from fencepost.target.options import PowerCut
 from fencepost.target.target import Target
+from fencepost.timeline import format_result
 
 TURN_S = 0.5
 CALLS_PER_SEQUENCE = 30  # the first calls on a handle prepare statements, and must not dominate the median
@@ -48,49 +52,93 @@ class Measurement:
 
 
 def measure_turn(file: Path, directory: str, pragmas: Mapping[str, str], policy: Policy, *, seed: int) -> Measurement:
-    """Time random call sequences for one turn, each on a new storage below ``directory``, with ``pragmas`` pinned."""
-    deadline = time.monotonic() + TURN_S
+    """Time random call sequences for one turn, each on an empty storage, with ``pragmas`` pinned.
+
+    Files are kept below ``directory``.
+    """
     rng = random.Random(seed)
     measurement = Measurement()
     try:
         guard.install_permanently(policy)
         target = _load(file)
         target.import_code()
+        model = _model_for_benchmark(target.model)
         if target.options.power_cut is PowerCut.DURABLE:
             # The file claims that its own settings are durable, so only record the pragmas, without pinning them.
             pragmas = dict.fromkeys(pragmas, "")
         with pinned_pragmas(target.instruments.sqlite, pragmas) as requested:
+            deadline = time.monotonic() + TURN_S  # only now, because loading the file can take longer than a turn
             while time.monotonic() < deadline:
-                with tempfile.TemporaryDirectory(prefix="fencepost-", dir=directory) as storage:
-                    _time_sequence(target, os.path.join(storage, DATABASE_NAME), rng, measurement)
+                # Choose the calls first. The first choice forks the baseline processes of a file without a model, and
+                # they must not inherit this process's server.
+                calls = list(_random_calls(model, rng))
+                with _empty_storage(target, directory) as address:
+                    _time_sequence(target, model, address, calls, measurement)
         measurement.requested_pragmas = requested
     except ConfigError:
         raise
     except Exception as error:  # noqa: BLE001 - the parent could not unpickle an exception of the library's own class
-        raise ConfigError(f"{file}: {type(error).__name__}: {error}") from None
+        raise ConfigError(f"cannot benchmark {file}: {type(error).__name__}: {error}") from None
     return measurement
 
 
 @cache
 def _load(file: Path) -> Target:
     """Load the file once, for all turns of this process."""
+    target = _until_exit().enter_context(loaded_target(file, undo_patches=False))
+    if isinstance(target.storage, ServerStorage) and target.storage.is_ours:
+        post(
+            Topic.WARNING,
+            f"{file} runs on a temporary {target.storage.kind} server that never syncs to disk;"
+            " for realistic timings, set 'database' in [tool.fencepost]",
+        )
+    return target
+
+
+@cache
+def _until_exit() -> contextlib.ExitStack:
+    """Return the stack that is closed when this process exits."""
     stack = contextlib.ExitStack()
     atexit.register(stack.close)
-    return stack.enter_context(loaded_target(file, undo_patches=False))
+    return stack
 
 
-def _time_sequence(target: Target, path: str, rng: random.Random, measurement: Measurement) -> None:
+@cache
+def _server_directory() -> Path:
+    """Return the directory that identifies this process's database on a server."""
+    directory = _until_exit().enter_context(scratch_directory()) / STORAGE_DIRECTORY
+    directory.mkdir()
+    return directory
+
+
+@contextlib.contextmanager
+def _empty_storage(target: Target, parent: str) -> Iterator[str]:
+    """Yield the address of a storage in its initial state."""
+    if target.storage.kind:
+        target.storage.restore(_server_directory(), None)
+        yield target.storage.address(_server_directory())
+    else:
+        with tempfile.TemporaryDirectory(prefix="fencepost-", dir=parent) as directory:
+            yield target.storage.address(Path(directory))
+
+
+def _time_sequence(target: Target, model: Model, address: str, calls: Sequence[Call], measurement: Measurement) -> None:
     """Time one sequence of calls. Their results are checked, since a target that does nothing would be the fastest."""
-    model = _model_for_benchmark(target.model)
+    for name in ("open", *(call.function for call in calls)):
+        if target.is_coroutine(name):
+            raise operation_error(target.function(name), "is async, which `fencepost bench` does not support")
     states = {model.empty}
     tickets: dict[Ticket, object] = {}
-    handle = target.function("open")(path)
-    for call in _random_calls(model, rng):
+    handle = target.function("open")(address)
+    for call in calls:
         result, microseconds = _timed_call(target, handle, call, tickets)
         measurement.microseconds.setdefault(call.function, []).append(microseconds)
         states = final_states(model, [Operation(call, result)], states)
         if not states:
-            raise ConfigError(f"{target.name}: {call} returns {result!r}; `fencepost gate` says more about that")
+            raise ConfigError(
+                f"cannot benchmark {target.name}: the result of {call} is wrong ({format_result(result)});"
+                " run `fencepost gate` on the file for details"
+            )
     target.close(handle)
 
 
@@ -110,13 +158,13 @@ def _random_calls(model: Model, rng: random.Random) -> Iterator[Call]:
 
 
 def _timed_call(target: Target, handle: object, call: Call, tickets: dict[Ticket, object]) -> tuple[object, float]:
-    """Make a call, and return its result and its duration in microseconds."""
+    """Run a call, and return its result and its duration in microseconds."""
     arguments = real_arguments(call, tickets)
     function = target.function(call.function)
     started = time.perf_counter()
     try:
         result = function(handle, *arguments)
-    except Exception as error:  # noqa: BLE001 - the model decides whether an exception is the right result
+    except Exception as error:  # noqa: BLE001 - the model decides whether an exception is the correct result
         result = Raised(type(error).__name__)
     microseconds = (time.perf_counter() - started) * 1e6
     if not isinstance(result, Raised):

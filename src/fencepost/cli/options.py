@@ -1,12 +1,14 @@
 """The parsed options of each command. ``fencepost.cli.parser`` has their help texts."""
 
 from argparse import Namespace
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Self
 
 from fencepost.cli.config import ProjectConfig
+from fencepost.guard.addresses import ServerKind, parse_option
 from fencepost.guard.policy import Policy
+from fencepost.settings import DATABASE_VARIABLE, database_from_environment
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -90,11 +92,12 @@ class ExploreOptions:
     """The options of ``fencepost explore``."""
 
     file: Path
+    database: str = field(repr=False)
     policy: Policy
 
     @classmethod
-    def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
-        return cls(file=arguments.file, policy=_policy(arguments))
+    def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
+        return cls(file=arguments.file, database=_database(config), policy=_policy(arguments))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -107,10 +110,11 @@ class ChaosOptions:
     techniques: list[str] | None
     cluster: str | None
     results: str
+    database: str = field(repr=False)
     policy: Policy
 
     @classmethod
-    def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
+    def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
         return cls(
             file=arguments.file,
             minutes=arguments.minutes,
@@ -118,6 +122,7 @@ class ChaosOptions:
             techniques=arguments.technique,
             cluster=arguments.cluster,
             results=arguments.results,
+            database=_database(config),
             policy=_policy(arguments),
         )
 
@@ -130,15 +135,17 @@ class BenchOptions:
     seconds: float
     directory: str
     durable: bool
+    database: str = field(repr=False)
     policy: Policy
 
     @classmethod
-    def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
+    def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
         return cls(
             files=arguments.files,
             seconds=arguments.seconds,
             directory=arguments.folder,
             durable=arguments.durable,
+            database=_database(config),
             policy=_policy(arguments),
         )
 
@@ -160,6 +167,16 @@ class JudgeOptions:
             model=arguments.model,
             policy=_policy(arguments),
         )
+
+
+def _database(config: ProjectConfig) -> str:
+    """Return the URL of the user's server for a command without ``--database``; empty to start a temporary server."""
+    configured = str(config.defaults.get("database", ""))
+    url = configured or database_from_environment()
+    if url:
+        origin = "'database' in [tool.fencepost]" if configured else DATABASE_VARIABLE
+        parse_option(origin, url, ServerKind.POSTGRES, ServerKind.REDIS)
+    return url
 
 
 def _policy(arguments: Namespace) -> Policy:

@@ -2,7 +2,7 @@
 
 There are three layers. ``environment`` points the usual variables at Fencepost's own storage, which also covers
 subprocesses. ``sockets`` watches the connections of Python's sockets. ``drivers`` watches the database drivers that
-connect in C. The last two ask ``rules`` whether a connection may go ahead.
+connect in C. The last two ask ``rules`` whether a connection is allowed.
 
 This guards against mistakes. It is not a sandbox: ``docs/safety.md`` lists what it cannot see.
 """
@@ -38,7 +38,7 @@ def install_permanently(policy: Policy) -> None:
 
 
 def install_in_worker(storage_url: str, *, owns_server: bool) -> None:
-    """Guard a new Python process of a whole worker, which inherits only the environment."""
+    """Guard a new Python process of a worker, which inherits only the environment."""
     install_permanently(Policy.from_environment())
     if storage_url:
         guard.use(ServerURL.parse(storage_url), owns_server=owns_server)
@@ -51,7 +51,7 @@ def _install(policy: Policy) -> contextlib.ExitStack:
     with contextlib.ExitStack() as stack:
         stack.enter_context(guard.enforcing(policy))
         stack.enter_context(environment.restored())
-        os.environ.update(policy.environment)  # only for new processes, such as whole workers
+        os.environ.update(policy.environment)  # only for new processes, such as workers
         stack.enter_context(sockets.guarded())
         stack.enter_context(drivers.guarded())
         layers = stack.pop_all()

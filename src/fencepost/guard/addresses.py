@@ -74,7 +74,7 @@ class Endpoint:
             return cls(text)
         found = _HOST_AND_PORT.fullmatch(text)
         if not found or int(found["port"] or 0) > MAX_PORT:
-            raise ValueError("expected HOST or HOST:PORT")
+            raise ValueError(f"expected HOST, or HOST:PORT with a port of at most {MAX_PORT}")
         port = int(found["port"]) if found["port"] else None
         return cls(found["ipv6"] or found["name"], port)
 
@@ -142,12 +142,12 @@ class ServerURL:
         found = _URL.fullmatch(text.strip())
         if not found:
             raise ConfigError(
-                "expected a URL such as postgresql://USER:PASSWORD@HOST:PORT or redis://HOST:PORT,"
-                " with special characters in the password percent-encoded"
+                "invalid URL; expected postgresql://USER:PASSWORD@HOST:PORT or redis://HOST:PORT,"
+                " with any special characters in the password percent-encoded"
             )
         scheme = found["scheme"].lower()
         if scheme not in _SCHEMES:
-            raise ConfigError(f"the scheme {scheme}:// is not supported; use postgresql:// or redis://")
+            raise ConfigError(f"unsupported URL scheme {scheme}://; use postgresql:// or redis://")
 
         parts, parameters = _parts_and_parameters(found)
         return cls(
@@ -199,7 +199,7 @@ class ServerURL:
 
 
 def parse_option(option: str, text: str, *kinds: ServerKind) -> ServerURL:
-    """Read the URL in a command-line option, and keep its password out of all output."""
+    """Parse the URL that an option holds, and keep its password out of all output."""
     try:
         url = ServerURL.parse(text)
     except ConfigError as error:
@@ -226,7 +226,7 @@ def _parts_and_parameters(url: re.Match[str]) -> tuple[dict[str, str], dict[str,
         parameters["port"] = parts["port"]
         parts["port"] = ""
     if not _OPTIONAL_PORT.fullmatch(parts["port"]):
-        raise ConfigError("the port of the URL is not a number")
+        raise ConfigError("invalid port in the URL; expected a number")
     return parts, parameters
 
 
@@ -242,8 +242,8 @@ def _hosts_and_ports(text: str) -> tuple[str, str]:
     """Split ``h1:p1,h2:p2`` into ``h1,h2`` and ``p1,p2``."""
     try:
         endpoints = [Endpoint.parse(part) for part in text.split(",")]
-    except ValueError:
-        raise ConfigError("the host or the port of the URL is not valid") from None
+    except ValueError as error:
+        raise ConfigError(f"invalid host or port in the URL; {error}") from None
     hosts = ",".join(unquote(endpoint.host) for endpoint in endpoints)
     ports = ",".join(str(endpoint.port or "") for endpoint in endpoints)
     return hosts, ports

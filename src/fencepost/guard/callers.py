@@ -17,6 +17,8 @@ _FENCEPOST = str(Path(__file__).parents[1]) + os.sep
 _TRANSPORTS = {"anyio", "eventlet", "gevent", "trio"}
 """Libraries that connect on behalf of others, as the standard library does."""
 
+_UNKNOWN_LINE = "unknown location"
+
 Position = tuple[FrameType, int]
 """A frame, and the number of a line in it."""
 
@@ -24,11 +26,16 @@ Position = tuple[FrameType, int]
 def calling_line() -> str:
     """Return ``file:line`` of the user's code that led to this call, or else of a library."""
     stack = list(traceback.walk_stack(sys._getframe()))  # noqa: SLF001 - documented
-    return _users_line(stack) or _users_line(_waiting_elsewhere()) or _library_line(stack)
+    return _users_line(stack) or _users_line(_waiting_elsewhere()) or _library_line(stack) or _UNKNOWN_LINE
 
 
 def raising_line(error: BaseException) -> str:
-    """Return ``file:line`` of the user's code that raised the error or let it pass, or else of a library."""
+    """Return ``file:line`` of the user's code that raised or propagated the error, or else of a library."""
+    return raising_line_if_known(error) or _UNKNOWN_LINE
+
+
+def raising_line_if_known(error: BaseException) -> str | None:
+    """Return ``raising_line``, or None if the error passed only through Fencepost and the standard library."""
     stack = list(traceback.walk_tb(error.__traceback__))
     stack.reverse()  # innermost first, as from walk_stack
     return _users_line(stack) or _library_line(stack)
@@ -59,11 +66,11 @@ def _users_line(stack: Iterable[Position]) -> str | None:
     return None
 
 
-def _library_line(stack: Iterable[Position]) -> str:
+def _library_line(stack: Iterable[Position]) -> str | None:
     for frame, line in stack:
         if not _is_infrastructure(frame):
             return _location(frame, line)
-    return "an unknown line"
+    return None
 
 
 def _package(frame: FrameType) -> str:

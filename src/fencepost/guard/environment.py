@@ -107,7 +107,7 @@ def hide_other_servers(storage: ServerKind | None, scratch_file: Path, policy: P
 
 
 def is_stand_in(host: str) -> bool:
-    """Return whether ``hide_other_servers`` put this host in the place of one of the user's."""
+    """Return whether ``hide_other_servers`` substituted this host for one of the user's."""
     return host.endswith(_STAND_IN_DOMAIN)
 
 

@@ -18,7 +18,7 @@ _MYSQL_HEADER_BYTES = 4
 
 
 class Handshake(NamedTuple):
-    """The protocol that a client speaks, and the database that it asks for if the packet says so."""
+    """The protocol that a client speaks, and the database that it asks for if the packet names one."""
 
     kind: ServerKind
     database: str | None = None

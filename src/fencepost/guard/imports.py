@@ -38,7 +38,7 @@ class _ImportHook(AbstractContextManager["_ImportHook"]):
 
     def __exit__(self, *_: object) -> None:
         self._is_active = False  # a module keeps its loader, and so can still reach this hook
-        if self in sys.meta_path:
+        if sys.meta_path and self in sys.meta_path:  # it is None while the interpreter shuts down
             sys.meta_path.remove(self)
         self._applied_patches.close()
 

@@ -7,6 +7,7 @@ from typing import Self
 
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import Endpoint
+from fencepost.text import redact
 
 ALLOW_HOSTS = "FENCEPOST_ALLOW_HOSTS"
 BLOCK_NETWORK = "FENCEPOST_BLOCK_NETWORK"
@@ -26,11 +27,7 @@ class Policy:
         lists = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)
         lists.append(os.environ.get(ALLOW_HOSTS, ""))
         hosts = [host.strip() for host in ",".join(lists).split(",")]
-        try:
-            endpoints = [Endpoint.parse(host) for host in hosts if host]
-        except ValueError as error:
-            raise ConfigError(f"--allow-host: {error}") from None
-        without_duplicates = tuple(dict.fromkeys(endpoints))
+        without_duplicates = tuple(dict.fromkeys(_parse_allowed_host(host) for host in hosts if host))
         environment_blocks = os.environ.get(BLOCK_NETWORK, "").lower() not in _FALSE_VALUES
         return cls(without_duplicates, block_network or environment_blocks)
 
@@ -60,3 +57,10 @@ class Policy:
     def allows(self, endpoint: Endpoint) -> bool:
         """Return whether ``--allow-host`` covers this endpoint."""
         return any(allowed.covers(endpoint) for allowed in self.allowed)
+
+
+def _parse_allowed_host(text: str) -> Endpoint:
+    try:
+        return Endpoint.parse(text)
+    except ValueError as error:
+        raise ConfigError(f"invalid value {redact(text)!r} for --allow-host; {error}") from None

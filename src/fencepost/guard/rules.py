@@ -1,4 +1,4 @@
-"""Decide whether a connection of the code under test may go ahead, is reported, or is refused.
+"""Decide whether a connection of the code under test is allowed, reported or refused.
 
 A *listener* is a server that the code under test runs in its own process. An *unseen driver* is a database driver
 whose statements Fencepost cannot intercept, so that it cannot inject faults between them.
@@ -122,7 +122,7 @@ class Guard:
             self._installation.listeners.add(endpoint)
 
     def remove_listener(self, endpoint: Endpoint) -> None:
-        """Take back ``add_listener``, if it was called for this endpoint."""
+        """Undo ``add_listener``, if it was called for this endpoint."""
         if self._installation:
             self._installation.listeners.discard(endpoint)
 
@@ -172,7 +172,7 @@ class Guard:
         if not is_ours and not self._is_local(endpoint):
             if not self.policy.allows(endpoint):
                 self.refuse_database(kind, endpoint, database)
-            post(Topic.WARNING, f"{kind} at {endpoint} is allowed, but Fencepost neither resets nor checks its data")
+            post(Topic.WARNING, f"--allow-host permits {kind} at {endpoint}, but its data is neither reset nor checked")
         if unseen_driver and not (is_ours and self._in_setup):
             post(Topic.UNSEEN_DRIVER, unseen_driver)
 
@@ -182,14 +182,14 @@ class Guard:
             return
         if self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint):
             return
-        advice = f"List the function that connects in EFFECTS to stub it, or pass {_allow_option(endpoint)}."
+        remedy = f"stub the calling function by listing it in EFFECTS, or pass {_allow_option(endpoint)}"
         if self.policy.block_network:
-            self.refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network). {advice}")
+            self.refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network); {remedy}")
         if report:
             post(
                 Topic.WARNING,
-                f"{calling_line()} connects to {endpoint}, and may do so thousands of times."
-                f" {advice} --block-network refuses such connections.",
+                f"{calling_line()}: the code under test connects to {endpoint}, possibly thousands of times per run;"
+                f" {remedy} to allow the connection or --block-network to refuse it",
             )
 
     def refuse_database(
@@ -200,10 +200,10 @@ class Guard:
         refused = f"{kind or 'the server'} at {endpoint}"
         if database:
             refused = f"database {database} of {refused}"
-        advice = self._how_to_reach_storage(kind)
+        remedy = self._how_to_reach_storage(kind)
         if can_be_allowed:
-            advice += f" To use that server on purpose, pass {_allow_option(endpoint)}."
-        self.refuse(f"{calling_line()}: refused a connection to {refused}, which Fencepost does not own. {advice}")
+            remedy += f", or pass {_allow_option(endpoint)} to use that server anyway"
+        self.refuse(f"{calling_line()}: refused a connection to {refused}, which Fencepost does not own; {remedy}")
 
     def refuse(self, message: str) -> NoReturn:
         """End the run with this message, and raise it as a ``ConfigError``."""
@@ -212,11 +212,11 @@ class Guard:
 
     def _how_to_reach_storage(self, kind: ServerKind | None) -> str:
         if kind is ServerKind.MYSQL:
-            return "Fencepost does not support MySQL; use SQLite or PostgreSQL in the check file."
+            return "MySQL is not supported, so use SQLite or PostgreSQL in the check file"
         if self.storage and kind in (None, self.storage.kind):
-            return f"Connect to the URL that open() receives, or to {environment.URL_VARIABLES[self.storage.kind]}."
+            return f"connect to the URL that open() receives (also in ${environment.URL_VARIABLES[self.storage.kind]})"
         options = [_STORAGE_OPTIONS[kind]] if kind else _STORAGE_OPTIONS.values()
-        return f"Set STORAGE = {' or '.join(map(repr, options))} in the check file to get a temporary server."
+        return f"set STORAGE = {' or '.join(map(repr, options))} in the check file to get a temporary server"
 
     def _storages(self) -> list[ServerURL]:
         return [storage for storage in (self.storage, self.import_storage) if storage is not None]

@@ -57,7 +57,7 @@ def guarded() -> Iterator[None]:
     """Check where Python's sockets connect, and which handshakes they send, within the context."""
     with (
         audit_hook(_check_audit_event),
-        # Audit events do not tell the result of a lookup, the port that a server gets, or the data that is sent.
+        # Audit events do not include the result of a lookup, the port that a server gets, or the data that is sent.
         # The functions that know these are wrapped instead.
         _wrapped(socket, "getaddrinfo", _checking_lookup),
         _wrapped(socket.socket, "bind", _recording_listener),
@@ -177,7 +177,7 @@ def _check_packet(sender: socket.socket | asyncio.StreamWriter, data: Any) -> No
     if peer is None:
         return
     if local is not None and guard.is_listener(local):
-        return  # do not check what a server sends: the reply of a fake Redis can look like a command
+        return  # do not check what a server sends: the response of a fake Redis can look like a command
     unseen_driver = _unseen_driver(handshake.kind)
     guard.check_database(handshake.kind, peer, database=handshake.database, unseen_driver=unseen_driver)
 

@@ -24,8 +24,11 @@ class _Pair(NamedTuple):
 
 def calls_by_part(model: Model, events: Sequence[Event]) -> dict[Hashable, list[Operation]]:
     """Return the operations, grouped into parts that can be checked independently. Raises ``ValueError``."""
-    if unknown := {event.function for event in events} - set(model.operations):
-        raise ValueError(f"the model has no {', '.join(sorted(unknown))}")
+    if unknown := [event for event in events if event.function not in model.operations]:
+        raise ValueError(
+            f"line {unknown[0].line}: the model has no operation {unknown[0].function!r}"
+            f" (available: {', '.join(model.operations)}); choose another model with --model"
+        )
     if isinstance(model, Register) and _has_independent_keys(events):
         events = [_with_key_from_value(event) for event in events]
     parts: dict[Hashable, list[Operation]] = {}
@@ -58,7 +61,7 @@ def _with_key_from_value(event: Event) -> Event:
         key, value = event.value
         return replace(event, key=frozen(key), value=value)
     if event.type in (EventType.INVOKE, EventType.OK):
-        raise ValueError(f"line {event.line}: expected [key value], as in the reads of this history")
+        raise ValueError(f"line {event.line}: expected a [key value] pair, because the reads in this history have one")
     return event
 
 
@@ -68,7 +71,7 @@ def _with_times(events: Sequence[Event]) -> Sequence[Event]:
     if not untimed:
         return events
     if len(untimed) < len(events):
-        raise ValueError(f"line {untimed[0].line}: the event has no time, but other events have one")
+        raise ValueError(f"line {untimed[0].line}: missing field 'time'; set it on all events or on none")
     timed = []
     time = 0
     for event in events:
@@ -90,14 +93,14 @@ def _pairs(events: Iterable[Event]) -> Iterator[_Pair]:
         where = f"line {event.line}: process {event.process}"
         if event.type is EventType.INVOKE:
             if invocation:
-                raise ValueError(f"{where} invokes a call before its call of line {invocation.line} has completed")
+                raise ValueError(f"{where} invokes a call while its call on line {invocation.line} is still pending")
             pending[event.process] = event
         elif not invocation:
-            raise ValueError(f"{where} completes a call that it has not invoked")
+            raise ValueError(f"{where} completes a call that it never invoked")
         elif event.function != invocation.function:
-            raise ValueError(f"{where} completes {event.function}, but has invoked {invocation.function}")
+            raise ValueError(f"{where} completes {event.function!r}, but invoked {invocation.function!r}")
         elif _time(event) < _time(invocation):
-            raise ValueError(f"{where} completes a call at a time before its invocation")
+            raise ValueError(f"{where} completes a call with an earlier time than its invocation")
         else:
             yield _Pair(invocation, None if event.type is EventType.INFO else event)
     for invocation in pending.values():
@@ -117,7 +120,7 @@ def _operation(model: Model, invocation: Event, completion: Event | None) -> Ope
     else:
         result = _custom_result(completion)
     end = inf if completion is None else _time(completion)
-    # A recorded history does not show everything that ran, so any call may have met contention.
+    # A recorded history does not show everything that ran, so any call may have been contended.
     return Operation(call, result, start=_time(invocation), end=end, contended=True)
 
 
@@ -126,11 +129,11 @@ def _built_in_call(model: Model, invocation: Event) -> Call:
     arguments: list[Hashable] = []
     if isinstance(model, Store):
         if invocation.key is None:
-            raise ValueError(f"line {invocation.line}: the event has no key")
+            raise ValueError(f"line {invocation.line}: missing field 'key', which the model 'store' requires")
         arguments.append(invocation.key)
     if invocation.function == "cas":
         if not _has_two_items(invocation.value):
-            raise ValueError(f"line {invocation.line}: the value of cas must be [old new]")
+            raise ValueError(f"line {invocation.line}: the value of 'cas' must be an [old new] pair")
         arguments.extend(map(frozen, invocation.value))
     elif invocation.function not in _READS:
         arguments.append(frozen(invocation.value))
@@ -141,7 +144,7 @@ def _built_in_result(invocation: Event, completion: Event) -> Hashable:
     if invocation.function in _READS:
         return frozen(completion.value)
     if invocation.function == "cas" and completion.value is False:
-        raise ValueError(f"line {completion.line}: a cas that did not swap must have the type fail, not ok")
+        raise ValueError(f"line {completion.line}: a 'cas' that did not swap must have the type 'fail', not 'ok'")
     return frozen(invocation.value)  # the model echoes its arguments, so ignore what the client recorded
 
 

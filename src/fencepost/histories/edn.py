@@ -2,7 +2,7 @@
 
 Keywords, symbols and characters become strings, and so does ``##Inf``. Lists and vectors become lists. Map keys and set
 items are frozen. A tag or the namespace of a map is dropped, and every decimal becomes a float. Values that are equal
-in Python, such as 1 and true, are not told apart.
+in Python, such as 1 and true, are not distinguished.
 """
 
 import json
@@ -55,7 +55,7 @@ class _Reader:
     def value(self, depth: int) -> Any:
         found = self._value_or_close(depth)
         if isinstance(found, _Close):
-            raise ValueError(f"unexpected {found.bracket}")  # noqa: TRY004 - the text is wrong, not a type
+            raise ValueError(f"unexpected {found.bracket!r}")  # noqa: TRY004 - the text is wrong, not a type
         return found
 
     def _value_or_close(self, depth: int) -> Any:
@@ -80,7 +80,7 @@ class _Reader:
     def _next_token(self) -> re.Match[str]:
         token = _TOKEN.match(self.text, self.position)
         if not token:
-            raise ValueError("the text ends inside a value")
+            raise ValueError("unexpected end of input inside a value")
         self.position = token.end()
         return token
 
@@ -89,7 +89,7 @@ class _Reader:
         while not isinstance(item := self._value_or_close(depth), _Close):
             items.append(item)
         if item.bracket != _CLOSING[opening]:
-            raise ValueError(f"{opening} is closed by {item.bracket}")
+            raise ValueError(f"expected {_CLOSING[opening]!r} to close {opening!r}, found {item.bracket!r}")
         if opening == "#{":
             return frozenset(map(frozen, items))
         if opening == "{":

@@ -54,11 +54,11 @@ class Event:
 
 @dataclass
 class Events:
-    """The events of clients, and an account of everything else in the file."""
+    """The events of clients, and a record of everything else in the file."""
 
     of_clients: list[Event] = field(default_factory=list)
     of_nemesis: int = 0
-    """The number of events of the nemesis, Jepsen's fault injector, which makes no calls."""
+    """The number of events of the nemesis, Jepsen's fault injector, which runs no calls."""
     skipped_lines: list[int] = field(default_factory=list)
     """The numbers of the lines that hold no event."""
 
@@ -129,8 +129,8 @@ class _Scanner:
         logged = _LOG_LINE.search(line)
         if logged and "{" not in line[: logged.start("type")]:  # after a brace, the keywords belong to a map
             self._add(_logged_fields(logged), end)
-        elif _PART_OF_AN_EVENT.search(line):  # skipping an event could change the verdict, so refuse the file
-            raise ValueError(f"cannot read this event: {shorten(line, MAX_QUOTED_WIDTH)}")
+        elif _PART_OF_AN_EVENT.search(line):  # skipping an event could change the verdict, so reject the file
+            raise ValueError(f"cannot parse this event: {shorten(line, MAX_QUOTED_WIDTH)}")
         else:
             self.events.skipped_lines.append(self.line)
             self._move_to(end)
@@ -155,9 +155,9 @@ def _logged_fields(logged: re.Match[str]) -> dict[str, Any]:
 
 def _event(line: int, fields: dict[Any, Any]) -> Event:
     if missing := [name for name in ("process", "type", "f") if name not in fields]:
-        raise ValueError(f"the event has no {', '.join(missing)}")
+        raise ValueError(f"missing field {missing[0]!r}; every event needs 'process', 'type' and 'f'")
     if fields["type"] not in list(EventType):
-        raise ValueError(f"unknown type {fields['type']!r}; expected one of {', '.join(EventType)}")
+        raise ValueError(f"unknown event type {fields['type']!r}; expected one of {', '.join(EventType)}")
     return Event(
         line=line,
         process=frozen(fields["process"]),
@@ -179,5 +179,5 @@ def _time(value: object) -> float | None:
     try:
         moment = datetime.fromisoformat(str(value))
     except ValueError:
-        raise ValueError(f"the time {value!r} is neither a number nor an ISO 8601 timestamp") from None
+        raise ValueError(f"invalid time {value!r}; expected a number or an ISO 8601 timestamp") from None
     return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()

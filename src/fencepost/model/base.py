@@ -2,7 +2,7 @@
 
 A model states what a target guarantees. It has a pure method for each operation: ``model.claim(state, "w", 1000)``
 returns the new state and the result. The check file has a function of the same name: ``claim(handle, "w", 1000)``
-makes the real call and returns its result. Techniques only compare the two, so none of them knows what a queue is.
+runs the real call and returns its result. Techniques only compare the two, so none of them knows what a queue is.
 """
 
 from __future__ import annotations
@@ -13,10 +13,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from fencepost.errors import ConfigError
+
 WAIT = "wait"
 """The name of the operation that advances the clock. The engine performs it; the target has no such function."""
 CLOSE = "close"
-"""Stands for the closing of a handle where a timeline needs a call. It is no operation of any model."""
+"""Stands for the closing of a handle where a timeline needs a call. It is not an operation of any model."""
 
 
 class Ticket(NamedTuple):
@@ -58,7 +60,7 @@ class Raised:
 
 
 LOCKED = Raised("database is locked")
-"""The result of a call that was refused because another client held a lock."""
+"""The result of a call that failed because another client held a lock."""
 
 Step = tuple[Any, object]
 """What an operation of a model returns: the new state, and the result of the call."""
@@ -154,7 +156,7 @@ class Model:
 
     @property
     def variants(self) -> Sequence[Model]:
-        """Slightly different models, such as with one option changed. A failure names any variant that fits."""
+        """Slightly different models, such as with one option changed. A failure lists the variants that match."""
         return ()
 
     # Crashes
@@ -192,7 +194,7 @@ class Model:
         return ()
 
     def excused(self, _call: Call, reply: object) -> bool:
-        """Return whether this result may mean that the call gave up because another client was active.
+        """Return whether the result ``reply`` may mean that the call gave up because another client was active.
 
         By default, lock errors are excused. Override this if the library raises its own errors for locks. When no
         other client is active, nothing is excused.
@@ -211,4 +213,9 @@ class Model:
         """Dispatch the call to the method of its operation. A model without such methods overrides this."""
         arguments = call.arguments if call.ticket is None else (*call.arguments, call.ticket)
         outcome = getattr(self, call.function)(state, *arguments)
-        return outcome if isinstance(outcome, list) else [outcome]
+        if isinstance(outcome, list):
+            return outcome
+        if not isinstance(outcome, tuple) or len(outcome) != 2:
+            method = f"{type(self).__name__}.{call.function}()"
+            raise ConfigError(f"{method} must return a pair (new_state, result) or a list of pairs, not {outcome!r}")
+        return [outcome]

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, Model, Raised
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.queries import steps
@@ -19,18 +20,17 @@ MAX_STATE_WIDTH = 200
 """How many characters of a state an error message shows."""
 
 SHAPE_CACHE_SIZE = 2048
-"""Neighboring states share most of their parts, so a small cache answers most calls of ``_shape``."""
+"""Neighboring states share most of their parts, so a small cache serves most calls of ``_shape``."""
 
 _SYMBOLIC_RESULTS = (str, bool, Raised, type(None))
 """Results of these types usually name a case, such as "stale" or False. Results of other types usually carry data."""
 
 
-# The names of these two exceptions appear in messages to the user, so renaming them changes the output.
-class Broken(Exception):
+class InvariantViolated(ConfigError):
     """A transition of the model violates one of the model's own invariants."""
 
 
-class Endless(Exception):
+class TooManyStates(ConfigError):
     """The model has too many states to be explored."""
 
 
@@ -95,7 +95,7 @@ class StateSpace:
     """The states and transitions of a model, which the constructor finds by breadth-first search.
 
     With ``max_expanded``, only the transitions of that many states are followed, nearest first. Raises
-    ``Broken`` and ``Endless``.
+    ``InvariantViolated`` and ``TooManyStates``.
     """
 
     def __init__(self, model: Model, max_expanded: int | None = None) -> None:
@@ -122,8 +122,8 @@ class StateSpace:
     def scenarios_by_detour(self, index: int) -> Iterator[Scenario]:
         """Yield the scenarios of ``states[index]`` again with a different prefix, if one exists.
 
-        A target may remember more than its model does. To expose that, the prefix takes another way to the state, and
-        then makes every call that should change nothing.
+        A target may remember more than its model does. To expose that, the prefix takes another path to the state, and
+        then runs every call that should change nothing.
         """
         state, prefix = self.states[index]
         other_prefix = self._last_prefixes[index]
@@ -155,7 +155,8 @@ class StateSpace:
             for after, result in steps(self.model, before, call):
                 for name, holds in self._invariants.items():
                     if not holds(before, call, after, result):
-                        raise Broken(f"{name}: not after {', '.join(map(str, (*prefix, call)))}")
+                        calls = ", ".join(map(str, (*prefix, call)))
+                        raise InvariantViolated(f"the model violates its invariant {name!r} after {calls}")
                 self.transitions[call.function] += 1
                 if after is not before:  # ``Model.key`` can be slow, so skip it if nothing changed
                     self._reach(after, index, call)
@@ -172,7 +173,10 @@ class StateSpace:
         index = self._index_by_key.setdefault(self.model.key(state), len(self.states))
         if index == len(self.states):
             if index == MAX_STATES or len(prefix) > MAX_DEPTH:
-                raise Endless(f"the model has too many states, such as {str(state)[:MAX_STATE_WIDTH]}")
+                raise TooManyStates(
+                    f"the model has too many states to explore (the last one was {str(state)[:MAX_STATE_WIDTH]});"
+                    " limit the calls that actions() returns, so that they lead to fewer states"
+                )
             self.states.append(ReachedState(state, prefix))
         if len(prefix) == len(self.states[index].prefix):
             self._last_prefixes[index] = (*self._last_prefixes[source], call)

@@ -18,7 +18,7 @@ from fencepost.traces import CallTrace
 
 class _Indeterminate:
     def __repr__(self) -> str:
-        return "no reply"
+        return "no result"
 
     def __reduce__(self) -> str:
         # Pickled by name, so that it keeps its identity when a child process sends it.

@@ -1,4 +1,4 @@
-"""A ready-made model of a job queue that leases each job to one worker at a time.
+"""A built-in model of a job queue that leases each job to one worker at a time.
 
 It is also an example of a complete model. Start with ``Job`` and ``Queue``, which make up a state, and then read
 ``LeaseQueue.actions`` and the operations.
@@ -71,7 +71,7 @@ class LeaseQueue(Model):
     - ``put(q, job)`` adds a job, which is a short string. The same string may be added twice.
     - ``claim(q)`` returns None, or a pair of the job and a ticket. The ticket is whatever ``ack`` and ``nack`` need.
     - ``ack(q, ticket)`` marks the job as done, and returns whether the queue accepted the ticket.
-    - ``nack(q, ticket)`` gives the job back, and returns whether the queue accepted the ticket.
+    - ``nack(q, ticket)`` releases the job, and returns whether the queue accepted the ticket.
     """
 
     lease_s: int | None = 30
@@ -89,7 +89,7 @@ class LeaseQueue(Model):
     order: Order = "oldest first"
     """Which of the available jobs ``claim`` returns."""
     back_to: Position = "place"
-    """Whether ``nack`` returns a job to its original place or to the end of the queue."""
+    """Whether ``nack`` returns a job to its original position or to the end of the queue."""
     sweeps: bool = False
     """Whether a job with an expired lease becomes available only through a call of ``sweep(q)``."""
     extends: bool = False
@@ -106,6 +106,14 @@ class LeaseQueue(Model):
     """The maximum number of successful claims during exploration."""
 
     empty = Queue()
+
+    def __post_init__(self) -> None:
+        # A misspelled value would silently select another behavior, and could hide a bug.
+        for option in ("ticket_ends", "order", "back_to"):
+            value = getattr(self, option)
+            if value not in VARIANT_OPTIONS[option]:
+                choices = ", ".join(map(repr, VARIANT_OPTIONS[option]))
+                raise ValueError(f"{option} must be one of {choices}, not {value!r}")
 
     def __repr__(self) -> str:
         changed = [option.name for option in fields(self) if getattr(self, option.name) != option.default]
@@ -257,7 +265,7 @@ class LeaseQueue(Model):
     def _update_held_job(
         self, state: Queue, ticket: Ticket, update: Callable[[Job], Job], *, move_to_end: bool = False
     ) -> Step:
-        """Return the step that updates the job of the ticket, or that refuses the ticket."""
+        """Return the step that updates the job of the ticket, or that rejects the ticket."""
         job = self._held(state, ticket)
         accepted = job is not None
         result = None if self.silent else accepted

@@ -30,14 +30,14 @@ Budget = Callable[[int], None]
 
 
 class Undecided(Exception):
-    """The checker cannot say whether the history is linearizable."""
+    """The checker cannot determine whether the history is linearizable."""
 
 
 class _ModelCannotTell(Undecided):
     """Every order that might be a linearization leads to ``ANYTHING``."""
 
     def __init__(self) -> None:
-        super().__init__("the model cannot tell what a call does if another call writes between its commits")
+        super().__init__("the model does not define what a call does if another call writes between its commits")
 
 
 def final_states(model: Model, history: Sequence[Operation], initial: Collection[Any] | None = None) -> set[Any]:

@@ -1,4 +1,4 @@
-"""Questions that the engine asks of a model.
+"""Queries that the engine runs on a model.
 
 They are functions, not methods, because a new public name on ``Model`` could collide with a user's operation.
 """
@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 
 def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
-    """Make the call in the model, and return each pair of a new state and a result that the model allows."""
+    """Apply the call to the model, and return each pair of a new state and a result that the model allows."""
     return model._steps(state, call)  # noqa: SLF001 - private only to keep the name free for operations
 
 
@@ -34,7 +34,7 @@ class _AllowedCalls:
     """The cache of ``allowed_calls`` for one model."""
 
     model_id: int
-    """The ``id`` of the model. A copy of the model inherits the cache but may have other options, so it starts anew."""
+    """The ``id`` of the model. A copy of the model inherits the cache but may have other options, so it starts over."""
     by_state: dict[Any, dict[str, list[Call]]] = field(default_factory=dict)
 
 

@@ -1,4 +1,4 @@
-"""The table of what each operation returns. Users keep it in ``*.answers.txt``, so its format must not change."""
+"""The table of what each operation returns. ``--keep`` saves it as ``*.answers.txt``, so the format is frozen."""
 
 from collections.abc import Iterator, Mapping, Sequence
 

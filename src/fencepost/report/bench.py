@@ -6,7 +6,7 @@ from statistics import median
 JOB_OPERATIONS = ("ack", "claim", "put")
 """What a queue does for one job. A file that has them all gets an extra row with their sum."""
 
-LABEL_WIDTH = 22
+LABEL_WIDTH = 24
 COLUMN_WIDTH = 20
 
 Timings = Mapping[str, Sequence[float]]
@@ -19,11 +19,11 @@ def progress(elapsed_s: float, total_s: float) -> str:
 
 def timing_table(names: Sequence[str], timings: Sequence[Timings]) -> Iterator[str]:
     """Yield a heading, and a row for each operation of the first file, which is the baseline for the others."""
-    yield _format_row("microseconds, median", names)
+    yield _format_row("median microseconds", names)
     baseline, *others = timings
     rows: dict[str, Sequence[str]] = {operation: [operation] for operation in baseline}
     if all(operation in baseline for operation in JOB_OPERATIONS):
-        rows["a whole job"] = JOB_OPERATIONS
+        rows["one job"] = JOB_OPERATIONS
 
     for label, operations in rows.items():
         baseline_time = _sum_of_medians(baseline, operations)
@@ -32,12 +32,12 @@ def timing_table(names: Sequence[str], timings: Sequence[Timings]) -> Iterator[s
             time = _sum_of_medians(other, operations)
             cells.append(f"{time:.0f} ({time / baseline_time:.2f})" if time and baseline_time else "-")
         calls = len(baseline[operations[0]])
-        yield _format_row(f"{label:<12}{calls:>6} x  ", cells)
+        yield _format_row(f"{label} (n={calls:,})", cells)
 
 
 def pragma_row(name: str, requested_pragmas: Sequence[Mapping[str, str]]) -> str:
-    """Return the row that shows which value each file asked for."""
-    return _format_row(f"sets {name}", [pragmas.get(name, "-") for pragmas in requested_pragmas])
+    """Return the row that shows which value each file tried to set for a pragma."""
+    return _format_row(f"requested {name}", [pragmas.get(name, "-") for pragmas in requested_pragmas])
 
 
 def _sum_of_medians(timings: Timings, operations: Sequence[str]) -> float | None:

@@ -13,7 +13,7 @@ from fencepost.storage.base import require_small
 
 # Pipes and sockets are left out: they mean nothing without the process behind them.
 _SAVED_TYPES = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
-# The shared memory of SQLite and LMDB is left out, too: the first process to open the database creates it anew.
+# The shared memory of SQLite and LMDB is left out, too: the first process to open the database recreates it.
 _SHARED_MEMORY_SUFFIXES = ("-shm", "lock.mdb")
 
 

@@ -45,7 +45,10 @@ def _create_postgres(instruments: Instruments, resources: Resources, database: s
     try:
         from fencepost.storage.postgres import Postgres
     except ImportError as error:
-        raise ConfigError(f"PostgreSQL needs the extra: pip install 'fencepost[postgres]' ({error})") from None
+        raise ConfigError(
+            f"the check file uses PostgreSQL, but psycopg cannot be imported ({error});"
+            " run pip install 'fencepost[postgres]'"
+        ) from None
     return Postgres(instruments, resources, _given_server(database, ServerKind.POSTGRES))
 
 
@@ -81,7 +84,7 @@ STORAGE_TYPES = (REDIS, POSTGRES, FILES)
 
 
 def storage_named(name: str, location: str) -> StorageType:
-    """Return the type that ``STORAGE = name`` chooses. ``location`` is the place of that line, for the error."""
+    """Return the type that ``STORAGE = name`` chooses. ``location`` is the ``FILE:LINE`` for the error message."""
     for storage_type in STORAGE_TYPES:
         if name.lower().startswith(storage_type.prefixes):
             return storage_type

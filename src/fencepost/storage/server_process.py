@@ -1,4 +1,4 @@
-"""Run a database server as a child process: find a free port, start it, wait until it answers, and stop it."""
+"""Run a database server as a child process: find a free port, start it, wait until it is ready, and stop it."""
 
 import contextlib
 import ctypes
@@ -77,10 +77,11 @@ class ServerProcess:
             return
         lines = self._log.read_text(errors="replace").splitlines()
         log_tail = " ".join(lines[-LOG_TAIL_LINES:])
-        reason = log_tail or f"it has ended with status {status}"
-        # No exit status means that the port is taken, so look for "Address already in use" in the log.
+        # There is no specific exit status for a port that is taken, so look for "Address already in use" in the log.
         error_class = PortInUse if "in use" in log_tail else ConfigError
-        raise error_class(f"the server does not answer: {reason}") from None
+        raise error_class(
+            f"the temporary database server exited with status {status}: {log_tail or 'no output'}"
+        ) from None
 
 
 def subprocess_options(directory: Path, environment: Mapping[str, str], user_id: int | None) -> dict[str, Any]:
@@ -121,5 +122,6 @@ def connect_when_ready(
             if process is not None:
                 process.require_running()
             if time.monotonic() > deadline:
-                raise ConfigError(f"the server does not answer: {error}") from None
+                message = f"the database server did not accept a connection within {START_TIMEOUT_S} s: {error}"
+                raise ConfigError(message) from None
             time.sleep(RETRY_INTERVAL_S)

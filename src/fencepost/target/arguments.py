@@ -12,7 +12,6 @@ from decimal import Decimal
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
 
-from fencepost.errors import ConfigError
 from fencepost.target.functions import CheckFunction, Example
 from fencepost.target.operations import operation_error, operations
 from fencepost.target.syntax import is_type_checking, module_level, syntax_tree
@@ -59,19 +58,23 @@ def domains_by_operation(module: ModuleType) -> dict[str, list[Domain]]:
 
 def _require_callable(function: CheckFunction) -> None:
     if function.is_generator:
-        raise operation_error(function, "must be a function or a coroutine, not a generator")
+        raise operation_error(function, "is a generator, so calling it does nothing; return a list instead")
     for parameter in function.variadic:
         if parameter.kind is parameter.VAR_POSITIONAL:  # a call without values might do nothing, and pass every check
-            raise operation_error(function, f"may have no parameter like {parameter}: name each value that it needs")
+            raise operation_error(function, f"takes *{parameter.name}, which is not supported; use named parameters")
     if not function.parameters:
-        reason = f"the first parameter of {function.name} is what open returns: it has none"
-        raise ConfigError(f"{function.line}: {reason}", function=function.name, reason=reason)
+        raise operation_error(
+            function,
+            "has no parameter for the handle that open() returns; add one,"
+            f" or rename the function to _{function.name} if it is a helper",
+        )
 
 
 def _domain(
     module: ModuleType, function: CheckFunction, parameter: inspect.Parameter, operation_names: Collection[str]
 ) -> Domain:
     name = parameter.name
+    give_examples = f"give example values as its default, such as {name}=('a', 'b')"
     values: Sequence[object]
     if parameter.default is not parameter.empty:
         lists_examples = isinstance(parameter.default, tuple) and len(parameter.default) > 0
@@ -80,16 +83,21 @@ def _domain(
         try:
             values = examples_of(_resolve_annotation(module, parameter.annotation))
         except Exception as error:  # noqa: BLE001 - an annotation can be any expression
-            raise operation_error(function, f"the type of {name} is not known: {error}", separator=": ") from None
+            reason = f"has an unusable type hint for parameter {name!r} ({error}); fix the hint, or {give_examples}"
+            raise operation_error(function, reason) from None
         if not values:
-            raise operation_error(function, f"write an example of {name}, as its type says too little", separator=": ")
+            reason = f"has a parameter {name!r} whose values cannot be generated from its type; {give_examples}"
+            raise operation_error(function, reason)
     elif name in operation_names:
         return ResultOf(name)
     else:
-        remedies = f"a type ({name}: str), an example ({name}='a'), or the name of the function that returns it"
-        raise operation_error(function, f"{name} needs {remedies}", separator=": ")
+        raise operation_error(
+            function,
+            f"has no type hint for parameter {name!r}; add one ({name}: str), give example values ({name}=('a', 'b')),"
+            " or name the parameter after the operation whose result it takes",
+        )
     # Calls are used as dict keys, so wrap the values that are not hashable.
-    return [value if _is_hashable(value) else Example(repr(value), value) for value in values]
+    return [value if is_hashable(value) else Example(repr(value), value) for value in values]
 
 
 def _resolve_annotation(module: ModuleType, annotation: object) -> object:
@@ -110,7 +118,7 @@ def _type_checking_imports(module: ModuleType) -> list[ast.stmt]:
     return [statement for statement in statements if isinstance(statement, ast.Import | ast.ImportFrom)]
 
 
-def _is_hashable(value: object) -> bool:
+def is_hashable(value: object) -> bool:
     """Return whether ``hash`` works. ``isinstance(value, Hashable)`` would accept a tuple that holds a list."""
     try:
         hash(value)
@@ -121,7 +129,7 @@ def _is_hashable(value: object) -> bool:
 
 def examples_of(annotation: typing.Any) -> list[object]:
     """Return examples of a type, simplest first. The list is empty if even Hypothesis cannot build one."""
-    if _is_hashable(annotation) and annotation in EXAMPLES_BY_TYPE:
+    if is_hashable(annotation) and annotation in EXAMPLES_BY_TYPE:
         return list(EXAMPLES_BY_TYPE[annotation])
     if annotation in (typing.Any, object):
         return ["a", 1]

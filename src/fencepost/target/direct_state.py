@@ -15,13 +15,13 @@ class StateReader(Protocol):
 class DirectState(Protocol):
     """Maps the states of a model to stored rows, and back.
 
-    This saves most of the time of a trial: the engine writes the state in which a scenario starts instead of making the
-    calls that lead there, and reads the state while handles stay open. An implementation must guarantee that the rows
-    are the entire state, that reading changes nothing, and that neither is announced as a failpoint.
+    This saves most of the time of a trial: the engine writes the state in which a scenario starts instead of running
+    the calls that lead there, and reads the state while handles stay open. An implementation must guarantee that the
+    rows are the entire state, that reading changes nothing, and that neither is announced as a failpoint.
     """
 
     def write(self, address: str, state: object) -> bool:
-        """Replace the stored state. Return False if the schema of the code under test refuses the rows."""
+        """Replace the stored state. Return False if the schema of the code under test rejects the rows."""
 
     def open_reader(self, address: str) -> StateReader: ...
 

@@ -11,11 +11,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from inspect import Parameter
-from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from fencepost.target.syntax import Definition, bindings, contains
+from fencepost.target.syntax import Definition, bindings, contains, location_of
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
@@ -53,7 +52,7 @@ class CheckFunction:
     name: str
     function: Any
     line: str
-    """Where the name is bound, as ``FILE:LINE``."""
+    """Where the name is bound, as ``FILE:LINE``, or ``FILE`` if the line is unknown."""
     positional: Sequence[Parameter]
     keyword_only: Sequence[Parameter]
     variadic: Sequence[Parameter]
@@ -125,12 +124,10 @@ def _describe(module: ModuleType, name: str, function: Callable[..., object]) ->
         # A surplus value could be meant for *args or for a keyword, so only required keywords get one.
         keyword_only = [parameter for parameter in keyword_only if parameter.default is Parameter.empty]
 
-    file_name = Path(module.__file__ or "").name
-    line_number = statement.lineno if statement else 1
     return CheckFunction(
         name=name,
         function=function,
-        line=f"{file_name}:{line_number}",
+        line=location_of(module, name),
         positional=[parameter for parameter in parameters if parameter.kind in _POSITIONAL],
         keyword_only=keyword_only,
         variadic=[parameter for parameter in parameters if parameter.kind in _VARIADIC],

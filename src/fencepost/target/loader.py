@@ -1,12 +1,12 @@
-"""Imports a check file, validates it, and makes a ``Target`` of it."""
+"""Imports a check file, validates it, and builds its ``Target``."""
 
 from types import ModuleType
 
 from fencepost.errors import ConfigError
-from fencepost.guard.callers import raising_line
 from fencepost.guard.rules import guard
 from fencepost.model.base import WAIT, Model
 from fencepost.program.effects import stub_effects
+from fencepost.target.arguments import is_hashable
 from fencepost.target.environment import Environment
 from fencepost.target.options import (
     OPTIONS_WITH_A_MODEL,
@@ -14,8 +14,8 @@ from fencepost.target.options import (
     OptionReader,
     warn_of_ignored_options,
 )
-from fencepost.target.source import Source, module_at
-from fencepost.target.syntax import syntax_tree
+from fencepost.target.source import Source, import_error, module_at
+from fencepost.target.syntax import location_of, syntax_tree
 from fencepost.target.target import Target
 
 
@@ -27,8 +27,7 @@ def import_check_file(source: Source, name: str) -> ModuleType:
     except ConfigError:
         raise
     except (Exception, SystemExit) as error:
-        problem = f"{type(error).__name__}: {error} ({raising_line(error)})"
-        raise ConfigError(f"{source.path} cannot be imported: {problem}") from error
+        raise import_error(source.path.name, error) from error
     syntax_tree(module)  # cache it now: the user may edit the file during the run
     OptionReader(module).check_storage(source)
     return module
@@ -41,6 +40,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     """
     name = source.path.stem
     # A check file called diskcache.py must not shadow the package that it imports, so add a suffix to its name.
+    # The suffix must not change: it is part of the ``repr`` of the file's classes, which a saved baseline may contain.
     module = import_check_file(source, f"{name} as a system")
     environment.hide_other_servers()  # again, because the import may have loaded a .env file
     environment.storage.keep_imported(environment.import_directory)
@@ -51,7 +51,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     warn_of_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
     model = Model() if is_inferred else getattr(module, "MODEL", None)
     if not isinstance(model, Model):
-        raise ConfigError(f"{name}: MODEL must be a fencepost.Model, such as LeaseQueue(); it is {model!r}")
+        reader.reject("MODEL", "an instance of fencepost.Model, such as LeaseQueue()")
     target = Target(
         name=name,
         module=module,
@@ -61,23 +61,42 @@ def load_target(source: Source, environment: Environment) -> Target:
         options=reader.options(is_inferred=is_inferred),
         is_inferred=is_inferred,
     )
-    _validate(target)
+    if not is_inferred:
+        _validate_model(model, location_of(module, "MODEL"))
+    _validate(target, source.path.name)
     return target
 
 
-def _validate(target: Target) -> None:
+def _validate_model(model: Model, location: str) -> None:
+    """Raise ``ConfigError`` unless the model has what its exploration needs."""
+    for world in model.worlds:
+        name = type(world).__name__
+        if not hasattr(world, "empty"):
+            raise ConfigError(f"{location}: {name} has no initial state; set the class attribute 'empty'")
+        if not is_hashable(world.empty):
+            raise ConfigError(f"{location}: {name}.empty is not hashable; use tuples and frozensets for states")
+        if getattr(world.actions, "__func__", None) is Model.actions:
+            raise ConfigError(f"{location}: {name} has no calls to try; define the method actions(self, state)")
+
+
+def _validate(target: Target, file_name: str) -> None:
     """Raise ``ConfigError`` unless the functions of the module fit its model and its options."""
-    name = target.name
-    required = [operation for operation in ("open", *target.model.operations) if operation != WAIT]
+    if not callable(getattr(target.module, "open", None)):
+        raise ConfigError(f"{file_name}: open() is missing; define open(path) to return the object to test")
+    required = [operation for operation in target.model.operations if operation != WAIT]
     missing = [operation for operation in required if not callable(getattr(target.module, operation, None))]
     if missing:
-        raise ConfigError(f"{name}: the model has operations that the file has no function for: {', '.join(missing)}")
+        functions = ", ".join(f"{operation}()" for operation in missing)
+        raise ConfigError(f"{file_name}: missing {functions}; define a function for each operation of MODEL")
 
     opener = target.function("open")
     if not opener.parameters and not opener.variadic:
-        raise ConfigError(f"{name}: open needs a parameter, the path of what it opens")
+        raise ConfigError(f"{opener.line}: open() has no parameter for the path or URL to open; define open(path)")
     for option, is_set in (("FORKS", target.options.forks), ("THREADS", target.options.threads)):
         if is_set and opener.is_coroutine:
-            raise ConfigError(f"{name}: {option} is for files without coroutines: these belong to one event loop")
+            raise ConfigError(
+                f"{location_of(target.module, option)}: {option} cannot be used with an async open(),"
+                f" whose handle belongs to one event loop; remove {option}"
+            )
     if not (target.is_inferred or target.observer or target.model.probes):
-        raise ConfigError(f"{name}: nobody sees what is in the file: define observe(path), or probes in the model")
+        raise ConfigError(f"{file_name}: cannot read the stored state; define observe(path) or Model.probes")

@@ -38,16 +38,20 @@ def operations(module: ModuleType) -> list[CheckFunction]:
         elif function.parameters:
             found.append(function)
         else:
-            post(Topic.WARNING, f"{function.line}: {function.name} is not checked: it has no parameter for the handle")
+            reason = "has no parameter for the handle that open() returns"
+            post(Topic.WARNING, f"{function.line}: {function.name}() is not checked because it {reason}")
     if not found:
         file_name = Path(module.__file__ or "").name
-        raise ConfigError(f"{file_name}: beside open, write a function for each thing that it can do")
+        raise ConfigError(
+            f"{file_name}: no operations found; define a function for each call to test,"
+            " with the handle that open() returns as its first parameter"
+        )
     return found
 
 
-def operation_error(function: CheckFunction, reason: str, *, separator: str = " ") -> ConfigError:
-    """Return the error for a function that cannot be checked. The message is its line, its name and the reason."""
-    return ConfigError(f"{function.line}: {function.name}{separator}{reason}", function=function.name, reason=reason)
+def operation_error(function: CheckFunction, reason: str) -> ConfigError:
+    """Return the error for a function that cannot be checked. ``reason`` continues a sentence about the function."""
+    return ConfigError(f"{function.line}: {function.name}() {reason}", function=function.name, reason=reason)
 
 
 def _is_candidate(module: ModuleType, name: str) -> bool:

@@ -3,6 +3,7 @@
 import inspect
 import math
 import os
+import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from difflib import get_close_matches
@@ -15,6 +16,7 @@ from fencepost.errors import ConfigError
 from fencepost.notices import Topic, post
 from fencepost.storage.registry import storage_named
 from fencepost.target.source import Source
+from fencepost.target.syntax import location_of
 
 COMMON_OPTIONS = ("EFFECTS", "STORAGE")
 OPTIONS_WITH_A_MODEL = (*COMMON_OPTIONS, "ALONE", "FORKS", "MODEL", "POWER_CUT", "SHARED", "THREADS", "VERSIONS")
@@ -38,7 +40,7 @@ class Options:
     """The validated options of a check file whose functions Fencepost calls."""
 
     single_client: bool = False
-    """``ALONE``: only one program may use the storage at a time.
+    """``ALONE``: only one process may use the storage at a time.
 
     All clients then share one handle, and the techniques ``interleave`` and ``crowd`` are skipped.
     """
@@ -76,53 +78,55 @@ class OptionReader:
     def flag(self, name: str, *, default: bool = False) -> bool:
         value = getattr(self.module, name, default)
         if type(value) not in (bool, int) or value not in (True, False):
-            self._refuse(name, "True or False")
+            self.reject(name, "True or False")
         return bool(value)
 
     def seconds(self, name: str, default: float | None = None) -> float | None:
         value = getattr(self.module, name, default)
         if value is not None and (type(value) not in (int, float) or not 0 <= value < math.inf):
-            self._refuse(name, "a number of seconds")
+            self.reject(name, "a non-negative number of seconds")
         return value
 
     def effects(self) -> Collection[Any]:
         """Return the functions to stub: a collection, or a dict that also gives the result of each."""
         value = getattr(self.module, "EFFECTS", ())
         if not isinstance(value, list | tuple | set | dict) or not all(map(_can_be_stubbed, value)):
-            self._refuse("EFFECTS", "a list of functions or methods written in Python, or a dict of them with results")
+            self.reject("EFFECTS", "a list of Python functions (not generators), or a dict from each to its result")
         return value
 
     def check_storage(self, source: Source) -> None:
-        """Refuse a ``STORAGE`` that differs from what the source text said before the import."""
+        """Reject a ``STORAGE`` whose value differs from the one that was read from the source before the import."""
         value = getattr(self.module, "STORAGE", None)
         if not isinstance(value, str):  # it is unset, or the file uses the name for something else
             return
-        if storage_named(value, self._path.name) is not source.storage:
-            raise ConfigError(f"{self._path.name}: STORAGE must be a string literal, as it is read before the import")
+        location = location_of(self.module, "STORAGE")
+        if storage_named(value, location) is not source.storage:
+            raise ConfigError(f"{location}: STORAGE must be a string literal, because it is read before the import")
+
+    def reject(self, name: str, expected: str) -> NoReturn:
+        """Raise the error for an option whose value is not as ``expected``."""
+        value = getattr(self.module, name, None)
+        raise ConfigError(f"{location_of(self.module, name)}: {name} must be {expected}, not {value!r}")
 
     def _power_cut(self) -> PowerCut:
         value = getattr(self.module, "POWER_CUT", PowerCut.ATOMIC)
         if value not in list(PowerCut):
-            self._refuse("POWER_CUT", "'nothing', 'atomic' or 'durable'")
+            self.reject("POWER_CUT", "'nothing', 'atomic' or 'durable'")
         return PowerCut(value)
 
     def _versions(self) -> list[str]:
         value = getattr(self.module, "VERSIONS", ())
         is_list = isinstance(value, list | tuple) and all(isinstance(item, str | os.PathLike) for item in value)
         if not is_list or len(value) == 1:
-            self._refuse("VERSIONS", "a list of at least two directories, where '' stands for what is installed")
+            self.reject("VERSIONS", "a list of at least two directories ('' for the installed version)")
         for version in value:
-            if not (self._path.parent / version).is_dir():
-                advice = f"pip install --target {version} makes one"
-                raise ConfigError(f"{self._path.name}: VERSIONS: there is no folder {version}; {advice}")
+            directory = Path(self.module.__file__ or "").parent / version
+            if not directory.is_dir():
+                raise ConfigError(
+                    f"{location_of(self.module, 'VERSIONS')}: the directory {os.fspath(version)!r} in VERSIONS does not"
+                    f" exist; create it with: pip install --target {shlex.quote(str(directory))} PACKAGE==VERSION"
+                )
         return [os.fspath(version) for version in value]
-
-    def _refuse(self, name: str, expected: str) -> NoReturn:
-        raise ConfigError(f"{self._path.name}: {name} must be {expected}, not {getattr(self.module, name)!r}")
-
-    @property
-    def _path(self) -> Path:
-        return Path(self.module.__file__ or "")
 
 
 def _can_be_stubbed(effect: object) -> bool:
@@ -138,6 +142,15 @@ def warn_of_ignored_options(source: Source, supported: Collection[str]) -> None:
             continue
         location = f"{source.path.name}:{line}"
         if name in OPTIONS_WITHOUT_A_MODEL or name in WORKER_OPTIONS:
-            post(Topic.WARNING, f"{location}: {name} has no effect in this kind of check file")
+            post(Topic.WARNING, f"{location}: {name} is ignored; it applies only to {_scope_of(name)}")
         elif similar := get_close_matches(name, supported, n=1, cutoff=TYPO_SIMILARITY):
-            post(Topic.WARNING, f"{location}: {name} is not an option; did you mean {similar[0]}?")
+            post(Topic.WARNING, f"{location}: unknown option {name} is ignored; did you mean {similar[0]}?")
+
+
+def _scope_of(option: str) -> str:
+    """Describe the check files that support an option."""
+    if option in WORKER_OPTIONS:
+        return "check files that define a worker and no open()"
+    if option in OPTIONS_WITH_A_MODEL:
+        return "check files that define open()"
+    return "check files that define open() and no MODEL"

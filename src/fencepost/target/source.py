@@ -13,6 +13,7 @@ from symtable import symtable
 from types import CodeType, ModuleType
 
 from fencepost.errors import ConfigError
+from fencepost.guard.callers import raising_line_if_known
 from fencepost.storage.registry import FILES, STORAGE_TYPES, StorageType, storage_named
 from fencepost.target.syntax import is_type_checking, module_level, names_read
 
@@ -25,13 +26,13 @@ Import = ast.Import | ast.ImportFrom
 
 
 class Source:
-    """A check file, parsed. Raises ``ConfigError`` if it is not Python."""
+    """A check file, parsed. Raises ``ConfigError`` if it cannot be read or compiled."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         try:
             if path.stat().st_size > MAX_SOURCE_MIB * 2**20:
-                raise ConfigError(f"{path} is larger than the limit of {MAX_SOURCE_MIB} MiB")
+                raise ConfigError(f"{path.name}: the file exceeds the limit of {MAX_SOURCE_MIB} MiB for a check file")
             content = path.read_bytes()
             _compiled(path, content)
             text = importlib.util.decode_source(content)  # as an import does: by its BOM or its coding line
@@ -39,11 +40,14 @@ class Source:
                 self.tree = ast.parse(text)
                 symbols = symtable(text, str(path), "exec").get_symbols()
         except OSError as error:
-            raise ConfigError(f"{path}: {error.strerror}") from None
-        except (SyntaxError, ValueError) as error:
-            raise ConfigError(f"{path} is not Python: {error}") from None
+            raise ConfigError(f"cannot read {path}: {error.strerror}") from None
+        except SyntaxError as error:
+            location = f"{path.name}:{error.lineno}" if error.lineno else path.name
+            raise ConfigError(f"{location}: {type(error).__name__}: {error.msg}") from None
+        except ValueError as error:
+            raise ConfigError(f"{path.name}: not valid Python source: {error}") from None
         except (RecursionError, MemoryError):
-            raise ConfigError(f"{path} is nested more deeply than Python can compile") from None
+            raise ConfigError(f"{path.name}: the code is nested too deeply for Python to compile") from None
         self.names = {symbol.get_name() for symbol in symbols if symbol.is_assigned() or symbol.is_imported()}
         """The names that the file binds at module level."""
 
@@ -154,7 +158,7 @@ def module_at(path: Path, name: str, package: str = "") -> ModuleType:
     """Import the file at this path under this name, without writing bytecode next to it."""
     spec = importlib.util.spec_from_file_location(name, path)
     if spec is None:
-        raise ConfigError(f"{path}: the name of a Python file ends in .py")
+        raise ConfigError(f"{path} is not a Python file; expected a name that ends in .py")
     module = importlib.util.module_from_spec(spec)
     if package:  # for relative imports
         module.__package__ = package
@@ -162,6 +166,16 @@ def module_at(path: Path, name: str, package: str = "") -> ModuleType:
     sys.modules[name] = module
     exec(_compiled(path, path.read_bytes()), vars(module))  # noqa: S102 - this is the import
     return module
+
+
+def import_error(name: str, error: BaseException) -> ConfigError:
+    """Return the error to report if the import of the user's file or module ``name`` raised an exception."""
+    message = f"cannot import {name}: {type(error).__name__}: {error}"
+    if line := raising_line_if_known(error):
+        message = f"{line}: {message}"
+    if isinstance(error, ModuleNotFoundError):
+        message += "; install it in the same environment as Fencepost, or add its directory to PYTHONPATH"
+    return ConfigError(message)
 
 
 @cache

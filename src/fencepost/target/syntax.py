@@ -1,4 +1,4 @@
-"""Questions about the source code of a check file."""
+"""Queries on the source code of a check file."""
 
 import ast
 import functools
@@ -27,6 +27,13 @@ def bindings(module: ModuleType) -> dict[str, ast.stmt]:
             if name not in statements or _may_be_in_effect(module, statement):
                 statements[name] = statement
     return statements
+
+
+def location_of(module: ModuleType, name: str) -> str:
+    """Return ``FILE:LINE`` of the statement that binds a name, or only ``FILE`` if that statement is unknown."""
+    file_name = Path(module.__file__ or "").name
+    statement = bindings(module).get(name)
+    return f"{file_name}:{statement.lineno}" if statement else file_name
 
 
 def _bound_names(statement: ast.stmt) -> list[str]:

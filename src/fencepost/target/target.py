@@ -28,7 +28,7 @@ class Traits:
     may_have_mistakes: bool = True
     """The user wrote the module that calls the code under test, so an error in it may be a typo, not a bug."""
     must_finish_checks: bool = False
-    """A check must not stop early for lack of time, and so spends none on looking for simpler reproducers."""
+    """A check must not stop early for lack of time, and so spends none on shrinking."""
 
 
 @dataclass(eq=False, kw_only=True)

@@ -167,28 +167,28 @@ def test_claim_skips_a_locked_job_and_finish_waits_for_it(url):
     """``docs/postgres.md`` names this as a difference from SQLite."""
     with (
         contextlib.closing(worker_postgres.open_queue(url)) as queue,
-        contextlib.closing(psycopg.connect(url, autocommit=True)) as rival,
+        contextlib.closing(psycopg.connect(url, autocommit=True)) as other,
     ):
-        rival.execute("SET lock_timeout = 50")
+        other.execute("SET lock_timeout = 50")
         for name in "ab":
             worker_postgres.enqueue(queue, job(name), NOW_MS, DEADLINE_MS)
-        claimed_by_rival = []
+        claimed_by_other = []
 
         def claim_concurrently(hook):
             if hook == "after-claim":
-                claimed_by_rival.extend(claimed_id(rival, "v") for _ in range(2))
+                claimed_by_other.extend(claimed_id(other, "v") for _ in range(2))
 
         ticket = worker_postgres.claim(queue, "w", NOW_MS, fault=claim_concurrently)
         assert ticket["id"] == "a"
-        assert claimed_by_rival == ["b", None]
+        assert claimed_by_other == ["b", None]
 
         def finish_concurrently(hook):
             if hook == "after-finish":
                 with pytest.raises(psycopg.errors.LockNotAvailable):
-                    worker_postgres.finish(rival, ticket, "permanent", NOW_MS)
+                    worker_postgres.finish(other, ticket, "permanent", NOW_MS)
 
         assert worker_postgres.finish(queue, ticket, "ok", NOW_MS, fault=finish_concurrently) == "done"
-        assert worker_postgres.finish(rival, ticket, "ok", NOW_MS) is False
+        assert worker_postgres.finish(other, ticket, "ok", NOW_MS) is False
 
 
 def test_many_clients_may_open_a_new_database_at_once(url):

@@ -1,4 +1,4 @@
-"""While its standby is away, ``worker_postgres.py`` never confirms a job that a failover could still lose."""
+"""While its standby is unavailable, ``worker_postgres.py`` never confirms a job that a failover could still lose."""
 
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import replace

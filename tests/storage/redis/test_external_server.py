@@ -17,7 +17,7 @@ from fencepost.storage.redis import external_server, own_server
 from fencepost.storage.redis.external_server import LOANS_KEY, ExternalRedisServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from tests.check_files import REDIS_LIST
-from tests.cli.helpers import COMMAND, INBOX, environment, gate, written
+from tests.cli.helpers import COMMAND, INBOX, environment, fencepost, gate, written
 from tests.guard.support import check
 
 EMPTY_KEYSPACE = b"# Keyspace\r\n"
@@ -32,7 +32,7 @@ def limit(q): return int(q.get("limit"))
 
 @pytest.fixture
 def server(tmp_path, resources, monkeypatch):
-    """A server that plays the user's, and listens on further loopback addresses. That of IPv6 is optional."""
+    """A server that stands in for the user's, and listens on further loopback addresses. That of IPv6 is optional."""
     monkeypatch.setitem(own_server.SETTINGS, "bind", ["127.0.0.1", "127.0.0.2", "-::1"])
     return OwnRedisServer(tmp_path / "server", resources)
 
@@ -46,7 +46,7 @@ def times_executed(server, command):
 def test_a_cluster_is_refused(tmp_path, resources, monkeypatch):
     monkeypatch.setitem(own_server.SETTINGS, "cluster-enabled", ["yes"])
     node = OwnRedisServer(tmp_path, resources)
-    with pytest.raises(ConfigError, match="part of a cluster"):
+    with pytest.raises(ConfigError, match="cluster mode is not supported; use a standalone server"):
         ExternalRedisServer(node.url)
 
 
@@ -97,8 +97,8 @@ def test_a_database_that_a_killed_run_has_left_is_flushed_only_by_the_user(serve
     assert check(tmp_path, REDIS_LIST, "-k", "answers", "--database", server.url.text).returncode == 2
     assert server.admin.execute("GET", "customer:1") == b"Ann"
 
-    _, _, advice = written(tmp_path)["failures"][0]["headline"].partition("free it with: ")
-    for command_line in advice.split(" && "):
+    _, _, remedy = written(tmp_path)["failures"][0]["headline"].partition("delete the contents with: ")
+    for command_line in remedy.split(" && "):
         run_redis_cli(server, command_line)
     assert check(tmp_path, REDIS_LIST, "-k", "answers", "--database", server.url.text).returncode == 0
 
@@ -173,6 +173,16 @@ def test_the_server_closes_a_connection_even_behind_a_forwarded_port(server, tmp
 
     with forwarded_port(server.url.port) as port:
         assert faults_and_commands(server.url.port) == faults_and_commands(port)
+
+
+@pytest.mark.parametrize("arguments", [["explore"], ["bench", "--seconds", 0.1]], ids=lambda words: words[0])
+def test_other_commands_use_the_database_in_pyproject(arguments, server, tmp_path):
+    (tmp_path / "pyproject.toml").write_text(f"[tool.fencepost]\ndatabase = {server.url.text!r}")
+    (tmp_path / "mine.py").write_text(REDIS_LIST)
+    run = fencepost(tmp_path, *arguments, "mine.py")
+    assert (run.returncode, run.stderr) == (0, ""), run.stdout
+    assert times_executed(server, "rpush") > 0
+    assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE
 
 
 def test_hypothesis_may_use_a_server_that_the_check_file_may_not(server, tmp_path):

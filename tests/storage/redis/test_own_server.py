@@ -21,7 +21,7 @@ def test_acknowledged_writes_survive_a_kill(server):
     assert server.admin.execute("LLEN", "a") == 1000
 
 
-def test_an_error_reply_is_raised_and_leaves_the_connection_usable(server):
+def test_an_error_response_is_raised_and_leaves_the_connection_usable(server):
     server.admin.execute("SET", "a", "b")
     with pytest.raises(RedisError, match="WRONGTYPE"):
         server.admin.execute("LLEN", "a")
@@ -76,5 +76,5 @@ def test_without_libfaketime_an_expiring_key_cannot_be_checked(tmp_path, resourc
     _, client = start_storage(instruments, resources, tmp_path / "storage")
     client.set("book", "ann", ex=60)
     instruments.clock.advance(100)
-    with pytest.raises(ConfigError, match="the clock of this server cannot be set"):
+    with pytest.raises(ConfigError, match="the clock of the Redis server cannot be set"):
         client.exists("book")

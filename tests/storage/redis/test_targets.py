@@ -121,7 +121,7 @@ def test_a_large_value_that_is_sent_again_after_a_lost_result_is_found(tmp_path,
 def test_a_client_that_bypasses_pythons_sockets_is_skipped(tmp_path):
     checks = [(technique, part) for technique in ("kill", "server", "blocked") for part in ("add", "count")]
     for result in run_checks(tmp_path, BYPASSES_SOCKETS, checks):
-        assert result.message == "its client does not use the sockets of Python"
+        assert result.message == "cannot inject faults: the Redis client bypasses Python's sockets"
         assert result.stats.by_key().keys() <= {"of", "situations"}
         assert result.unseen_drivers == ["this Redis client"]
 
@@ -130,7 +130,7 @@ def test_an_operation_without_a_command_does_not_make_the_client_look_unseen(tmp
     """The commands with which Fencepost injects a fault reach the server, too."""
     (result,) = run_checks(tmp_path, SENDS_NOTHING, [("server", "nothing")])
     assert result.unseen_drivers == []
-    assert "sockets of Python" not in result.message
+    assert "Python's sockets" not in result.message
 
 
 def test_the_users_server_is_left_empty(tmp_path, server):
@@ -143,7 +143,7 @@ def test_the_users_server_is_left_empty(tmp_path, server):
 
 def test_the_users_server_is_refused_if_it_holds_data(tmp_path, server):
     server.admin.pipeline(["SELECT", 3], ["SET", "a", "b"])
-    with pytest.raises(ConfigError, match="it holds data"):
+    with pytest.raises(ConfigError, match="the server is not empty; use an empty one"):
         run_checks(tmp_path, NON_ATOMIC_LIST, [], database=server.url.text)
     assert server.admin.execute("GET", "a") == b"b"
 

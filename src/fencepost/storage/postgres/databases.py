@@ -11,7 +11,7 @@ from fencepost.guard.addresses import SCRATCH_PREFIX
 from fencepost.storage.postgres.server import AdminConnection, PostgresServer
 
 EMPTY_TEMPLATE = "template0"  # unlike template1, it cannot have been changed by the user
-SESSION_END_TIMEOUT_S = 2  # a backend ends a moment after it is told to, or after its client closes the connection
+SESSION_END_TIMEOUT_S = 2  # a backend exits shortly after it is signaled, or after its client closes the connection
 FIRST_VERSION_WITH_STRATEGY = 150_000  # PostgreSQL 15 added CREATE DATABASE ... STRATEGY
 
 
@@ -32,7 +32,7 @@ class Databases:
         """
         ((actual,),) = connection.execute("SELECT current_database()").fetchall()
         if actual != name or not name.startswith(self._server.run_name):
-            raise ConfigError(f"refusing to change database {actual}: Fencepost has not created it")
+            raise ConfigError(f"refusing to change database {actual}: this run did not create it")
 
     def create(self, name: str, *, template: str) -> None:
         """Create a database as a copy of ``template``, replacing any that has its name."""
@@ -44,7 +44,7 @@ class Databases:
             try:
                 connection.execute(statement)
             except psycopg.errors.InsufficientPrivilege as error:
-                raise ConfigError(f"--database needs a superuser: {error}") from None
+                raise ConfigError(f"cannot create a database: {error}; use a superuser in the --database URL") from None
 
     def drop_with_prefix(self, prefix: str) -> None:
         """Drop all databases whose names begin with ``prefix``."""
@@ -66,5 +66,5 @@ class Databases:
 
     def _drop(self, connection: AdminConnection, name: str) -> None:
         if not name.startswith(self._server.run_name):
-            raise ConfigError(f"refusing to drop database {name}: Fencepost has not created it")
+            raise ConfigError(f"refusing to drop database {name}: this run did not create it")
         connection.execute(sql.SQL("DROP DATABASE IF EXISTS {} WITH (FORCE)").format(sql.Identifier(name)))

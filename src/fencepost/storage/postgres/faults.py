@@ -1,4 +1,4 @@
-"""The faults that a connection to PostgreSQL can suffer."""
+"""The faults that can be injected into a connection to PostgreSQL."""
 
 import select
 from collections.abc import Callable
@@ -36,12 +36,12 @@ def connection_faults(monitor: StatementMonitor, server: PostgresServer) -> list
         ),
         ConnectionFault(
             ConnectionFaultKind.RESPONSE_LOST,
-            "the answer is lost",
+            "the response is lost",
             partial(inject, lambda socket, _pid: stop_receiving(socket)),
         ),
         ConnectionFault(
             ConnectionFaultKind.SESSION_ENDED,
-            "the server ends the session",
+            "the server terminates the session",
             partial(inject, partial(_terminate, server)),
         ),
     ]
@@ -57,5 +57,5 @@ def _terminate(server: PostgresServer, socket: HasFileno, backend_pid: int) -> N
             [backend_pid, server.run_name],
         ).fetchone()
     if terminated is None:
-        raise ConnectionError("the session has ended already")
+        raise ConnectionError("the session has already ended")
     select.select([socket], [], [])

@@ -44,7 +44,10 @@ class ClockSync:
         with AdminConnection(self._url) as connection:
             keyspace = connection.execute("INFO", "keyspace").decode()
         if re.search(rf"db{self._url.database}:keys=\d+,expires=[1-9]", keyspace):
-            raise ConfigError("a key ends after some time, and the clock of this server cannot be set")
+            raise ConfigError(
+                "cannot test keys that expire, because the clock of the Redis server cannot be set;"
+                " run without --database, and install 'fencepost[redis]' on x86-64 Linux to get libfaketime"
+            )
 
     def _wait_until_caught_up(self, server_clock: ServerClock) -> None:
         """Wait until the server has refreshed the time that it caches."""
@@ -56,6 +59,7 @@ class ClockSync:
                     return
                 if time.monotonic() > deadline:
                     raise ConfigError(
-                        "the Redis server of Fencepost does not follow its clock: libfaketime has no effect"
+                        f"the temporary Redis server did not adopt the simulated time within {CATCH_UP_TIMEOUT_S} s;"
+                        " libfaketime is loaded but has no effect on this machine"
                     )
-                server_clock.run_since(self._python_clock.real_ns())  # another process may have set it meanwhile
+                server_clock.run_since(self._python_clock.real_ns())  # another process may have changed it since

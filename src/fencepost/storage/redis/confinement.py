@@ -69,13 +69,13 @@ class Confinement:
     def _refuse_command(self, description: str) -> NoReturn:
         guard.refuse(
             f"{calling_line()}: refused {description}, which can reach a database of Redis at {self._url.endpoint} that"
-            " Fencepost does not own. Run without --database to get a temporary server with all of its databases."
+            " Fencepost does not own; run without --database to get a temporary server, where all commands are allowed"
         )
 
 
 def reject_all(_connection: socket.socket, _packet: bytes) -> NoReturn:
     """Reject every packet of a process that has no database. The client sees a lost connection."""
-    raise ConnectionResetError("Fencepost has given back the database that it had borrowed")
+    raise ConnectionResetError("Fencepost has released the Redis database that this connection was using")
 
 
 def _destination_databases(command: RedisCommand) -> list[bytes]:

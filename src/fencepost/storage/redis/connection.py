@@ -15,7 +15,7 @@ CRLF = b"\r\n"
 
 
 class RedisError(Exception):
-    """The server replied with an error."""
+    """The server responded with an error."""
 
 
 class AdminConnection:
@@ -65,7 +65,7 @@ class AdminConnection:
         value = line[1:].removesuffix(CRLF)
         match line[:1]:
             case b"":
-                raise ConnectionResetError("it has closed the connection")
+                raise ConnectionResetError("the server closed the connection")
             case b"-":
                 raise RedisError(value.decode())
             case b":":

@@ -25,6 +25,7 @@ LOANS_KEY = "fencepost"
 """A hash from the number of a database to its borrower: the name of a run, a space, and a process id."""
 OLDEST_VERSION = 7  # snapshots need PEXPIRETIME
 BORROWABLE_DATABASES = range(1, 16)  # a server has 16 by default, and database 0 holds the loans
+_USE_TEMPORARY_SERVER = "run without --database to get a temporary server"
 
 # Scripts make each check and its consequence atomic. KEYS[1] is the hash, ARGV[1] a database and ARGV[2] the borrower.
 # Each returns 1 on success.
@@ -49,14 +50,14 @@ class ExternalRedisServer:
         self.url = replace(url, host=url.endpoint.host, port=url.endpoint.port, database="", parameters={})
         self.run_name = f"fencepost-{secrets.token_hex(8)}"
         if url.tls:
-            raise ConfigError(f"Redis at {url.endpoint}: --database does not support TLS")
+            raise ConfigError(f"cannot use Redis at {url.endpoint}: TLS is not supported; pass a redis:// URL")
         try:
             with AdminConnection(self.url) as connection:
                 problem = self._find_problem(connection)
         except (OSError, RedisError) as error:
-            problem = str(error)
+            raise ConfigError(f"cannot connect to Redis at {url.endpoint}: {error}; check the --database URL") from None
         if problem:
-            raise ConfigError(f"Redis at {url.endpoint}: {problem}")
+            raise ConfigError(f"cannot use Redis at {url.endpoint}: {problem}")
         self._sign_of_life = AdminConnection(self.url)
         self._sign_of_life.execute("SUBSCRIBE", self.run_name)
 
@@ -66,7 +67,7 @@ class ExternalRedisServer:
         self._sign_of_life.close()
 
     def give_back_unused(self) -> None:
-        """Give back this run's databases whose borrowing process has ended."""
+        """Give back this run's databases whose borrowing process has exited."""
         self._give_back(only_of_ended_processes=True)
 
     def _give_back(self, *, only_of_ended_processes: bool) -> None:
@@ -84,16 +85,16 @@ class ExternalRedisServer:
         info = connection.execute("INFO")
         version = re.search(rb"redis_version:(\d+)", info)
         if version is None or int(version[1]) < OLDEST_VERSION:
-            return f"it is older than Redis {OLDEST_VERSION}"
+            return f"the server is older than Redis {OLDEST_VERSION}; upgrade it, or {_USE_TEMPORARY_SERVER}"
         if b"cluster_enabled:1" in info:
-            return "it is part of a cluster"
+            return f"cluster mode is not supported; use a standalone server, or {_USE_TEMPORARY_SERVER}"
         if abandoned := _abandoned_databases(connection):
             return (
-                f"an earlier run of Fencepost has left database {', '.join(abandoned)} behind. Others may have stored"
-                f" data there since. If not, free it with: {self._shell_command_that_frees(abandoned)}"
+                f"an earlier run did not release database {', '.join(abandoned)}; if no other client has stored"
+                f" data there since, delete the contents with: {self._shell_command_that_frees(abandoned)}"
             )
         if _holds_foreign_data(connection):
-            return "it holds data, and Fencepost needs an empty server"
+            return f"the server is not empty; use an empty one, or {_USE_TEMPORARY_SERVER}"
         return None
 
     def _shell_command_that_frees(self, databases: list[str]) -> str:
@@ -125,7 +126,7 @@ class BorrowedDatabase:
     def flush(self) -> None:
         """Delete the keys of this database, provided that it is still ours."""
         if not _run_script(self.admin, _FLUSH_AND_KEEP, self.url.database, self._borrower):
-            raise ConfigError(f"refusing to flush database {self.url.database} of Redis: this run no longer holds it")
+            raise ConfigError(f"refusing to flush Redis database {self.url.database}: this run no longer owns it")
 
     def disconnect_clients(self) -> bool:
         """Close all other connections that have selected this database. Return whether there were any."""
@@ -144,7 +145,7 @@ class BorrowedDatabase:
             if _run_script(self.admin, _BORROW, str(number), self._borrower):
                 return str(number)
         self.admin.close()
-        raise ConfigError("all databases of the Redis server are in use: run fewer checks at a time, as with -n 4")
+        raise ConfigError("all databases of the Redis server are in use; run fewer checks in parallel, such as -n 4")
 
 
 def _run_script(connection: AdminConnection, script: str, database: str, borrower: str) -> bool:

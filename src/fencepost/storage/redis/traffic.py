@@ -1,4 +1,4 @@
-"""Notices a client that reaches Redis without Python's sockets. No fault can be injected into such a client."""
+"""Detects a client that reaches Redis without Python's sockets. No fault can be injected into such a client."""
 
 import sys
 from collections.abc import Sequence
@@ -43,7 +43,7 @@ class TrafficMeter:
             return
         if self._is_own_server:  # on the user's server, the data may come from another check
             post(Topic.UNSEEN_DRIVER, _likely_client())
-        raise Unsupported("its client does not use the sockets of Python")
+        raise Unsupported("cannot inject faults: the Redis client bypasses Python's sockets")
 
 
 def _received_bytes(connection: AdminConnection, commands_before: Sequence[Sequence[object]] = ()) -> int:

@@ -1,0 +1,17 @@
+"""Reads the error with which a command exited."""
+
+# ruff: noqa: S101 - a helper of tests
+
+import re
+import subprocess
+
+from fencepost.results import Verdict
+
+
+def error_message(process: subprocess.CompletedProcess[str]) -> str:
+    """Verify that a command failed with exactly one line of output, and return that line without its prefix."""
+    output = process.stdout + process.stderr
+    assert process.returncode == Verdict.UNKNOWN.exit_status, output
+    found = re.fullmatch(r"(?:fencepost(?: \w+)?: )?(?:error: )?(.+)\n", output)
+    assert found, output
+    return found[1]

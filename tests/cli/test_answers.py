@@ -1,0 +1,28 @@
+"""The format of ``*.answers.txt``, which users have saved with earlier releases."""
+
+from fencepost.runner import Check, RunSettings
+from tests.check_files import run_check, write_check_file
+
+CHECK_FILE = """
+import time
+from pathlib import Path
+def open(path): return Path(path)
+def lock(file):
+    if file.exists():
+        raise RuntimeError("taken")
+    file.touch()
+    return {"at": time.time()}
+def unlock(file, lock): file.unlink(missing_ok=True)
+"""
+SAVED = """\
+lock:
+  {'at': some float}   after lock()
+  raises RuntimeError: taken after lock(), lock(), which changes nothing
+unlock:
+  None                 after lock(), unlock(t1)
+"""
+
+
+def test_the_format_of_a_saved_baseline_does_not_change(tmp_path):
+    run_check(write_check_file(tmp_path, CHECK_FILE), Check("answers", "all"), RunSettings(keep=True))
+    assert (tmp_path / "mine.answers.txt").read_text() == SAVED
