@@ -12,6 +12,6 @@ def error_message(process: subprocess.CompletedProcess[str]) -> str:
     """Verify that a command failed with exactly one line of output, and return that line without its prefix."""
     output = process.stdout + process.stderr
     assert process.returncode == Verdict.UNKNOWN.exit_status, output
-    found = re.fullmatch(r"(?:fencepost(?: \w+)?: )?(?:error: )?(.+)\n", output)
+    found = re.fullmatch(r"error: (.+)\n", output)
     assert found, output
     return found[1]

@@ -64,10 +64,9 @@ def test_a_file_on_a_server_is_measured_with_a_warning_that_the_server_is_tempor
     (tmp_path / "mine.py").write_text(REDIS_LIST)
     process = bench(tmp_path, "mine.py")
     assert re.search(r"^put \(n=", process.stdout, re.MULTILINE)
-    (warning,) = process.stderr.splitlines()
-    assert warning.endswith(
+    assert process.stderr == (
         "warning: mine.py runs on a temporary Redis server that never syncs to disk;"
-        " for realistic timings, set 'database' in [tool.fencepost]"
+        " for realistic timings, set 'database' in [tool.fencepost]\n"
     )
 
 

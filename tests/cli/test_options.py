@@ -9,13 +9,13 @@ from tests.cli.helpers import INBOX, fencepost, gate, written
 @pytest.mark.parametrize(
     ("command_line", "message"),
     [
-        ("gate inbox.py --efort 1", "there is no option --efort: did you mean --effort?"),
-        ("bench inbox.py --secs 1", "there is no option --secs"),
-        ("gate inbox.py --techniques kill", "there is no option --techniques"),
-        ("-x gate inbox.py", "there is no option -x"),
+        ("gate inbox.py --efort 1", "unknown option --efort; did you mean --effort?"),
+        ("bench inbox.py --secs 1", "unknown option --secs; did you mean --seconds?"),
+        ("gate inbox.py --techniques kill", "unknown option --techniques"),
+        ("-x gate inbox.py", "unknown option -x"),
         ("gate inbox.py --effort 0", "argument --effort: must be a finite number greater than 0"),
         ("gate inbox.py --seed x", "argument --seed: invalid int value: 'x'"),
-        ("gate notes.txt", "notes.txt is no Python file"),
+        ("gate notes.txt", "notes.txt is not a Python file"),
         ("gate inbox.py --allow-host a:b", "invalid value 'a:b' for --allow-host; expected HOST, or HOST:PORT"),
         ("gate inbox.py --results inbox.py", "inbox.py: File exists"),
     ],
@@ -31,7 +31,7 @@ def test_a_mistake_on_the_command_line_gets_one_line(tmp_path, command_line, mes
 
 def test_a_missing_file_gets_one_line(tmp_path):
     process = gate(tmp_path, "missing.py")
-    assert (process.returncode, process.stdout, process.stderr) == (2, "fencepost: no such file: missing.py\n", "")
+    assert (process.returncode, process.stdout, process.stderr) == (2, "error: no such file: missing.py\n", "")
 
 
 def test_pyproject_supplies_files_and_options_also_in_a_subdirectory(tmp_path, broken_inbox):
@@ -51,7 +51,7 @@ def invalid(key, problem):
 @pytest.mark.parametrize(
     ("pyproject", "message"),
     [
-        ("", "no file to judge: name one, or write files = [...] under [tool.fencepost] in pyproject.toml"),
+        ("", "no check file given; name one, or set `files` under [tool.fencepost] in pyproject.toml"),
         ("[tool.fencepost]\nfiles = ['inbx.py']\n", "no such file: inbx.py"),
         ("[tool.fencepost]\nspeed = 7\n", "unknown option 'speed' in [tool.fencepost]; did you mean 'seed'?"),
         ("[tool.fencpost]\nfiles = ['inbox.py']\n", "unknown table [tool.fencpost]; did you mean [tool.fencepost]?"),

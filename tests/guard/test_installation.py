@@ -112,6 +112,26 @@ atexit.register(lambda: socket.create_connection(("127.0.0.1", {port})).sendall(
     assert received == []
 
 
+def test_an_audit_event_during_interpreter_shutdown_is_ignored():
+    # Python clears the globals of the modules that are still alive, last imported first.
+    program = """
+import sys, types
+from fencepost.guard import install_permanently
+from fencepost.guard.policy import Policy
+
+class Late:
+    def __del__(self, audit=sys.audit):
+        audit("test.late")
+
+sys.modules["earlier"] = types.ModuleType("earlier")
+sys.modules["earlier"].late = Late()
+install_permanently(Policy())
+sys.keep_alive = list(sys.modules.values())
+"""
+    process = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)  # noqa: S603
+    assert (process.returncode, process.stderr) == (0, "")
+
+
 @pytest.fixture
 def module_name(tmp_path, monkeypatch):
     """The name of a module that is not imported yet, and whose ``VALUE`` is "original"."""

@@ -257,8 +257,8 @@ def left(con): return (con.execute("SELECT count(*) FROM jobs") or con).fetchone
 """
     run = check(tmp_path, text, "-k", "answers or kill and put")
     assert run.returncode == EXIT_UNKNOWN
-    assert f"cannot see the statements of {driver}" in run.stdout
-    assert " right " not in run.stdout
+    assert f"cannot intercept the statements of {driver}" in run.stdout
+    assert " passed " not in run.stdout
 
 
 def test_asyncpg_is_seen_if_another_module_imports_it(tmp_path):

@@ -76,7 +76,7 @@ def test_an_allowed_mysql_server_gives_unknown(tmp_path):
         text = f"import contextlib, pymysql\nwith contextlib.suppress(pymysql.Error): {connect}\n{NOTES_IN_FILES}"
         run = check(tmp_path, text, "-k", "answers", "--allow-host", f"127.0.0.1:{port}")
     assert run.returncode == EXIT_UNKNOWN
-    assert "cannot see the statements of pymysql" in run.stdout
+    assert "cannot intercept the statements of pymysql" in run.stdout
 
 
 def test_a_refusal_ends_the_run_although_the_code_keeps_trying(tmp_path):

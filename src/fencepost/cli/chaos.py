@@ -22,7 +22,7 @@ from fencepost.report.verdict import decide, explain_blind_spots
 from fencepost.results import Check, Result, Status, Verdict, random_seed
 from fencepost.runner import Runner, RunnerContext
 from fencepost.runner.protocol import TechniqueInfo
-from fencepost.settings import RunSettings, database_from_environment
+from fencepost.settings import RunSettings
 
 BATCH_S = 10  # long enough to be worth starting a runner, short enough that a lost batch costs little
 SEEDS_PER_BATCH = 1000  # more checks than fit into a batch, so that no seed is used twice
@@ -32,7 +32,7 @@ POLL_INTERVAL_S = 1  # how often the progress is updated while no batch finishes
 def run(options: ChaosOptions) -> int:
     log = NoticeLog(options.results)
     techniques = _select_techniques(options, log)
-    if options.cluster and database_from_environment():
+    if options.cluster and options.database:
         log.add(Notice(Topic.WARNING, messages.DATABASE_NOT_SENT))
     Path(options.results).mkdir(parents=True, exist_ok=True)  # fail now rather than after the campaign
     with cluster_pool(options.cluster) if options.cluster else local_pool() as pool:
@@ -94,7 +94,7 @@ class Campaign:
             seed=next(self._seeds),
             seconds=min(BATCH_S, self._seconds_left()),
             # On a cluster, the password would cross the network, and "localhost" would be another server.
-            database="" if self._options.cluster else database_from_environment(),
+            database="" if self._options.cluster else self._options.database,
         )
         return self._pool.submit(batch)
 
@@ -127,7 +127,7 @@ class Campaign:
 def _select_techniques(options: ChaosOptions, log: NoticeLog) -> dict[str, TechniqueInfo]:
     """Load the file to learn which techniques apply to it, and return the ones that the user selected."""
     context = RunnerContext(policy=options.policy, on_notice=log.add, capture_output=True)
-    with Runner(options.file, RunSettings(), context) as runner:
+    with Runner(options.file, RunSettings(database=options.database), context) as runner:
         applicable = {check.technique for check in runner.checks}
     available = sorted(name for name in applicable if runner.techniques[name].in_chaos)
     if not available:

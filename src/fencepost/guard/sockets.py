@@ -44,9 +44,6 @@ _INTERCEPTED_DRIVER = "asyncpg"
 
 _KINDS_BY_PORT = {port: kind for kind, port in DEFAULT_PORTS.items()}
 
-_EVENTS_WITH_ADDRESS = ("socket.connect", "socket.sendto", "socket.sendmsg")
-"""The audit events whose arguments are a socket and the address that it is about to reach."""
-
 _WILDCARD_HOSTS = ("0.0.0.0", "::")  # noqa: S104 - nothing is bound here
 
 Function = Callable[..., Any]
@@ -80,7 +77,8 @@ def _wrapped(owner: object, name: str, wrap: Callable[[Function], Function]) -> 
 
 
 def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if event not in _EVENTS_WITH_ADDRESS or not guard.is_watching:
+    # Unrelated events still arrive at shutdown, after Python has cleared this module, so they must not need a global.
+    if event not in ("socket.connect", "socket.sendto", "socket.sendmsg") or not guard.is_watching:
         return
     sender, address = arguments
     if event == "socket.connect":

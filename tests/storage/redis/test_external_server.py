@@ -175,7 +175,11 @@ def test_the_server_closes_a_connection_even_behind_a_forwarded_port(server, tmp
         assert faults_and_commands(server.url.port) == faults_and_commands(port)
 
 
-@pytest.mark.parametrize("arguments", [["explore"], ["bench", "--seconds", 0.1]], ids=lambda words: words[0])
+@pytest.mark.parametrize(
+    "arguments",
+    [["explore"], ["bench", "--seconds", 0.1], ["chaos", "--minutes", 0.01, "--technique", "kill"]],
+    ids=lambda words: words[0],
+)
 def test_other_commands_use_the_database_in_pyproject(arguments, server, tmp_path):
     (tmp_path / "pyproject.toml").write_text(f"[tool.fencepost]\ndatabase = {server.url.text!r}")
     (tmp_path / "mine.py").write_text(REDIS_LIST)
