@@ -62,7 +62,7 @@ class Check:
 
 
 class Status(Enum):
-    """How a check ended, from best to worst."""
+    """The status of a check, from best to worst."""
 
     PASSED = auto()
     SKIPPED = auto()
@@ -115,15 +115,6 @@ class Citation:
 
 
 @dataclass(frozen=True)
-class TimelineRow:
-    """One step of a history, for the table with a column per client."""
-
-    client: int | None
-    """Counted from 0. None for a remark, which spans all columns."""
-    text: str
-
-
-@dataclass(frozen=True)
 class StateRow:
     """One part of the final state, next to what the model expects there."""
 
@@ -149,13 +140,10 @@ class Finding:
     reproduction: Reproduction = Reproduction.NOT_RUN
     reproduction_detail: str = ""
     """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
-    title: str | None = None
-    """The message as the title of a bug report: "f() returns 1 instead of 2". If None, the message is used."""
     clauses: list[Citation] = field(default_factory=list)
     """The clauses of the contract that are violated."""
     script: list[str] = field(default_factory=list)
-    """A program that shows the violation, if the reproducer only describes what happened."""
-    timeline: list[TimelineRow] = field(default_factory=list)
+    """The reproducer of a finding about a whole worker. Unlike ``Result.reproducer``, it needs no tool pasted in."""
     state: list[StateRow] = field(default_factory=list)
     files: dict[str, bytes] = field(default_factory=dict)
     """The contents of the storage, by relative path, if they are the evidence."""
@@ -174,9 +162,7 @@ class Finding:
             self,
             diagnostic=self.diagnostic.printable(),
             reproduction_detail=one_line(self.reproduction_detail),
-            title=one_line(self.title) if self.title else None,
             script=printable_lines(self.script),
-            timeline=[TimelineRow(row.client, one_line(row.text)) for row in self.timeline],
             state=[StateRow(one_line(row.actual), one_line(row.expected)) for row in self.state],
         )
 
@@ -193,7 +179,6 @@ class Finding:
             "diagnostic": Diagnostic.from_json(data["diagnostic"]),
             "reproduction": Reproduction[data["reproduction"]],
             "clauses": [Citation(**clause) for clause in data["clauses"]],
-            "timeline": [TimelineRow(**row) for row in data["timeline"]],
             "state": [StateRow(**row) for row in data["state"]],
             "files": {name: bytes.fromhex(content) for name, content in data["files"].items()},
         }

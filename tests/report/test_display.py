@@ -55,7 +55,7 @@ def test_color_follows_the_option_the_environment_and_the_stream(
 
 
 def test_only_a_terminal_decides_the_width():
-    assert (Display(Terminal()).width, Display(io.StringIO(), color=True).width) == (60, 100)
+    assert (Display(Terminal()).width, Display(io.StringIO(), color=True).width) == (60, None)
 
 
 def test_color_changes_no_character(tmp_path):

@@ -8,9 +8,7 @@ import pytest
 from fencepost.kinds import Kind, Trigger
 from fencepost.report import summary, verdict_json
 from fencepost.report.files import write_results
-from fencepost.report.presentation import group_lines
-from fencepost.report.styles import plain
-from fencepost.results import Reproduction, Result, Status
+from fencepost.results import Result, Status
 from fencepost.workers.events import TOGETHER, Event
 from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
 
@@ -30,6 +28,7 @@ def test_each_bug_gets_a_reproducer_with_a_name_of_its_own(tmp_path):
         found(replace(LOST_UPDATE, location=READ), "interleave[c]", reproducer=["second()"]),
         found(PARTIAL_WRITE, file="tests/test my-shop.py", script=["script()"]),
         found(replace(LOST_UPDATE, kind=Kind.HANG), reproducer=[]),
+        found(replace(LOST_UPDATE, kind=Kind.CHANGED_RESULT), reproducer=["- 1", "+ 2"]),
         outcome_of("kill[a]", Result(Status.ERROR, "open() raised", ["# a hint"])),
     ]
     write_results(run_of(*outcomes, directory=tmp_path))
@@ -42,10 +41,10 @@ def test_each_bug_gets_a_reproducer_with_a_name_of_its_own(tmp_path):
 
 def test_a_run_removes_only_the_reproducers_that_fencepost_wrote(tmp_path):
     write_results(run_of(found(), found(PARTIAL_WRITE), directory=tmp_path))
-    (tmp_path / "reproduce_settings_partial_write.py").rename(tmp_path / "kept.py")
+    (tmp_path / "reproduce_settings_partial_write.py").rename(tmp_path / "reproduce_kept.py")
     (tmp_path / "reproduce_mine.py").write_text("mine()")
     write_results(run_of(directory=tmp_path))
-    assert set(reproducers_in(tmp_path)) == {"kept.py", "reproduce_mine.py"}
+    assert set(reproducers_in(tmp_path)) == {"reproduce_kept.py", "reproduce_mine.py"}
 
 
 def test_an_existing_gitignore_is_kept(tmp_path):
@@ -58,27 +57,6 @@ def test_the_evidence_belongs_to_the_finding_that_is_shown(tmp_path):
     outcomes = [found(name=f"power_cut[{part}]", files={"data": part.encode()}) for part in "12"]
     write_results(run_of(*outcomes, directory=tmp_path))
     assert (tmp_path / "disk-check_settings-power_cut" / "data").read_text() == "1"
-
-
-@pytest.mark.parametrize(
-    ("reproduction", "detail", "notes"),
-    [
-        (Reproduction.CONFIRMED, "", []),
-        (
-            Reproduction.NOT_SHOWN,
-            "it printed 2",
-            ["  note: the reproducer did not show the bug when Fencepost ran it: it printed 2"],
-        ),
-        (Reproduction.NOT_RUN, "", ["  note: Fencepost did not run the reproducer"]),
-    ],
-)
-def test_a_finding_says_if_its_reproducer_is_not_confirmed(reproduction, detail, notes):
-    run = run_of(found(reproduction=reproduction, reproduction_detail=detail))
-    assert plain(group_lines(run, *run.groups)).splitlines()[-2 - len(notes) :] == [
-        "  reproducer: results/reproduce_settings_lost_update.py",
-        *notes,
-        "  reproduce: fencepost gate 'check_settings.py::interleave[short]' --seed 1",
-    ]
 
 
 def test_the_summary_shows_a_bug_once():

@@ -8,10 +8,8 @@ from hypothesis import strategies as st
 
 from fencepost.kinds import Kind, Trigger
 from fencepost.report.grouping import count_groups, group_problems
-from fencepost.report.presentation import TRIGGER_NAMES, group_lines, group_notes
-from fencepost.report.styles import plain
 from fencepost.results import Citation, Reproduction, Result, Status
-from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, WRITE, found, outcome_of, run_of
+from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, WRITE, found, outcome_of
 
 AFTER_CTRL_C = replace(PARTIAL_WRITE, trigger=Trigger.CTRL_C)
 RACE = replace(LOST_UPDATE, kind=Kind.RACE_CONDITION, timeline=[])
@@ -111,36 +109,9 @@ def test_groups_are_ordered_by_status_severity_and_trigger(outcomes):
     ]
 
 
+def test_a_specific_kind_comes_before_a_general_one():
+    assert names(found(replace(RACE, location=READ), "a[1]"), found(name="z[1]")) == [["z[1]"], ["a[1]"]]
+
+
 def test_groups_are_counted_by_status():
     assert count_groups(group_problems(MIXED)) == "3 bugs, 1 error, 1 warning, 1 known failure"
-
-
-def test_a_note_names_the_other_techniques_and_triggers():
-    run = run_of(
-        found(PARTIAL_WRITE, "kill[a]"),
-        found(PARTIAL_WRITE, "kill[b]"),
-        found(PARTIAL_WRITE, "mixed[1]"),
-        found(AFTER_CTRL_C, "interrupt[a]"),
-        found(replace(PARTIAL_WRITE, trigger=Trigger.IO_ERROR), "syscalls[a]"),
-    )
-    assert group_notes(run, *run.groups) == ["also found by `interrupt` (Ctrl-C), `mixed` and `syscalls` (I/O error)"]
-
-
-def test_every_trigger_has_a_name():
-    assert set(TRIGGER_NAMES) == set(Trigger)
-
-
-def test_strict_turns_a_warning_into_an_error():
-    run = run_of(found(status=Status.WARNING), strict=True)
-    text = plain(group_lines(run, *run.groups))
-    assert text.startswith("error[lost-update]: ")
-    assert "\n  note: --strict treats this warning as an error\n" in text
-
-
-def test_a_known_failure_is_brief_unless_verbose():
-    run = run_of(found(status=Status.KNOWN))
-    assert plain(group_lines(run, *run.groups)).splitlines() == [
-        f"known[lost-update]: {LOST_UPDATE.message}",
-        "  --> settings.py:17 in Settings.set",
-    ]
-    assert "process A" in plain(group_lines(run, *run.groups, verbose=True))

@@ -29,9 +29,8 @@ class Display:
 
     def __init__(self, stream: TextIO, *, color: bool | None = None) -> None:
         """If ``color`` is None, the stream and the environment decide."""
-        self.is_terminal = stream.isatty()
         self._stream = stream
-        is_capable = self.is_terminal and os.environ.get("TERM") != "dumb"
+        is_capable = stream.isatty() and os.environ.get("TERM") != "dumb"
         has_color = _wants_color(default=is_capable) if color is None else color
         self._has_bar = is_capable and has_color
         self._console = Console(file=stream, color_system="standard" if has_color else None, no_color=False)
@@ -39,9 +38,9 @@ class Display:
         self._last_progress = time.monotonic()
 
     @property
-    def width(self) -> int:
-        """The width for which to lay out text. In a pipe, it does not depend on any terminal."""
-        return self._console.width if self.is_terminal else styles.PLAIN_WIDTH
+    def width(self) -> int | None:
+        """The width of the terminal, or None if the stream is not one."""
+        return self._console.width if self._stream.isatty() else None
 
     def write(self, *lines: str | Text) -> None:
         """Print the lines, made printable, in place of the progress bar."""
@@ -69,7 +68,7 @@ class Display:
         self._emit("")
 
     def _draw_bar(self, line: Text, fraction: float | None) -> None:
-        room = self.width - 1  # a line that reaches the last column may wrap, and could then not be erased
+        room = self._console.width - 1  # a line that reaches the last column may wrap, and could then not be erased
         bar_width = min(MAX_BAR_WIDTH, room - line.cell_len - 1)
         bar = ""
         if fraction is not None and bar_width >= MIN_BAR_WIDTH:

@@ -119,4 +119,5 @@ def _importance(group: Group) -> _SortKey:
     if not group.finding:
         return status, group.best.test_id
     diagnostic = group.finding.diagnostic
-    return status, diagnostic.kind.severity.rank, diagnostic.trigger.value, group.best.test_id
+    kind = diagnostic.kind
+    return status, kind.severity.rank, diagnostic.trigger.value, kind.is_general, group.best.test_id

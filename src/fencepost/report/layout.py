@@ -1,9 +1,9 @@
 """Lays out a finding as text, in the manner of the Rust compiler.
 
-These functions know nothing about checks, pytest or terminals. ``plain(finding_lines(finding))`` is the whole text.
+These functions know nothing about checks or pytest. ``plain(finding_lines(finding))`` is the whole text.
 
-Only the timeline and the difference adapt to the width. A sentence or a command stays on one line, so that it can be
-searched for and copied.
+``width`` is that of the terminal. If there is none, sentences are not wrapped, so that they can be searched for, and
+the timeline and the difference get a fixed width.
 """
 
 from collections.abc import Iterable, Sequence
@@ -45,13 +45,13 @@ class Remark:
     label: str
     text: str
 
-    def line(self) -> Text:
+    def lines(self, width: int | None = None) -> list[Text]:
         style = styles.HELP if self.label == "help" else styles.STRONG
-        return Text.assemble(INDENT, (f"{self.label}:", style), " ", one_line(self.text))
+        return styles.hanging(Text(f"{INDENT}{self.label}: ", style), one_line(self.text), width)
 
 
 def finding_lines(
-    finding: Finding, level: Level = Level.ERROR, *, width: int = styles.PLAIN_WIDTH, notes: Iterable[str] = ()
+    finding: Finding, level: Level = Level.ERROR, *, width: int | None = None, notes: Iterable[str] = ()
 ) -> list[Text]:
     """Lay out a finding from its heading to its help. ``notes`` are added to those of the diagnostic."""
     remarks = finding_remarks(finding, notes)
@@ -76,35 +76,36 @@ def finding_remarks(finding: Finding, notes: Iterable[str] = ()) -> list[Remark]
 
 
 def diagnostic_lines(
-    diagnostic: Diagnostic, level: Level = Level.ERROR, *, width: int = styles.PLAIN_WIDTH, remarks: Sequence[Remark]
+    diagnostic: Diagnostic, level: Level = Level.ERROR, *, width: int | None = None, remarks: Sequence[Remark]
 ) -> list[Text]:
     """Lay out the heading, the source line, the timeline and the difference, followed by these remarks."""
     diagnostic = diagnostic.printable()
-    lines = heading_lines(diagnostic, level)
+    lines = heading_lines(diagnostic, level, width)
     if diagnostic.location and diagnostic.location.source:
         lines += _source_lines(diagnostic.location)
     if diagnostic.timeline:
-        lines += [Text(), *timeline_lines(diagnostic, width)]
-    closing = _difference_lines(diagnostic.difference, width) if diagnostic.difference else []
-    closing += [remark.line() for remark in remarks]
+        lines += [Text(), *timeline_lines(diagnostic, width or styles.PLAIN_WIDTH)]
+    closing = _difference_lines(diagnostic.difference, width or styles.PLAIN_WIDTH) if diagnostic.difference else []
+    for remark in remarks:
+        closing += remark.lines(width)
     if diagnostic.timeline and closing:
         lines.append(Text())
     return lines + closing
 
 
-def heading_lines(diagnostic: Diagnostic, level: Level) -> list[Text]:
-    """Return the line with the kind and the message, and the line with the location if there is one."""
-    label = f"{level}[{diagnostic.kind}]"
-    lines = [Text.assemble((label, level.style), (f": {one_line(diagnostic.message)}", styles.STRONG))]
+def heading_lines(diagnostic: Diagnostic, level: Level, width: int | None = None) -> list[Text]:
+    """Return the kind and the message, followed by the location if there is one."""
+    label = Text(f"{level}[{diagnostic.kind}]: ", level.style)
+    lines = styles.hanging(label, one_line(diagnostic.message), width, styles.STRONG)
     if location := diagnostic.location:
         arrow = f"{_gutter(location)}--> "
         lines.append(Text.assemble((arrow, styles.MARGIN), describe_location(location)))
     return lines
 
 
-def message_line(level: Level, message: str) -> Text:
-    """Return an error or a warning that is not a finding."""
-    return Text.assemble((level, level.style), (f": {one_line(message)}", styles.STRONG))
+def error_lines(message: str, width: int | None = None) -> list[Text]:
+    """Lay out an error that is not a finding."""
+    return styles.hanging(Text(f"{Level.ERROR}: ", Level.ERROR.style), one_line(message), width, styles.STRONG)
 
 
 def describe_location(location: Location) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.kinds import Kind
 from fencepost.reproducer.standalone import standalone
 from fencepost.results import Check, Result, Status
 
@@ -43,7 +44,8 @@ class Outcome:
     def program(self) -> list[str]:
         """The reproducer of the finding, in a form that runs without Fencepost. Empty if there is none."""
         finding = self.result.finding
-        if not finding:
+        # For changed results, ``Result.reproducer`` only lists the changes.
+        if not finding or finding.diagnostic.kind is Kind.CHANGED_RESULT:
             return []
         return finding.script or standalone(self.result.reproducer)
 

@@ -7,7 +7,7 @@ from rich.text import Text
 from fencepost.kinds import Trigger
 from fencepost.report import styles
 from fencepost.report.grouping import Group
-from fencepost.report.layout import Level, Remark, finding_lines, heading_lines, message_line
+from fencepost.report.layout import Level, Remark, error_lines, finding_lines, heading_lines
 from fencepost.report.outcomes import Outcome
 from fencepost.report.paths import relative_path
 from fencepost.report.run import Run
@@ -40,17 +40,18 @@ def level_of(status: Status, *, strict: bool) -> Level:
     return Level.ERROR
 
 
-def group_lines(run: Run, group: Group, *, width: int = styles.PLAIN_WIDTH, verbose: bool = False) -> list[Text]:
+def group_lines(run: Run, group: Group, *, width: int | None = None, verbose: bool = False) -> list[Text]:
     """Lay out a bug or an error. Only ``verbose`` shows the reproducer, and the details of a known failure."""
     level = level_of(group.status, strict=run.strict)
     if not group.finding:
-        return [*_error_lines(group.best), *_rerun_lines(group.best)]
+        return [*_error_with_details(group.best, width), *_rerun_lines(group.best)]
     if level is Level.KNOWN and not verbose:
-        return heading_lines(group.finding.diagnostic, level)
+        return heading_lines(group.finding.diagnostic, level, width)
 
     lines = finding_lines(group.finding, level, width=width, notes=group_notes(run, group))
     if reproducer := run.reproducers.get(group):
-        lines += _reproducer_lines(group.finding, relative_path(reproducer.path), reproducer.program if verbose else [])
+        program = reproducer.program if verbose else []
+        lines += _reproducer_lines(group.finding, relative_path(reproducer.path), program, width)
     return lines + _rerun_lines(group.best)
 
 
@@ -58,7 +59,7 @@ def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = Fals
     """Return the message of a test that stands for a single check. Only ``verbose`` includes the reproducer."""
     finding = outcome.result.finding
     if not finding:
-        return styles.plain([*_error_lines(outcome), *_rerun_lines(outcome)])
+        return styles.plain([*_error_with_details(outcome), *_rerun_lines(outcome)])
     lines = finding_lines(finding, level_of(outcome.result.status, strict=strict))
     if verbose and (program := outcome.program):
         lines += _reproducer_lines(finding, "", program)
@@ -109,19 +110,20 @@ def _other_finders(group: Group) -> list[str]:
     return finders
 
 
-def _error_lines(outcome: Outcome) -> list[Text]:
+def _error_with_details(outcome: Outcome, width: int | None = None) -> list[Text]:
     result = outcome.result
-    return [message_line(Level.ERROR, result.message), *map(Text, indented(result.reproducer))]
+    return [*error_lines(result.message, width), *map(Text, indented(result.reproducer))]
 
 
-def _reproducer_lines(finding: Finding, path: str, program: Sequence[str]) -> list[Text]:
-    lines = [Remark("reproducer", path).line()]
+def _reproducer_lines(finding: Finding, path: str, program: Sequence[str], width: int | None = None) -> list[Text]:
+    lines = Remark("reproducer", path).lines()
     if program:
         lines += [Text(), *map(Text, indented(program)), Text()]
     if caveat := reproduction_caveat(finding):
-        lines.append(Remark("note", caveat).line())
+        lines += Remark("note", caveat).lines(width)
     return lines
 
 
 def _rerun_lines(outcome: Outcome) -> list[Text]:
-    return [] if outcome.is_unjudged else [Remark("reproduce", outcome.rerun_command).line()]
+    """Return the command that repeats a check. It is never wrapped, so that it can be copied."""
+    return [] if outcome.is_unjudged else Remark("reproduce", outcome.rerun_command).lines()

@@ -11,13 +11,11 @@ from fencepost.report.grouping import Group
 from fencepost.report.outcomes import Outcome
 
 PREFIX = "reproduce_"  # also keeps pytest from collecting the reproducer of a check file named test_*.py
-MARKER = "# Written by Fencepost. The next run deletes this file, unless you rename it."
 
 
 @dataclass(frozen=True)
 class ReproducerFile:
     path: Path
-    header: list[str]
     program: list[str]
 
 
@@ -31,18 +29,22 @@ def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, Re
         diagnostic = group.finding.diagnostic
         taken = {file.path.name for file in files.values()}
         name = next(name for name in _candidate_names(group.best, diagnostic) if name not in taken)
-        header = [MARKER, f"# {diagnostic.kind}: {diagnostic.message}", ""]
-        files[group] = ReproducerFile(directory / name, header, program)
+        files[group] = ReproducerFile(directory / name, program)
     return files
 
 
 def replace_reproducers(directory: Path, files: Iterable[ReproducerFile]) -> None:
     """Delete the reproducers of earlier runs, and write these."""
     for path in directory.glob(f"{PREFIX}*.py"):
-        if path.is_file() and path.read_bytes().startswith(MARKER.encode()):
+        if path.is_file() and path.read_bytes().startswith(_marker(path).encode()):
             path.unlink()
     for file in files:
-        file.path.write_text("\n".join([*file.header, *file.program]) + "\n", encoding="utf-8")
+        file.path.write_text("\n".join([_marker(file.path), *file.program]) + "\n", encoding="utf-8")
+
+
+def _marker(path: Path) -> str:
+    """Return the first line of a reproducer. It holds the name of the file, so that a renamed file is never deleted."""
+    return f"# Fencepost wrote {path.name}. The next run deletes it, unless you rename it."
 
 
 def _candidate_names(outcome: Outcome, diagnostic: Diagnostic) -> Iterator[str]:

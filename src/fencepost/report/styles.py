@@ -13,6 +13,7 @@ from fencepost.text import printable
 
 PLAIN_WIDTH = 100
 """The width of the layout in files and pipes."""
+MIN_HANGING_WIDTH = 30
 
 STRONG = "bold"
 FAINT = "dim"
@@ -27,6 +28,14 @@ FAULT = "bold magenta"
 def plain(lines: Iterable[Text]) -> str:
     """Join the lines without their styles, and make them safe to show."""
     return "\n".join(printable(line.plain) for line in lines)
+
+
+def hanging(label: Text, text: str, width: int | None, style: str = "") -> list[Text]:
+    """Put the text after the label. Wrap it with a hanging indent if there is a ``width`` that leaves room for that."""
+    room = (width or 0) - label.cell_len
+    first, *rest = wrap(text, room) if room >= MIN_HANGING_WIDTH else [text]
+    indent = " " * label.cell_len
+    return [Text.assemble(label, (first, style)), *(Text.assemble(indent, (line, style)) for line in rest)]
 
 
 def wrap(text: str, width: int, *, hanging_indent: int = 0) -> list[str]:

@@ -10,15 +10,13 @@ from fencepost.report.annotations import annotations
 from fencepost.report.display import Display
 from fencepost.report.files import write_results
 from fencepost.report.grouping import count_groups
-from fencepost.report.layout import Level, message_line
+from fencepost.report.layout import error_lines
 from fencepost.report.outcomes import UNJUDGED
 from fencepost.report.paths import relative_path
 from fencepost.report.presentation import group_lines
 from fencepost.report.run import Run
 from fencepost.report.table import Row, caveats
 from fencepost.results import Status, Verdict
-
-MIN_DESCRIPTION_WIDTH = 30  # in a narrower terminal, a hanging indent would waste too much room
 
 _STATUS_STYLES = {
     Status.PASSED: styles.GOOD,
@@ -40,10 +38,10 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
         for group in run.groups:
             display.write("", *group_lines(run, group, width=display.width, verbose=verbose))
     display.write_commands(annotations(run))
-    display.write(*table_lines(run.rows, display.width if display.is_terminal else None))
+    display.write(*table_lines(run.rows, display.width))
     display.write(*_output_lines(run))
-    if run.errors:
-        display.write("", *(message_line(Level.ERROR, error) for error in run.errors))
+    for error in run.errors:
+        display.write("", *error_lines(error, display.width))
     display.write("", *_closing_lines(run))
 
 
@@ -61,7 +59,7 @@ def table_lines(rows: Sequence[Row], width: int | None = None) -> list[Text]:
                 (f"{row.label:<{label_width}}", _STATUS_STYLES[row.displayed_status]),
                 (f" {row.seconds:>6.1f} s  ", styles.FAINT),
             )
-            lines += _with_description(cells, row.description, width)
+            lines += styles.hanging(cells, row.description, width)
     return lines
 
 
@@ -77,13 +75,6 @@ def known_failures_table(names: Iterable[str]) -> list[str]:
         key = json.dumps(name, ensure_ascii=False)  # such a JSON string is also a TOML string
         lines.append(f'{key} = "TODO: link to the issue"')
     return lines
-
-
-def _with_description(cells: Text, description: str, width: int | None) -> list[Text]:
-    if width is None or width - cells.cell_len < MIN_DESCRIPTION_WIDTH:
-        return [cells + description]
-    first, *rest = styles.wrap(description, width - cells.cell_len)
-    return [cells + first, *(Text(" " * cells.cell_len + line) for line in rest)]
 
 
 def _output_lines(run: Run) -> list[Text]:

@@ -1,0 +1,78 @@
+"""What a run adds to a finding: the level, the other checks that found it, and how to reproduce it."""
+
+from dataclasses import replace
+
+import pytest
+
+from fencepost.kinds import Trigger
+from fencepost.report.presentation import TRIGGER_NAMES, group_lines, group_notes
+from fencepost.report.styles import plain
+from fencepost.results import Reproduction, Status
+from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, found, run_of
+
+
+def test_a_note_names_the_other_techniques_and_triggers():
+    run = run_of(
+        found(PARTIAL_WRITE, "kill[a]"),
+        found(PARTIAL_WRITE, "kill[b]"),
+        found(PARTIAL_WRITE, "mixed[1]"),
+        found(replace(PARTIAL_WRITE, trigger=Trigger.CTRL_C), "interrupt[a]"),
+        found(replace(PARTIAL_WRITE, trigger=Trigger.IO_ERROR), "syscalls[a]"),
+    )
+    assert group_notes(run, *run.groups) == ["also found by `interrupt` (Ctrl-C), `mixed` and `syscalls` (I/O error)"]
+
+
+def test_every_trigger_has_a_name():
+    assert set(TRIGGER_NAMES) == set(Trigger)
+
+
+def test_strict_turns_a_warning_into_an_error():
+    run = run_of(found(status=Status.WARNING), strict=True)
+    text = plain(group_lines(run, *run.groups))
+    assert text.startswith("error[lost-update]: ")
+    assert "\n  note: --strict treats this warning as an error\n" in text
+
+
+def test_a_known_failure_is_brief_unless_verbose():
+    run = run_of(found(status=Status.KNOWN))
+    assert plain(group_lines(run, *run.groups)).splitlines() == [
+        f"known[lost-update]: {LOST_UPDATE.message}",
+        "  --> settings.py:17 in Settings.set",
+    ]
+    assert "process A" in plain(group_lines(run, *run.groups, verbose=True))
+
+
+def test_a_terminal_wraps_sentences_but_not_commands():
+    run = run_of(found())
+    lines = plain(group_lines(run, *run.groups, width=60)).splitlines()
+    assert lines[:2] == [
+        "error[lost-update]: two concurrent calls of set() lose one",
+        "                    of the writes",
+    ]
+    assert lines[-4:] == [
+        "  help: hold a lock from the read to the write (fencepost",
+        "        explain lost-update)",
+        "  reproducer: results/reproduce_settings_lost_update.py",
+        "  reproduce: fencepost gate 'check_settings.py::interleave[short]' --seed 1",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("reproduction", "detail", "notes"),
+    [
+        (Reproduction.CONFIRMED, "", []),
+        (
+            Reproduction.NOT_SHOWN,
+            "it printed 2",
+            ["  note: the reproducer did not show the bug when Fencepost ran it: it printed 2"],
+        ),
+        (Reproduction.NOT_RUN, "", ["  note: Fencepost did not run the reproducer"]),
+    ],
+)
+def test_a_finding_says_if_its_reproducer_is_not_confirmed(reproduction, detail, notes):
+    run = run_of(found(reproduction=reproduction, reproduction_detail=detail))
+    assert plain(group_lines(run, *run.groups)).splitlines()[-2 - len(notes) :] == [
+        "  reproducer: results/reproduce_settings_lost_update.py",
+        *notes,
+        "  reproduce: fencepost gate 'check_settings.py::interleave[short]' --seed 1",
+    ]
