@@ -157,26 +157,23 @@ def test_x_stops_the_run_at_the_first_failure(tmp_path, broken_inbox):
 @pytest.mark.parametrize(
     ("source", "message"),
     [
-        ("x =", "is not Python"),
+        ("x =", "error: mine.py:1: SyntaxError: invalid syntax"),
         ("x = 1", "defines no open(path)"),
-        ("import nothing_of_this_name\nMODEL = 1", "cannot be imported: ModuleNotFoundError"),
+        ("import nothing_of_this_name\nMODEL = 1", "mine.py:1: cannot import mine.py: ModuleNotFoundError"),
         (
             "import os\nos._exit(0)\nMODEL = 1",
             "error: {directory}/mine.py: the process exited while importing this file",
         ),
-        ("MODEL = 1", "MODEL must be a fencepost.Model"),
-        (
-            ENDLESS_MODEL + "def observe(path): pass",
-            "its model cannot be explored: Endless: the model has too many states",
-        ),
-        (ENDLESS_MODEL.replace("state + 1", "0"), "define observe(path), or probes in the model"),
+        ("MODEL = 1", "mine.py:1: MODEL must be an instance of fencepost.Model"),
+        (ENDLESS_MODEL + "def observe(path): pass", "the model has too many states to explore"),
+        (ENDLESS_MODEL.replace("state + 1", "0"), "cannot read the stored state; define observe(path) or Model.probes"),
         (
             QUEUE_WITHOUT_OPEN + "def open(path): return shelf.open(path)",
             "mine.py:6: NameError: name 'shelf' is not defined",
         ),
         (
             QUEUE_WITHOUT_OPEN + "def open(path): return io.StringIO()",
-            "mine.py:4: claim must return None or (reply, ticket)",
+            "mine.py:4: claim() returned 7, but a call with a ticket must return None or (result, object)",
         ),
     ],
 )

@@ -75,7 +75,7 @@ def test_an_unsupported_platform_gets_one_line(change, tmp_path):
     code = f"import os, sys; from fencepost.__main__ import main; {change}; sys.exit(main())"
     process = run(tmp_path, sys.executable, "-c", code, "gate", "mine.py")
     assert (process.returncode, process.stderr) == (2, "")
-    assert re.fullmatch("error: this platform is not supported: Fencepost needs Linux.*\n", process.stdout)
+    assert re.fullmatch("error: unsupported platform: Fencepost requires Linux.*\n", process.stdout)
 
 
 @pytest.mark.parametrize(

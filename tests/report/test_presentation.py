@@ -7,8 +7,8 @@ import pytest
 from fencepost.kinds import Trigger
 from fencepost.report.presentation import TRIGGER_NAMES, group_lines, group_notes
 from fencepost.report.styles import plain
-from fencepost.results import Reproduction, Status
-from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, found, run_of
+from fencepost.results import Reproduction, Result, Status
+from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, found, outcome_of, run_of
 
 
 def test_a_note_names_the_other_techniques_and_triggers():
@@ -40,6 +40,19 @@ def test_a_known_failure_is_brief_unless_verbose():
         "  --> settings.py:17 in Settings.set",
     ]
     assert "process A" in plain(group_lines(run, *run.groups, verbose=True))
+
+
+@pytest.mark.parametrize(
+    ("name", "message", "last_lines"),
+    [
+        ("kill[a]", "open() raised", ["  reproduce: fencepost gate 'check_settings.py::kill[a]' --seed 1"]),
+        ("unjudged", "the model has too many states", ["  file: check_settings.py"]),
+        ("unjudged", "check_settings.py:1: SyntaxError", []),
+    ],
+)
+def test_an_error_names_its_file(name, message, last_lines):
+    run = run_of(outcome_of(name, Result(Status.ERROR, message)))
+    assert plain(group_lines(run, *run.groups)).splitlines() == [f"error: {message}", *last_lines]
 
 
 def test_a_terminal_wraps_sentences_but_not_commands():

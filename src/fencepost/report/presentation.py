@@ -112,7 +112,10 @@ def _other_finders(group: Group) -> list[str]:
 
 def _error_with_details(outcome: Outcome, width: int | None = None) -> list[Text]:
     result = outcome.result
-    return [*error_lines(result.message, width), *map(Text, indented(result.reproducer))]
+    lines = error_lines(result.message, width)
+    if outcome.is_unjudged and outcome.path.name not in result.message:  # no command follows that would name the file
+        lines += Remark("file", outcome.file).lines()
+    return [*lines, *map(Text, indented(result.reproducer))]
 
 
 def _reproducer_lines(finding: Finding, path: str, program: Sequence[str], width: int | None = None) -> list[Text]:
