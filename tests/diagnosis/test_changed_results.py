@@ -53,5 +53,5 @@ def get(con):
 def test_a_result_is_shown_as_it_was_at_the_time_of_the_violation(get, tmp_path):
     result = run_check(write_check_file(tmp_path, FLAG + get), Check("replay", "1-of-12"))
     assert result.status is Status.FAILED
-    assert result.message.endswith("# [7], must be 0")
+    assert str(result.finding.diagnostic.difference) == "get() returned [7]; expected 0"
     assert any(line.endswith("# [7]") for line in result.reproducer)

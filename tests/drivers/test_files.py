@@ -13,8 +13,8 @@ from fencepost.failpoints import Failpoint, FailpointKind, on_blocked, on_failpo
 @pytest.mark.parametrize(
     ("name", "expected"),
     [
-        ("queue.db.lock", {Failpoint(FailpointKind.FILE_OPEN, "the opening of queue.db.lock")}),
-        ("settings.json", {Failpoint(FailpointKind.FILE_OPEN, "the opening of another file")}),
+        ("queue.db.lock", {Failpoint(FailpointKind.FILE_OPEN, "opening data.lock")}),
+        ("settings.json", {Failpoint(FailpointKind.FILE_OPEN, "opening another file")}),
         ("module.py", set()),
     ],
 )

@@ -63,7 +63,7 @@ ANSWERS = quick("answers", "all")
 def test_two_clients_that_take_the_same_job_are_found(tmp_path):
     result = run_check(write_check_file(tmp_path, OPEN + ADD + RACY_TAKE), quick("interleave", "take"))
     assert result.status is Status.FAILED
-    assert result.message.startswith("no order of these calls explains their replies")
+    assert result.message == "take() checks 'jobs' and then writes, but a concurrent take() changes it in between"
 
 
 def test_a_correct_queue_passes_although_its_results_hold_timestamps(tmp_path):
@@ -99,21 +99,21 @@ def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
 @pytest.mark.parametrize(
     ("operations", "message"),
     [
-        ("def add(con, text): pass", "text needs a type"),
-        ("def add(con, *texts): pass", r"no parameter like \*texts"),
-        ("def add(): pass", "it has none"),
-        ("async def add(con): yield", "not a generator"),
+        ("def add(con, text): pass", "has no type hint for parameter 'text'"),
+        ("def add(con, *texts): pass", r"takes \*texts"),
+        ("def add(): pass", "has no parameter for the handle"),
+        ("async def add(con): yield", "is a generator"),
         ("def add(con, text: Textt): pass", "'Textt' is not defined"),
-        ("def add(con, when: type(open)): pass", "write an example of when"),
-        ("def add(con): con.execute('INSERT INTO nowhere VALUES (1)')", "add always raises OperationalError"),
-        ("def count(con): return con.execute('SELECT count(*) FROM jobs').fetchone()[0]", "no call ever changes"),
-        ("def add(con, text: str): raise SystemExit", "add ends its process"),
+        ("def add(con, when: type(open)): pass", "parameter 'when' whose values cannot be generated"),
+        ("def add(con): con.execute('INSERT INTO nowhere VALUES (1)')", r"add\(\) always raises OperationalError"),
+        ("def count(con): return con.execute('SELECT count(*) FROM jobs').fetchone()[0]", "no operation changes"),
+        ("def add(con, text: str): raise SystemExit", r"add\(\) exits the process"),
         ("def add(con, text: str): con.execute('INSERT INTO jobs (text) VALUES (?)', (txt,))", "'txt' is not defined"),
-        ("def add(con, text: str):\n    while True: time.sleep(1)", "add does not return"),
-        ("_ = 1", "write a function for each thing that it can do"),
+        ("def add(con, text: str):\n    while True: time.sleep(1)", r"add\(\) does not return"),
+        ("_ = 1", "no operations found"),
         (
             "def add(con): con.execute('INSERT INTO jobs (text) VALUES (1)')\ndef done(con, add): pass",
-            "done is never called: add never returns anything for it",
+            r"done\(\) is never called, because add\(\) never returns a value",
         ),
     ],
 )
@@ -125,6 +125,6 @@ def test_a_file_that_cannot_be_checked_is_refused_in_one_line(operations, messag
 
 def test_a_file_with_random_results_is_refused(tmp_path):
     text = QUEUE.replace("min(id) FROM jobs", "id FROM jobs ORDER BY random() LIMIT 1")
-    with pytest.raises(ConfigError, match="the same calls do not always do the same") as refusal:
+    with pytest.raises(ConfigError, match="the same calls give different results") as refusal:
         Runner(write_check_file(tmp_path, text))
     assert any("random()" in line for line in refusal.value.program)

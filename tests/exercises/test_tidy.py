@@ -17,8 +17,8 @@ START_A_THREAD = "import threading; threading.Thread(target=threading.Event().wa
 
 AT_IMPORT = [
     ("print('hello')", WARNING, r"import worker prints b'hello\n'"),
-    ("import sys; sys.exit()", FAILED, "raises SystemExit, which ends its process"),
-    ("os._exit(0)", FAILED, "ended its process"),
+    ("import sys; sys.exit()", FAILED, "raises SystemExit, which exits the process"),
+    ("os._exit(0)", FAILED, "exits the process"),
     ("import time; time.sleep(1e6)", FAILED, "import worker does not return within 2 s"),
     (START_A_THREAD, WARNING, "import worker leaves a thread running"),
     ("f = sqlite3.connect; sqlite3.connect = lambda *a, **k: f(*a, **k)", FAILED, "replaces sqlite3.connect"),
@@ -41,8 +41,8 @@ AT_IMPORT = [
 IN_A_CALL = [
     ("os.write(2, b'oh')", WARNING, "prints b'oh'"),
     ("import warnings; warnings.warn('slow')", WARNING, "prints b"),
-    ("import sys; sys.exit()", FAILED, "raises SystemExit, which ends its process"),
-    ("os.kill(os.getpid(), 9)", FAILED, "ended its process"),
+    ("import sys; sys.exit()", FAILED, "raises SystemExit, which exits the process"),
+    ("os.kill(os.getpid(), 9)", FAILED, "exits the process"),
     ("import time; time.sleep(1e6)", FAILED, "claim('"),
     ("import collections, itertools; collections.deque(itertools.repeat(0), maxlen=0)", FAILED, " s"),
     (START_A_THREAD, WARNING, "leaves a thread running"),

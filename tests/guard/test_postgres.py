@@ -143,7 +143,7 @@ def open(_url): return psycopg.connect(URL, autocommit=True)
 """
     run = check(tmp_path, text + settings, "-k", "kill and put")
     assert run.returncode == status
-    assert "processes killed" in run.stdout or "process killed" in run.stdout
+    assert "kill point" in run.stdout
 
 
 def test_a_connection_that_the_import_leaves_open_is_explained(tmp_path):
@@ -215,7 +215,7 @@ def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, mo
         monkeypatch.setenv(name, str(value))
     run = check(tmp_path, JOBS, "-k", "server and put")
     assert run.returncode == EXIT_VALID
-    assert "broken calls" in run.stdout
+    assert "connection faults" in run.stdout
 
 
 def test_our_own_server_has_a_plain_url_and_needs_its_password(server):

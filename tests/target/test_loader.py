@@ -299,7 +299,8 @@ def test_an_error_in_open_is_shown_with_its_line_and_its_address(text, tmp_path)
     error = "JSONDecodeError: Expecting value: line 1 column 1 (char 0)"
     line_number = text.count("\n") + 2
     assert process.returncode == 2
-    assert f"/queue.db') raises {error} (mine.py:{line_number})" in process.stdout
+    assert f"mine.py:{line_number}: open('" in process.stdout
+    assert f"/queue.db') raised {error}" in process.stdout
     assert "set STORAGE" in process.stdout
 
 

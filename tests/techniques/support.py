@@ -46,6 +46,13 @@ def first_failure(check_file: Path, technique: str) -> Result:
     raise AssertionError(f"{technique} finds nothing")
 
 
+def difference(result: Result) -> str:
+    """Return the sentence of a finding that says which value is wrong."""
+    if result.finding is None:
+        raise AssertionError(f"there is no finding: {result.status.name}: {result.message}")
+    return str(result.finding.diagnostic.difference)
+
+
 def assert_passed(result: Result) -> None:
     """Require that a check has run to its end, without a finding and without a gap."""
     if result.status is not Status.PASSED:

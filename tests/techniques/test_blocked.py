@@ -3,7 +3,7 @@
 from fencepost.runner import Check, Status
 from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, open_that_executes
-from tests.techniques.support import assert_technique_passes, check_source, first_result
+from tests.techniques.support import assert_technique_passes, check_source, difference, first_result
 from tests.techniques.transfers import TRANSFER
 
 IGNORES_A_LOCK_AT_ITS_SECOND_WRITE = """
@@ -38,7 +38,7 @@ async def move(con):
 
 def test_a_write_lock_is_taken_in_the_middle_of_a_call(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + IGNORES_A_LOCK_AT_ITS_SECOND_WRITE), "blocked")
-    assert result.message == "afterwards taken[0][1] is 0, must be 1"
+    assert difference(result) == "afterwards, taken[0][1] is 0; expected 1"
     assert "while_written(call, 3)" in result.reproducer
 
 

@@ -113,12 +113,12 @@ def test_a_task_that_every_call_leaves_is_not_blamed_on_the_cancellation(tmp_pat
 
 def test_a_task_that_the_garbage_collector_could_take_is_a_leak(tmp_path):
     result = check_source(tmp_path, TRANSFER + ABANDONS_A_TASK + move(cleanup=f"{ROLLBACK}; abandon_a_task()"), CANCEL)
-    assert result.message == "when all is closed, a task is left"
+    assert result.message == "move() leaks a task if its task is cancelled"
 
 
 def test_a_session_that_is_left_on_the_server_is_a_leak(tmp_path):
     result = check_source(tmp_path, CONNECTION_POOL.format(caught="Exception"), CANCEL)
-    assert "a session is left on the server" in result.message
+    assert result.message == "add() leaks a server session if its task is cancelled"
 
 
 def test_a_pool_that_closes_the_connection_of_a_cancelled_task_passes(tmp_path):

@@ -61,23 +61,23 @@ def test_a_plain_function_may_run_an_event_loop_of_its_own(technique, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("mistake", "advice"),
+    ("mistake", "explanation"),
     [
-        pytest.param(OPEN_WITHOUT_AWAIT, "awaited there", id="open without await"),
-        pytest.param("FORKS = True\n", "FORKS is for files without coroutines", id="FORKS"),
-        pytest.param(MOVE_WITHOUT_AWAIT, "move returns something that must be awaited", id="call without await"),
+        pytest.param(OPEN_WITHOUT_AWAIT, "open() returns an awaitable", id="open without await"),
+        pytest.param("FORKS = True\n", "FORKS cannot be used with an async open()", id="FORKS"),
+        pytest.param(MOVE_WITHOUT_AWAIT, "move() returns an awaitable", id="call without await"),
         pytest.param(MOVE_WITHOUT_ASYNC, "event loop", id="call without async"),
     ],
 )
-def test_a_mistake_in_the_check_file_is_explained(mistake, advice, tmp_path):
+def test_a_mistake_in_the_check_file_is_explained(mistake, explanation, tmp_path):
     try:
         message = check_source(tmp_path, TRANSFER + move() + mistake, Check("kill", "short", seed=1)).message
     except ConfigError as error:  # some are noticed before the first check
         message = str(error)
-    assert advice in message
+    assert explanation in message
 
 
 def test_an_open_that_fails_on_an_existing_storage_is_a_violation(tmp_path):
     result = check_source(tmp_path, TRANSFER + OPEN_THAT_WORKS_ONLY_ONCE + move(), Check("cancel", "short", seed=1))
     assert result.status is Status.FAILED
-    assert result.message.startswith("open('queue.db') raises OperationalError: table a already exists (")
+    assert result.finding.diagnostic.notes[0] == "open() raised OperationalError: table a already exists"

@@ -5,7 +5,7 @@ import pytest
 from fencepost.runner import Check, Status
 from fencepost.techniques.forks import FORKS
 from tests.techniques.counters import counter
-from tests.techniques.support import assert_passed, check_source, run_program
+from tests.techniques.support import assert_passed, check_source, difference, run_program
 
 LIBRARY = """
 import os
@@ -114,7 +114,7 @@ def test_a_fork_that_closes_the_session_of_its_parent_is_found(tmp_path):
 def test_a_finalizer_that_closes_the_session_of_the_parent_is_found(tmp_path):
     result = check_notes(tmp_path, "FinalizedNotes", "add")
     assert result.status is Status.FAILED
-    assert "closed" in result.message
+    assert difference(result).endswith("raised RuntimeError: closed; expected None")
 
 
 @pytest.mark.parametrize("part", ["add", "all", "at the same time"])
@@ -138,7 +138,7 @@ def test_a_fork_calls_forked_before_it_closes_the_handle(tmp_path):
 
 def test_a_fork_never_gets_a_lock_that_another_thread_was_holding(tmp_path):
     result = check_source(tmp_path, counter() + "THREADS = True\nFORKS = True\n", IN_THE_MIDDLE)
-    assert "the copy waits for ever" in result.message
+    assert result.message == "add() hangs in a forked process, although no call is running in its parent"
     assert any(line.startswith("copied_within(call, ") for line in result.reproducer)
 
 

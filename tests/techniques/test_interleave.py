@@ -91,7 +91,7 @@ def test_the_statements_that_a_coroutine_runs_in_a_thread_are_failpoints(tmp_pat
 
 def test_a_handle_that_does_not_keep_its_tasks_apart_is_found(tmp_path):
     result = check_source(tmp_path, TRANSFER + move(lock="asyncio.Lock()"), SHORT)
-    assert "SHARED = False" in result.message
+    assert "SHARED = False" in result.finding.diagnostic.notes[0]
     assert "cannot start a transaction within a transaction" in run_reproducer(tmp_path, result).stdout
 
 

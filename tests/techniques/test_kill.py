@@ -14,6 +14,7 @@ from tests.techniques.support import (
     ROOT,
     assert_passed,
     check_source,
+    difference,
     first_result,
     replace_once,
     run_program,
@@ -108,12 +109,12 @@ def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation, hook, tmp_path
     with Runner(write_worker_solution(tmp_path, worker_that_commits_on_the_wrong_side_of(hook))) as runner:
         result = runner.run(Check("kill", operation))
     assert result.status is Status.FAILED
-    assert f"# its process is killed at {hook}:" in result.reproducer
+    assert f"killed by SIGKILL at the fault hook {hook}" in [entry.text for entry in result.finding.diagnostic.timeline]
 
 
 @pytest.mark.parametrize(
     ("statement", "status", "message"),
-    [("os._exit(0)", Status.FAILED, "ends its process"), ("typo", Status.ERROR, "NameError")],
+    [("os._exit(0)", Status.FAILED, "take() exits the process"), ("typo", Status.ERROR, "NameError")],
 )
 def test_what_goes_wrong_only_in_the_new_process_is_reported(statement, status, message, tmp_path):
     source = INBOX + MISBEHAVES_IN_A_NEW_PROCESS.format(statement=statement)
@@ -124,7 +125,7 @@ def test_what_goes_wrong_only_in_the_new_process_is_reported(statement, status, 
 
 def test_opening_a_file_is_a_failpoint(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + KEEPS_ITS_TOTAL_IN_A_FILE), "kill")
-    assert result.message == "afterwards total is 0, must be 1"
+    assert difference(result) == "afterwards, total is 0; expected 1"
 
 
 def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path):

@@ -9,7 +9,7 @@ from fencepost.target.source import module_at
 from fencepost.techniques.random_programs import PROGRAM_LENGTH
 from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, INBOX_FILE
-from tests.techniques.support import check_source
+from tests.techniques.support import check_source, difference
 
 ECHO = """
 import os, signal
@@ -73,7 +73,7 @@ def test_no_program_is_almost_a_copy_of_another(tmp_path):
 def test_a_failure_counts_if_no_time_is_left_to_repeat_it(tmp_path):
     result = check_source(tmp_path, ECHO + SAY_FAILS_AS_THE_TIME_RUNS_OUT, Check("programs", "1", seed=1))
     assert result.status is Status.FAILED
-    assert result.message == "say(q, 7)  # None, must be 7"
+    assert difference(result) == "say(7) returned None; expected 7"
 
 
 def test_a_failure_counts_if_it_happens_only_once(tmp_path):

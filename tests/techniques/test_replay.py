@@ -10,6 +10,7 @@ from tests.techniques.support import (
     assert_passed,
     assert_technique_passes,
     check_source,
+    difference,
     first_failure,
     run_program,
     write_worker_solution,
@@ -107,7 +108,7 @@ def take(con, name, quantity):
 
 def test_a_hidden_effect_of_a_read_is_found(tmp_path):
     failure = first_failure(write_check_file(tmp_path, LOSES_WRITES_AFTER_A_READ), "replay")
-    assert failure.message == "afterwards there is 0, must be 1"
+    assert difference(failure) == "afterwards, the state is 0; expected 1"
 
 
 @pytest.mark.parametrize("wait", ["", WAIT_THAT_AGES_THE_ROWS], ids=["virtual clock", "own wait"])

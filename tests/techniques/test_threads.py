@@ -46,7 +46,7 @@ def test_a_handle_with_a_lock_passes(part, tmp_path):
 def test_a_handle_that_refuses_a_second_thread_is_skipped(tmp_path):
     result = check_threads(tmp_path, counter(lock=NO_LOCK, check_same_thread=True), "add")
     assert result.status is Status.SKIPPED
-    assert result.message == "its handle refuses a second thread"
+    assert result.message == "the handle cannot be used from a second thread"
 
 
 def test_threads_and_forks_are_tried_only_on_request(tmp_path):

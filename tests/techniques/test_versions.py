@@ -4,11 +4,12 @@ import os
 
 import pytest
 
+from fencepost.diagnostics import Role
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner, Status
 from fencepost.techniques.random_programs import PROGRAMS
 from tests.check_files import write_check_file
-from tests.techniques.support import assert_passed, check_source, run_reproducer
+from tests.techniques.support import assert_passed, check_source, difference, run_reproducer
 
 OLD_LIBRARY = """
 import sqlite3
@@ -74,8 +75,10 @@ def check_versions(directory, *, default_state="'ready'", taken_state="'ready'")
 
 def test_jobs_of_the_old_version_that_the_new_one_does_not_see_are_found(tmp_path):
     result = check_versions(tmp_path, default_state="NULL")
-    assert result.message.endswith("# None, must be 'b'")
-    assert len(result.finding.timeline) == 2  # Hypothesis has drawn another put and take, which only go together
+    assert difference(result) == "take() returned None; expected 'b'"
+    assert [entry.role for entry in result.finding.diagnostic.timeline].count(
+        Role.CALL
+    ) == 2  # Hypothesis has drawn another put and take, which only go together
 
     process = run_reproducer(tmp_path, result)
     assert process.returncode == 0
@@ -91,10 +94,10 @@ def test_compatible_versions_pass(tmp_path):
 def test_the_pair_is_skipped_if_a_version_fails_alone(tmp_path):
     result = check_versions(tmp_path, taken_state="'READY'")  # the baseline is now one in which ``take`` finds nothing
     assert result.status is Status.SKIPPED
-    assert result.message.startswith("version 'old' is wrong alone")
+    assert result.message.startswith("version 'old' fails by itself")
     assert not result.stats
 
 
 def test_a_missing_directory_is_reported(tmp_path):
-    with pytest.raises(ConfigError, match="VERSIONS: there is no folder old"):
+    with pytest.raises(ConfigError, match="the directory 'old' in VERSIONS does not exist"):
         Runner(write_check_file(tmp_path, CHECK_FILE))

@@ -77,7 +77,7 @@ class _Builder:
         self._stack = conclusion.stack
         self._shows_remarks = evidence.trigger is Trigger.NONE  # otherwise they only repeat what the traces show
         self._arguments = [argument for call in evidence.calls for argument in call.operation.call.arguments]
-        self._detailed = {*conclusion.calls, evidence.failing}
+        self._detailed = {*conclusion.calls, evidence.failing, *(call for call in evidence.calls if call.stuck_stack)}
         if evidence.trigger is not Trigger.POWER_LOSS:  # that one hits the disk rather than the last call
             self._detailed.add(evidence.faulted)
         if evidence.trigger is Trigger.NONE:

@@ -6,10 +6,10 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.drivers.base import Interceptor
-from fencepost.drivers.file_trace import data_file_name
+from fencepost.drivers.file_trace import display_name
 from fencepost.failpoints import Failpoint, FailpointKind, announce, is_listening
 from fencepost.patching import audit_hook
-from fencepost.program.data_files import is_data_file
+from fencepost.program.data_files import DATABASE_NAME, is_data_file
 
 _is_data_file = functools.lru_cache(is_data_file)  # the same few files are opened in every trial
 
@@ -27,4 +27,10 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         return
     path = str(arguments[0])
     if _is_data_file(path, (os.getcwd(),)):  # a check runs in its scratch directory
-        announce(Failpoint(FailpointKind.FILE_OPEN, f"opening {data_file_name(path) or 'a file'}"))
+        announce(Failpoint(FailpointKind.FILE_OPEN, f"opening {_stable_name(path)}"))
+
+
+def _stable_name(path: str) -> str:
+    """Name a file in the same way in each run, and in each round of a call that polls with temporary files."""
+    _, database_name, rest = path.partition(DATABASE_NAME)
+    return display_name(database_name + rest) if database_name else "another file"

@@ -37,14 +37,14 @@ class FileTraceInterceptor(Interceptor):
 
 def record_stat(path: object) -> None:
     """Record a call of ``os.stat``, for which Python has no audit event."""
-    if is_recording() and (name := data_file_name(path)):
+    if is_recording() and (name := _data_file_name(path)):
         record(FileOperation(FileAction.STAT, name))
 
 
 def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
     if (event != "open" and event not in _ACTIONS) or not is_recording():
         return
-    name = data_file_name(arguments[0])
+    name = _data_file_name(arguments[0])
     if event == "open":
         path, _mode, flags = arguments
         # `tempfile` passes its directory to `open`, and a directory is opened in order to sync it.
@@ -54,7 +54,7 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
 
     action = _ACTIONS[event]
     if action in (FileAction.RENAME, FileAction.LINK):
-        if destination := data_file_name(arguments[1]):
+        if destination := _data_file_name(arguments[1]):
             record(FileOperation(action, name or "another file", destination))
     elif name:
         record(FileOperation(action, name))
@@ -77,7 +77,7 @@ def _action_of_open(flags: int) -> FileAction:
     return FileAction.READ
 
 
-def data_file_name(path: object) -> str | None:
+def _data_file_name(path: object) -> str | None:
     """Name a data file without its scratch directory, which differs in each run. Return None for any other file.
 
     This avoids ``os.path``: a profiler would count the C functions that it uses as moments of the call.

@@ -13,11 +13,6 @@ from fencepost.results import Check, Finding, Result, Status
 from fencepost.stats import SCENARIOS
 from fencepost.target.target import Target
 
-NOT_REPEATABLE = (
-    "the same calls give different results without any fault, so Fencepost cannot infer a model"
-    " (the code may be random on purpose, keep state in the handle, or have a bug)"
-)
-
 
 def completed(context: CheckContext) -> Result:
     """Return the result of a technique that returned: ``PASSED``, or ``SKIPPED`` if it could not try everything."""
@@ -80,6 +75,16 @@ def fatal_call(diagnostic: Diagnostic, target: Target | None, check: Check) -> R
         followed_variant=check.variants[-1] if check.variants else None,
     )
     return Result(Status.FAILED, diagnostic.message, finding=finding)
+
+
+def not_repeatable(result: Result) -> ConfigError:
+    """Return the error for a file without a model whose calls, when they were repeated, had this failure."""
+    difference = result.finding.diagnostic.difference if result.finding else None
+    return ConfigError(
+        "the same calls give different results without any fault, so Fencepost cannot infer a model"
+        f" (the code may be random, keep state in the handle, or have a bug): {difference or result.message}",
+        result.reproducer,
+    )
 
 
 def exploration_failed(error: Exception, target: Target) -> Result:

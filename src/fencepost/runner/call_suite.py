@@ -89,7 +89,7 @@ class CallSuite(Suite):
             self._target.model.require_useful_calls()
             repeated = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
             if repeated.status is Status.FAILED:
-                raise ConfigError(f"{endings.NOT_REPEATABLE}: {repeated.message}", repeated.reproducer)
+                raise endings.not_repeatable(repeated)
             if repeated.status is Status.ERROR:
                 raise ConfigError(repeated.message, repeated.reproducer)
 

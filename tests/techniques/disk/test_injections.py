@@ -19,9 +19,9 @@ def test_a_write_can_fail_for_good_fail_once_or_kill():
         ("-einject=write:signal=SIGKILL:when=1", True),
     ]
     assert [injection.description for injection in injections] == [
-        "the disk says ENOSPC from its write number 1 on, on queue.db:",
-        "the disk says ENOSPC at its write number 1, on queue.db:",
-        "its process is killed at its write number 1, on queue.db:",
+        "write() #1 on data and each later write() fail with ENOSPC",
+        "write() #1 on data fails with ENOSPC",
+        "killed by SIGKILL at write() #1 on data",
     ]
 
 

@@ -20,7 +20,7 @@ def sh(*command):
     subprocess.run(command, check=True, capture_output=True)
 
 if sys.argv[1] == "no sync":
-    worker._sync_folder = lambda con: None
+    worker._sync_directory = lambda con: None
 sh("mount", "--make-rprivate", "/")
 for directory in ("disk", "after"):
     os.mkdir(directory)

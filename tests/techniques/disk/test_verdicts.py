@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from fencepost.kinds import Trigger
 from fencepost.runner import Check, Runner, Status
 from tests.techniques.disk.support import needs_strace
 
@@ -162,7 +163,7 @@ def test_a_file_that_is_replaced_passes(tmp_path):
 def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tmp_path):
     results = run_check(tmp_path, IN_PLACE)
     assert {result.status for result in results} == {Status.FAILED}
-    assert {"is killed" in "".join(result.reproducer) for result in results} == {True, False}
+    assert {result.finding.diagnostic.trigger for result in results} == {Trigger.KILL, Trigger.IO_ERROR}
 
 
 @needs_strace
@@ -219,12 +220,14 @@ def test_a_power_loss_is_simulated_however_the_word_is_stored(write, guarantee, 
 @needs_strace
 def test_a_call_that_touches_no_file_is_skipped(tmp_path):
     results = run_check(tmp_path, AS_LINK_TARGET.format(""), part="read", seeds=1)
-    assert [result.message for result in results] == ["read touches no file"]
+    assert [result.message for result in results] == ["the call uses no file"]
 
 
 def test_the_check_is_skipped_without_strace(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert {(result.message, *result.stats.by_key()) for result in run_check(tmp_path, REPLACED)} == {("needs strace",)}
+    assert {(result.message, *result.stats.by_key()) for result in run_check(tmp_path, REPLACED)} == {
+        ("strace is not installed",)
+    }
 
 
 TWO_PAGES = """

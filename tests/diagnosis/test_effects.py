@@ -1,0 +1,98 @@
+"""What an access reads and writes. An access that is not understood must not count as evidence."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from fencepost.diagnosis.effects import SCHEMA, Boundary, Effect, effect_of
+from fencepost.traces import Command, FileAction, FileOperation, Statement
+
+
+@pytest.mark.parametrize(
+    ("sql", "reads", "writes"),
+    [
+        ("SELECT n FROM counter", {"counter"}, set()),
+        ('select * from "shop"."Orders" o join items i on i.id = o.id', {"orders", "items"}, set()),
+        ("SELECT id FROM jobs FOR UPDATE SKIP LOCKED", {"jobs"}, set()),
+        ("SELECT id FROM jobs FOR NO KEY UPDATE OF jobs", {"jobs"}, set()),
+        ("INSERT OR REPLACE INTO t VALUES (1)", set(), {"t"}),
+        ("INSERT INTO t VALUES (1) ON CONFLICT (k) DO UPDATE SET n = 2", set(), {"t"}),
+        ("UPDATE OR IGNORE t SET n = (SELECT max(n) FROM u)", {"u"}, {"t"}),
+        ("DELETE FROM t WHERE k = 'from u'", set(), {"t"}),
+        ("WITH next AS (SELECT id FROM jobs) UPDATE jobs SET taken = true", set(), {"jobs"}),
+        ("/* UPDATE u */ SELECT 1 FROM t -- DELETE FROM v", {"t"}, set()),
+        ("SELECT name FROM sqlite_master", {SCHEMA}, set()),
+        ('PRAGMA main.table_info("t")', {SCHEMA}, set()),
+        ("PRAGMA user_version = 2", set(), {SCHEMA}),
+        ("CREATE TABLE t (n)", set(), {SCHEMA}),
+        ("CREATE TABLE IF NOT EXISTS t (n)", set(), set()),
+        ("PRAGMA journal_mode = WAL", set(), set()),
+        ("SELECT fetch_job(1)", set(), set()),
+    ],
+)
+def test_the_tables_of_a_statement(sql, reads, writes):
+    effect = effect_of(Statement(sql))
+    assert (effect.reads, effect.writes) == (reads, writes)
+
+
+@pytest.mark.parametrize(
+    ("sql", "boundary"),
+    [
+        ("begin immediate;", Boundary.BEGIN),
+        ("START TRANSACTION ISOLATION LEVEL SERIALIZABLE", Boundary.BEGIN),
+        ("END", Boundary.COMMIT),
+        ("ROLLBACK", Boundary.ROLLBACK),
+        ("ROLLBACK TO SAVEPOINT a", None),
+        ("BEGIN; UPDATE t SET n = 1; COMMIT", None),
+    ],
+)
+def test_the_boundaries_of_a_transaction(sql, boundary):
+    assert effect_of(Statement(sql)).boundary is boundary
+
+
+@pytest.mark.parametrize(
+    ("access", "overwrites"),
+    [
+        (Statement("UPDATE t SET n = 1"), True),
+        (Statement("INSERT OR REPLACE INTO t VALUES (1)"), True),
+        (Statement("INSERT INTO t VALUES (1)"), False),
+        (Command(("set", "k", "1")), True),
+        (Command(("INCR", "k")), False),
+        (FileOperation(FileAction.RENAME, "data.tmp", "data"), True),
+        (FileOperation(FileAction.APPEND, "data"), False),
+    ],
+)
+def test_only_some_writes_can_lose_an_update(access, overwrites):
+    effect = effect_of(access)
+    assert effect.writes
+    assert effect.overwrites is overwrites
+
+
+@pytest.mark.parametrize(
+    ("acquire", "release"),
+    [
+        (Statement("SELECT pg_advisory_lock(1)"), Statement("SELECT pg_advisory_unlock(1)")),
+        (Command(("SET", "lock", "token", "nx")), Command(("EVALSHA", "c3f8", "1", "lock", "token"))),
+        (FileOperation(FileAction.CREATE, "data.lock"), FileOperation(FileAction.DELETE, "data.lock")),
+    ],
+)
+def test_a_lock_is_acquired_and_released(acquire, release):
+    assert effect_of(acquire).acquires in effect_of(release).releases
+
+
+def test_an_unknown_command_has_no_effect():
+    assert effect_of(Command(("BF.ADD", "filter", "a"))) == Effect()
+
+
+@given(st.text())
+def test_a_string_literal_never_changes_the_effect(text):
+    literal = "'" + f"; UPDATE u SET n = 1 {text}".replace("'", "''") + "'"
+    assert effect_of(Statement(f"SELECT 1 FROM t WHERE k = {literal}")) == Effect(reads=frozenset({"t"}))
+
+
+@given(
+    st.lists(st.sampled_from(["SELECT", "UPDATE", "FROM", "INTO", "BEGIN", "PRAGMA", "'", "--", "/*", ";", "t", ""]))
+)
+def test_any_text_can_be_scanned(words):
+    effect = effect_of(Statement(" ".join(words)))
+    assert not effect.reads & effect.writes
