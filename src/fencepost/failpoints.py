@@ -5,17 +5,19 @@ Interceptors ``announce`` each failpoint just before it happens. Techniques list
 """
 
 import itertools
+from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from threading import get_ident
 
 from fencepost.patching import patched
 from fencepost.tracing import paused
 
-# A call that reaches the same failpoint more often than this in a row is polling for another client's lock.
+# A call that reaches more failpoints than this without any new one is polling for another client's lock.
 MAX_REPEATS = 500
+RECENT_FAILPOINTS = 16  # a failpoint is new unless it is among these, so a retried transaction may be this long
 
 
 class FailpointKind(Enum):
@@ -48,8 +50,8 @@ class Listener:
 
     on_failpoint: FailpointAction | None = None
     on_blocked: Callable[[], object] | None = None
-    last_text: str = ""
-    repeats: int = 0  # how often in a row the last failpoint has been reached again
+    recent_texts: deque[str] = field(default_factory=lambda: deque(maxlen=RECENT_FAILPOINTS))
+    repeats: int = 0  # how many failpoints in a row have not been new
 
 
 # This state is global because the code under test reaches failpoints through the standard library, which passes no
@@ -68,6 +70,11 @@ def bind_listener(listener: Listener | None = None) -> None:
     _listener_by_thread[get_ident()] = listener or Listener()
 
 
+def begin_call() -> None:
+    """Forget the failpoints of the calling thread so far, so that many similar calls do not look like polling."""
+    current_listener().recent_texts.clear()
+
+
 def is_listening() -> bool:
     """Return whether a failpoint in the calling thread would trigger an action."""
     return current_listener().on_failpoint is not None
@@ -76,12 +83,12 @@ def is_listening() -> bool:
 def announce(failpoint: Failpoint) -> None:
     """Report that the calling thread has reached a failpoint, and run the listener's action."""
     listener = current_listener()
-    if failpoint.text == listener.last_text:
+    if failpoint.text in listener.recent_texts:
         listener.repeats += 1
         if listener.repeats > MAX_REPEATS:
             report_blocked()
     else:
-        listener.last_text = failpoint.text
+        listener.recent_texts.append(failpoint.text)
         listener.repeats = 0
 
     action = listener.on_failpoint

@@ -1,9 +1,11 @@
 """``blocked`` holds a lock on another connection during a call."""
 
+import pytest
+
 from fencepost.runner import Check, Status
 from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX, open_that_executes
-from tests.techniques.support import assert_technique_passes, check_source, difference, first_result
+from tests.techniques.support import assert_passed, assert_technique_passes, check_source, difference, first_result
 from tests.techniques.transfers import TRANSFER
 
 IGNORES_A_LOCK_AT_ITS_SECOND_WRITE = """
@@ -52,3 +54,26 @@ def test_the_lock_timeout_of_a_cancelled_call_does_not_outlast_the_reader(tmp_pa
     result = check_source(tmp_path, source, Check("blocked", "tasks cancelled", seed=1))
     assert result.status is Status.FAILED
     assert any("while_read(" in line for line in result.reproducer)
+
+
+RETRIES_WITHOUT_SLEEPING = """
+def take(con, name, quantity):
+    while True:
+        try:
+            con.execute("BEGIN")
+            row = con.execute("SELECT quantity FROM inbox WHERE id = ?", (name,)).fetchone()
+            con.execute("INSERT OR IGNORE INTO inbox VALUES (?, ?)", (name, quantity))
+            con.execute("COMMIT")
+            break
+        except sqlite3.OperationalError:
+            con.rollback()
+    if row not in (None, (quantity,)):
+        raise ValueError
+    return row is None
+"""
+
+
+@pytest.mark.parametrize("technique", ["blocked", "interleave"])
+def test_a_call_that_retries_its_transaction_without_sleeping_does_not_hang(technique, tmp_path):
+    check = Check(technique, "short", seed=1, effort=0.2, patience_s=5)
+    assert_passed(check_source(tmp_path, INBOX + RETRIES_WITHOUT_SLEEPING, check))

@@ -6,6 +6,7 @@ from functools import partial
 from fencepost.engine.clients import Clients
 from fencepost.engine.progress import Progress
 from fencepost.engine.tasks import TaskRunner
+from fencepost.failpoints import begin_call
 from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.target.target import Target
@@ -40,6 +41,7 @@ class Invoker:
         if call.function == WAIT:
             self._wait(*call.arguments)
             return Operation(call, None, client)
+        begin_call()
         trace = trace or CallTrace()
         if isinstance(call, CancelledCall):
             return Operation(call, self._tasks.run_cancelled(call, client, trace), client, trace=trace)

@@ -16,7 +16,7 @@ from fencepost.engine.calling import error_result, model_result, start_call
 from fencepost.engine.clients import Clients
 from fencepost.engine.progress import Progress
 from fencepost.engine.task_tracing import traced
-from fencepost.failpoints import is_listening, on_failpoint, report_blocked
+from fencepost.failpoints import begin_call, is_listening, on_failpoint, report_blocked
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.tasks import cancelled, meanwhile
@@ -146,6 +146,7 @@ class TaskRunner:
     ) -> Operation:
         tickets = self._progress.tickets
         unrelated = sys.exception()
+        begin_call()
         recording.start()
         try:
             coroutine: Any = start_call(self._target, call, handle, tickets)
