@@ -16,7 +16,7 @@ from tests.cli.helpers import INBOX, fencepost, gate, written
         ("gate inbox.py --effort 0", "argument --effort: must be a finite number greater than 0"),
         ("gate inbox.py --seed x", "argument --seed: invalid int value: 'x'"),
         ("gate notes.txt", "notes.txt is not a Python file"),
-        ("gate inbox.py --allow-host a:b", "invalid value 'a:b' for --allow-host; expected HOST, or HOST:PORT"),
+        ("gate inbox.py --allow-host a:b", "invalid value for --allow-host; expected HOST, or HOST:PORT"),
         ("gate inbox.py --results inbox.py", "inbox.py: File exists"),
     ],
 )

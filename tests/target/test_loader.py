@@ -8,7 +8,8 @@ import pytest
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner
 from tests.check_files import COUNTERS, RACY, run_check, write_check_file
-from tests.cli.helpers import INBOX, fencepost, gate, written
+from tests.cli.errors import error_message
+from tests.cli.helpers import INBOX, PLAIN_COMMAND, fencepost, gate, run, written
 
 LIBRARY = """
 def logged(function):
@@ -290,6 +291,15 @@ def test_a_mistake_is_reported_with_its_location_and_its_fix(mistake, tmp_path, 
     with pytest.raises(ConfigError) as raised:
         Runner(write_check_file(tmp_path, text)).close()
     assert str(raised.value) == message
+
+
+def test_a_missing_extra_is_named(tmp_path):
+    (tmp_path / "psycopg.py").write_text("raise ImportError('not installed')")  # comes first on the path
+    write_check_file(tmp_path, f"import psycopg\n{OPEN}")
+    assert error_message(run(tmp_path, *PLAIN_COMMAND, "explore", "mine.py")) == (
+        "the check file uses PostgreSQL, but psycopg cannot be imported (not installed);"
+        " run pip install 'fencepost[postgres]'"
+    )
 
 
 @pytest.mark.parametrize("text", [RACY, INBOX.read_text()], ids=["without a model", "with a model"])

@@ -7,7 +7,6 @@ from typing import Self
 
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import Endpoint
-from fencepost.text import redact
 
 ALLOW_HOSTS = "FENCEPOST_ALLOW_HOSTS"
 BLOCK_NETWORK = "FENCEPOST_BLOCK_NETWORK"
@@ -63,4 +62,5 @@ def _parse_allowed_host(text: str) -> Endpoint:
     try:
         return Endpoint.parse(text)
     except ValueError as error:
-        raise ConfigError(f"invalid value {redact(text)!r} for --allow-host; {error}") from None
+        # Do not quote the value: it may be a piece of a URL with a password.
+        raise ConfigError(f"invalid value for --allow-host; {error}") from None

@@ -53,7 +53,7 @@ class Target:
         """Import any code under test that ``module`` did not import itself. Each check calls this in its process."""
 
     def clauses_on(self, topic: str) -> Sequence[Clause]:  # noqa: ARG002 - for subclasses
-        """Return what the target's contract says about a technique or an operation."""
+        """Return the clauses of the target's contract that cover a technique or an operation."""
         return ()
 
     def defines(self, name: str) -> bool:

@@ -210,7 +210,7 @@ def put(q, text: str):
 
 
 def test_a_version_that_is_slow_to_import_leaves_no_database_behind(server, tmp_path):
-    """The first random program calls only the first version, so it can end before the second has started."""
+    """The first random call sequence uses only the first version, so it can end before the second has started."""
     second_version_is_slow = """
 import psutil, sys, time
 VERSIONS = ["", ""]
