@@ -11,7 +11,7 @@ from fencepost.diagnosis.traced_calls import Step, TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.problems import AfterPowerLoss, Problem, WrongResult
+from fencepost.problems import AfterPowerLoss, NotLinearizable, Problem, WrongResult
 from fencepost.program.call_sites import CallStack
 from fencepost.reproducer import faults
 from fencepost.timeline import Fault, FaultEvent, PendingCancellation, ProbesBegin, Remark, TimelineStep
@@ -93,6 +93,12 @@ class Evidence:
         return [episode.calls for episode in self.episodes if len(episode.calls) > 1]
 
     @property
+    def suspect_race(self) -> list[TracedCall]:
+        """The last race in which a call may have written. A race of readers can only reveal earlier damage."""
+        races = [race for race in self.races if not all(call.only_reads for call in race)] or self.races
+        return races[-1] if races else []
+
+    @property
     def faulted(self) -> TracedCall | None:
         """The last call into which a fault was injected."""
         faulted = [call for call in [self.opening, *self.calls] if call.faults]
@@ -144,6 +150,10 @@ class Evidence:
             noun = self._noun_on_shared_handle if actor.client == 0 else "process"
             names.append(f"{noun} {letter}")
         return names
+
+    def has_wrong_results(self, race: Sequence[TracedCall]) -> bool:
+        """Return whether the results of this race are the problem, as opposed to something that was seen later."""
+        return isinstance(self.problem, NotLinearizable) and race is self.episodes[-1].calls
 
     def call_of(self, operation: Operation) -> TracedCall | None:
         """Find an operation among the calls. The checker and the reports make copies, which share only the trace."""

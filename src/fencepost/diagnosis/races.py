@@ -11,7 +11,6 @@ from fencepost.diagnosis.phrases import joined
 from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED
-from fencepost.problems import NotLinearizable
 from fencepost.program.call_sites import CallStack
 
 
@@ -44,7 +43,7 @@ class _Rules:
     def __init__(self, evidence: Evidence, counterfactuals: Counterfactuals, race: Sequence[TracedCall]) -> None:
         self._counterfactuals = counterfactuals
         self._race = race
-        self._has_wrong_results = isinstance(evidence.problem, NotLinearizable) and race is evidence.episodes[-1].calls
+        self._has_wrong_results = evidence.has_wrong_results(race)
         self._is_only_suspect = self._has_wrong_results or (len(evidence.races) == 1 and evidence.faulted is None)
         self._pairs = [(one, other) for one, other in permutations(race, 2) if one.actor != other.actor]
 

@@ -1,5 +1,7 @@
 """Describes a violation by its symptom and its circumstances alone. This applies whenever no rule finds the cause."""
 
+import math
+
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.phrases import condition, joined, subject
 from fencepost.diagnosis.traced_calls import Step, TracedCall
@@ -86,7 +88,7 @@ def explain_generally(evidence: Evidence) -> Conclusion:
         error_stack = evidence.problem.stack
 
     if evidence.races:
-        race = evidence.races[-1]
+        race = evidence.suspect_race
         names = joined(call.name for call in race)
         faults = [trigger for trigger in evidence.triggers if trigger is not Trigger.CONCURRENCY]
         if faulted:
@@ -136,21 +138,24 @@ def _fault_stack(call: TracedCall | None) -> CallStack:
 
 
 def _race_stack(evidence: Evidence) -> CallStack:
-    """Return where a call of the last race raised, or else where one resumed after another had run."""
-    race = evidence.races[-1] if evidence.races else []
+    """Return where a call of the race raised or was preempted, or else where one continued after another had run."""
+    race = evidence.suspect_race
     for call in race:
         if call.error_stack and call.operation.result != LOCKED:
             return call.error_stack
     for call in race:
         if call.preemption and call.preemption.stack:
             return call.preemption.stack
+    # If the results of the race were correct, its writes did the damage.
+    has_wrong_results = evidence.has_wrong_results(race)
     for call in race:
         others_ns = [step.time_ns for other in race if other.actor != call.actor for step in other.own_steps]
-        overtaken_ns = [time_ns for time_ns in others_ns if time_ns > call.trace.started_ns]
+        overtaken_ns = min((time_ns for time_ns in others_ns if time_ns > call.trace.started_ns), default=math.inf)
         for step in call.own_steps:
-            if overtaken_ns and step.time_ns > min(overtaken_ns):
+            if step.time_ns > overtaken_ns and (has_wrong_results or step.effect.writes):
                 return step.event.stack
-    return _last_stack(race[0]) if race else ()
+    writers = [call for call in race if not call.only_reads] or race
+    return _last_stack(writers[0]) if writers else ()
 
 
 def _last_stack(call: TracedCall | None) -> CallStack:
@@ -164,6 +169,5 @@ def _last_stack(call: TracedCall | None) -> CallStack:
 
 def _conclusion(evidence: Evidence, kind: Kind, message: str, stack: CallStack) -> Conclusion:
     calls = [*evidence.episodes[-1].calls] if evidence.episodes else []
-    if evidence.races:
-        calls += evidence.races[-1]
+    calls += evidence.suspect_race
     return Conclusion(kind=kind, trigger=evidence.trigger, message=message, stack=stack, calls=calls)
