@@ -24,10 +24,10 @@ class Topic(StrEnum):
     """What a notice is about."""
 
     REFUSED = "refused"
-    """The guard refused a connection, so the run must end."""
+    """The guard refused a connection, so the run must stop."""
     WARNING = "warning"
     UNSEEN_DRIVER = "unseen driver"
-    """The text is the name of a driver whose statements Fencepost cannot see."""
+    """The text is the name of a driver whose statements Fencepost cannot intercept."""
     INTERNAL_ERROR = "internal error"
     """The first line of the text says what Fencepost was doing, and the rest is a traceback."""
 

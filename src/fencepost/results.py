@@ -80,12 +80,12 @@ class Status(Enum):
 
     @property
     def found_nothing(self) -> bool:
-        """Whether the check ended with neither a finding nor an error."""
+        """Whether the check has neither a finding nor an error."""
         return self in (Status.PASSED, Status.SKIPPED, Status.TIMED_OUT)
 
     @property
     def is_problem(self) -> bool:
-        """Whether the check ended with a finding or an error."""
+        """Whether the check has a finding or an error."""
         return not self.found_nothing
 
     @staticmethod
@@ -187,13 +187,13 @@ class Finding:
 
 @dataclass(frozen=True)
 class Result:
-    """How one check ended, and what it tried."""
+    """The status of one check, and what it tried."""
 
     status: Status
     message: str = ""
     """One line: what went wrong, why the check was skipped, or where it timed out. Empty if it passed."""
     reproducer: list[str] = field(default_factory=list)
-    """The lines of a program that shows the violation or the error."""
+    """The lines of a script that shows the violation or the error."""
     finding: Finding | None = None
     """Present if the status is ``FAILED``, ``KNOWN`` or ``WARNING``."""
     output: list[str] = field(default_factory=list)

@@ -81,7 +81,7 @@ def shorten(text: str, width: int) -> str:
 
 
 def indented(lines: Iterable[str]) -> list[str]:
-    """Indent a program that is printed below a message."""
+    """Indent code that is printed below a message."""
     return [f"    {line}" for line in lines]
 
 

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from tests.check_files import RACY
-from tests.cli.helpers import INBOX, ROOT, fencepost, gate, written
+from tests.cli.helpers import COMMAND, INBOX, ROOT, fencepost, gate, run, written
 
 QUICK = ("--seed", 1, "--effort", 0.1)
 TAKE_THAT_IGNORES_A_FAILED_COMMIT = """
@@ -41,6 +41,17 @@ def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
     assert process.returncode == 2
     available = "kill[short], kill[take], kill[open]"
     assert f"error: inbox.py: unknown check `kill[taken]` (available: {available})" in process.stdout
+
+
+@pytest.mark.parametrize(
+    ("keywords", "reason"),
+    [("nothing", "no check matches the selection"), ("syscalls and short", "the selected checks tested nothing")],
+)
+def test_an_unknown_verdict_has_a_reason(keywords, reason, tmp_path):
+    write_files(tmp_path, {"racy.py": RACY})
+    process = run(tmp_path, *COMMAND, "gate", "racy.py", "-k", keywords, PATH=str(tmp_path))  # hides strace
+    assert process.returncode == 2
+    assert f"\nerror: {reason}; " in process.stdout
 
 
 def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):

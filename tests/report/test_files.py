@@ -8,6 +8,7 @@ import pytest
 from fencepost.kinds import Kind, Trigger
 from fencepost.report import summary, verdict_json
 from fencepost.report.files import write_results
+from fencepost.report.presentation import group_notes
 from fencepost.results import Result, Status
 from fencepost.workers.events import TOGETHER, Event
 from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
@@ -53,10 +54,18 @@ def test_an_existing_gitignore_is_kept(tmp_path):
     assert (tmp_path / ".gitignore").read_text() == "mine\n"
 
 
-def test_the_evidence_belongs_to_the_finding_that_is_shown(tmp_path):
-    outcomes = [found(name=f"power_cut[{part}]", files={"data": part.encode()}) for part in "12"]
-    write_results(run_of(*outcomes, directory=tmp_path))
-    assert (tmp_path / "disk-check_settings-power_cut" / "data").read_text() == "1"
+def test_each_bug_gets_its_own_evidence(tmp_path):
+    outcomes = [
+        found(name="interleave[a]"),
+        found(name="power_cut[1]", files={"data": b"first"}),
+        found(name="power_cut[2]", files={"data": b"same bug"}),
+        found(PARTIAL_WRITE, "power_cut[3]", files={"data": b"second"}),
+    ]
+    run = run_of(*outcomes, directory=tmp_path)
+    write_results(run)
+    directories = [tmp_path / "disk-check_settings-power_cut", tmp_path / "disk-check_settings-power_cut-2"]
+    assert [(directory / "data").read_text() for directory in directories] == ["first", "second"]
+    assert group_notes(run, run.groups[1]) == [f"the files as `power_cut` left them are in {directories[1]}"]
 
 
 def test_the_summary_shows_a_bug_once():

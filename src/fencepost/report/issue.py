@@ -36,8 +36,8 @@ def _format_issue(outcome: Outcome, finding: Finding) -> list[str]:
     description = styles.plain(diagnostic_lines(diagnostic, remarks=remarks))
 
     lines = ["", f"# {markdown_text(diagnostic.message)}", "", *markdown_code([description], "text"), ""]
-    if program := outcome.program:
-        lines += ["To reproduce:", "", *markdown_code(program), ""]
+    if code := outcome.standalone_reproducer:
+        lines += ["To reproduce:", "", *markdown_code(code), ""]
         if caveat := reproduction_caveat(finding):
             lines += [f"Note: {markdown_text(caveat)}", ""]
     versions = [f"{name} {version}" for name, version in _versions(outcome.path).items()]

@@ -10,6 +10,7 @@ from fencepost.text import counted, printable_lines
 RUNNER_ENDED = "the process that runs the checks of this file exited unexpectedly"
 FILE_CHANGED = "a check file changed during the run, so the results may be out of date; run the checks again"
 NO_CHECK_SELECTED = "no check matches the selection; list the checks with `--collect-only -v`"
+NOTHING_TESTED = "the selected checks tested nothing; the table above gives the reasons"
 NOTHING_TO_REPLAY = "nothing to replay: no check failed in the previous run"
 DATABASE_NOT_SENT = "the `database` setting is not sent to a cluster; each worker uses its own FENCEPOST_DATABASE"
 

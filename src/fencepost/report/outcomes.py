@@ -41,7 +41,7 @@ class Outcome:
         return self.check.technique == UNJUDGED
 
     @property
-    def program(self) -> list[str]:
+    def standalone_reproducer(self) -> list[str]:
         """The reproducer of the finding, in a form that runs without Fencepost. Empty if there is none."""
         finding = self.result.finding
         # For changed results, ``Result.reproducer`` only lists the changes.
@@ -57,12 +57,6 @@ class Outcome:
         if self.check.effort != 1:
             command += ["--effort", repr(self.check.effort).removesuffix(".0")]  # repr loses no digit, unlike :g
         return shlex.join([*command, *self.arguments])
-
-    @property
-    def evidence_directory(self) -> str:
-        """The name of the directory, next to the report, that receives the files of the finding."""
-        file = self.file.removesuffix(".py").strip("/").replace("/", "-")
-        return f"disk-{file}-{self.check.technique}"
 
 
 def path_of(test_id: str) -> Path:

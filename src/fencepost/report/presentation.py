@@ -50,8 +50,8 @@ def group_lines(run: Run, group: Group, *, width: int | None = None, verbose: bo
 
     lines = finding_lines(group.finding, level, width=width, notes=group_notes(run, group))
     if reproducer := run.reproducers.get(group):
-        program = reproducer.program if verbose else []
-        lines += _reproducer_lines(group.finding, relative_path(reproducer.path), program, width)
+        code = reproducer.code if verbose else []
+        lines += _reproducer_lines(group.finding, relative_path(reproducer.path), code, width)
     return lines + _rerun_lines(group.best)
 
 
@@ -61,8 +61,8 @@ def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = Fals
     if not finding:
         return styles.plain([*_error_with_details(outcome), *_rerun_lines(outcome)])
     lines = finding_lines(finding, level_of(outcome.result.status, strict=strict))
-    if verbose and (program := outcome.program):
-        lines += _reproducer_lines(finding, "", program)
+    if verbose and (code := outcome.standalone_reproducer):
+        lines += _reproducer_lines(finding, "", code)
     return styles.plain([*lines, *_rerun_lines(outcome)])
 
 
@@ -71,9 +71,8 @@ def group_notes(run: Run, group: Group) -> list[str]:
     notes = []
     if group.status is Status.WARNING and run.strict:
         notes.append("--strict treats this warning as an error")
-    if group.finding and group.finding.files:
-        directory = relative_path(run.directory / group.best.evidence_directory)
-        notes.append(f"the files as they were at that moment are in {directory}")
+    if evidence := run.evidence.get(group):
+        notes.append(f"the files as `{evidence.technique}` left them are in {relative_path(evidence.directory)}")
     if finders := _other_finders(group):
         notes.append(f"also found by {listed(finders)}")
     return notes
@@ -118,10 +117,10 @@ def _error_with_details(outcome: Outcome, width: int | None = None) -> list[Text
     return [*lines, *map(Text, indented(result.reproducer))]
 
 
-def _reproducer_lines(finding: Finding, path: str, program: Sequence[str], width: int | None = None) -> list[Text]:
+def _reproducer_lines(finding: Finding, path: str, code: Sequence[str], width: int | None = None) -> list[Text]:
     lines = Remark("reproducer", path).lines()
-    if program:
-        lines += [Text(), *map(Text, indented(program)), Text()]
+    if code:
+        lines += [Text(), *map(Text, indented(code)), Text()]
     if caveat := reproduction_caveat(finding):
         lines += Remark("note", caveat).lines(width)
     return lines

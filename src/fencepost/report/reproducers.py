@@ -16,20 +16,20 @@ PREFIX = "reproduce_"  # also keeps pytest from collecting the reproducer of a c
 @dataclass(frozen=True)
 class ReproducerFile:
     path: Path
-    program: list[str]
+    code: list[str]
 
 
 def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, ReproducerFile]:
     """Return a file with a distinct name for each bug that has a reproducer."""
     files: dict[Group, ReproducerFile] = {}
     for group in groups:
-        program = group.best.program
-        if not group.finding or not program:
+        code = group.best.standalone_reproducer
+        if not group.finding or not code:
             continue
         diagnostic = group.finding.diagnostic
         taken = {file.path.name for file in files.values()}
         name = next(name for name in _candidate_names(group.best, diagnostic) if name not in taken)
-        files[group] = ReproducerFile(directory / name, program)
+        files[group] = ReproducerFile(directory / name, code)
     return files
 
 
@@ -39,7 +39,7 @@ def replace_reproducers(directory: Path, files: Iterable[ReproducerFile]) -> Non
         if path.is_file() and path.read_bytes().startswith(_marker(path).encode()):
             path.unlink()
     for file in files:
-        file.path.write_text("\n".join([_marker(file.path), *file.program]) + "\n", encoding="utf-8")
+        file.path.write_text("\n".join([_marker(file.path), *file.code]) + "\n", encoding="utf-8")
 
 
 def _marker(path: Path) -> str:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from fencepost.report.evidence import Evidence, collect_evidence
 from fencepost.report.grouping import Group, group_problems
 from fencepost.report.outcomes import Outcome
 from fencepost.report.reproducers import ReproducerFile, reproducer_files
@@ -44,3 +45,7 @@ class Run:
     def reproducers(self) -> dict[Group, ReproducerFile]:
         """The reproducer of each bug that has one."""
         return reproducer_files(self.groups, self.directory)
+
+    @cached_property
+    def evidence(self) -> dict[Group, Evidence]:
+        return collect_evidence(self.groups, self.directory)

@@ -16,7 +16,7 @@ def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> V
     """Return the verdict on a run.
 
     One failure makes the run ``INVALID``, and with ``strict``, so does one warning. Otherwise the verdict is
-    ``UNKNOWN`` if a check ended in an error, if the run is unfinished, or if no check tried anything. Any other run is
+    ``UNKNOWN`` if a check had an error, if the run is unfinished, or if no check tried anything. Any other run is
     ``VALID``.
     """
     statuses = {outcome.result.status for outcome in outcomes}

@@ -187,8 +187,9 @@ class GatePlugin:
         verdict = decide(self._outcomes, is_finished=not self._pending, strict=self._settings.strict)
         if self._was_aborted:
             return Verdict.INVALID if verdict is Verdict.INVALID else Verdict.UNKNOWN
-        if not self._outcomes and not self._pending:
-            self._errors.append(messages.NO_CHECK_SELECTED)
+        has_errors = any(outcome.result.failed for outcome in self._outcomes)
+        if verdict is Verdict.UNKNOWN and not has_errors and not self._pending:
+            self._errors.append(messages.NOTHING_TESTED if self._outcomes else messages.NO_CHECK_SELECTED)
         if verdict is Verdict.VALID and self._read_sources() != self._initial_sources:
             self._errors.append(messages.FILE_CHANGED)
             return Verdict.UNKNOWN
