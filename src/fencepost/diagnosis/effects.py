@@ -32,6 +32,8 @@ class Effect:
     boundary: Boundary | None = None
     acquires: str | None = None
     """The file, key or lock that it claims, which fails if another client has done so."""
+    awaits: str | None = None
+    """The file or lock that it is known to claim in vain."""
     releases: frozenset[str] = frozenset()
 
 
@@ -155,7 +157,7 @@ def _effect_of_command(words: tuple[str, ...]) -> Effect:
 # Files
 
 
-def _effect_of_file_operation(operation: FileOperation) -> Effect:
+def _effect_of_file_operation(operation: FileOperation) -> Effect:  # noqa: C901 - one case for each action
     file = frozenset({operation.name})
     # Adding or removing a file also changes what a listing of its directory shows.
     entry = file | _directory_of(operation.name)
@@ -173,10 +175,14 @@ def _effect_of_file_operation(operation: FileOperation) -> Effect:
             return Effect(writes=entry | destination, overwrites=True, releases=file)
         case FileAction.LINK:
             return Effect(writes=destination, acquires=operation.destination)
+        case FileAction.DELETE_DIRECTORY:  # code often tries this in vain, so it is no evidence of a write
+            return Effect(releases=file)
         case FileAction.DELETE:
             return Effect(writes=entry, releases=file)
-        case FileAction.LOCK | FileAction.TRY_LOCK:
+        case FileAction.LOCK:
             return Effect(acquires=operation.name)
+        case FileAction.TRY_LOCK | FileAction.TRY_CREATE:
+            return Effect(awaits=operation.name)
         case FileAction.UNLOCK:
             return Effect(releases=file)
 

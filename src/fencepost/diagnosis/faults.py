@@ -1,6 +1,7 @@
 """The rules for what a fault can cause: a lock that stays, or a write that is lost, repeated or incomplete."""
 
 import re
+from dataclasses import replace
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.effects import Boundary
@@ -33,7 +34,8 @@ def explain_lock(evidence: Evidence) -> Conclusion | None:
             if victim in later and (step := _awaited_lock(call, victim)):
                 return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "does not release its lock", step)
             if step := _lingering_transaction(evidence, call, later):
-                return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "leaves its transaction open", step)
+                conclusion = _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "leaves its transaction open", step)
+                return replace(conclusion, calls=[call, *_on_same_handle(call, later)[:1]])
 
     # No trace shows the lock. But only an earlier call can hold it, since the failing one ran alone.
     faulted = evidence.faulted
@@ -53,7 +55,9 @@ def _awaited_lock(holder: TracedCall, victim: TracedCall | None) -> Step | None:
         return None
     effect = victim.steps[-1].effect
     for name, step in holder.held_locks.items():
-        if name == effect.acquires or (victim.operation.result is INDETERMINATE and name in effect.reads):
+        if name in (effect.acquires, effect.awaits) or (
+            victim.operation.result is INDETERMINATE and name in effect.reads
+        ):
             return step
     return None
 
@@ -68,7 +72,7 @@ def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[Tra
         return None
     if _is_lock_error(evidence):
         return begin
-    same_handle = [other for other in later if other.operation.client == call.operation.client]
+    same_handle = _on_same_handle(call, later)
     if not same_handle or not same_handle[0].trace.is_complete:
         return None
     successor = same_handle[0]
@@ -76,6 +80,10 @@ def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[Tra
     if begins:
         return begin if successor.failed_step is begins[0] else None
     return begin if any(step.effect.writes for step in successor.own_steps) else None
+
+
+def _on_same_handle(call: TracedCall, others: list[TracedCall]) -> list[TracedCall]:
+    return [other for other in others if other.operation.client == call.operation.client]
 
 
 def _is_lock_error(evidence: Evidence) -> bool:

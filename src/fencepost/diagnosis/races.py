@@ -95,8 +95,10 @@ class _Rules:
         """A call writes although what it has read is out of date."""
         if not self._is_only_suspect:
             return None
-        for stale, write in self._stale_writes():
-            if stale.reader.operation.result == LOCKED:
+        for stale, write in sorted(self._stale_writes(), key=_most_direct_first):
+            # Nearly every call writes something after it has read the schema, so that alone means nothing.
+            is_unrelated = SCHEMA in stale.objects and SCHEMA not in write.effect.writes
+            if is_unrelated or stale.reader.operation.result == LOCKED:
                 continue
             reader = "open()" if write.in_open else stale.reader.name
             writer = "open()" if stale.commit.step.in_open else stale.writer.name
@@ -115,18 +117,15 @@ class _Rules:
                     yield _StaleRead(reader, read, writer, commit, reader.steps[len(earlier) :])
 
     def _stale_writes(self) -> Iterator[tuple[_StaleRead, Step]]:
-        """Yield each stale read with the writes that follow it, first those to what was read."""
+        """Yield each stale read with each write that follows it, until the call reads the same thing again."""
         for stale in self._stale_reads():
             if not stale.reader.trace.is_complete:
                 continue
-            writes = []
             for step in stale.later_steps:
-                if step.effect.reads & stale.objects and not step.effect.writes:
-                    break  # the call has read it again
                 if step.effect.writes:
-                    writes.append(step)
-            for write in sorted(writes, key=lambda step: not step.effect.writes & stale.objects):
-                yield stale, write
+                    yield stale, step
+                elif step.effect.reads & stale.objects:
+                    break
 
     def _is_only_wrong_reader(self, call: TracedCall) -> bool:
         return self._has_wrong_results and call.only_reads and self._counterfactuals.explained_without([call])
@@ -147,6 +146,12 @@ class _Rules:
             calls=self._race,
             steps=steps,
         )
+
+
+def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, bool]:
+    """Prefer a write that raised, and then a write to the very thing that was read."""
+    stale, write = candidate
+    return write is not stale.reader.failed_step, not write.effect.writes & stale.objects
 
 
 def _within_common_function(step: Step, other: Step) -> CallStack:

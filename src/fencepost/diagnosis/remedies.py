@@ -6,7 +6,7 @@ from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.kinds import Kind, Trigger
 from fencepost.problems import CorruptDatabase, ForkBlocked
 from fencepost.target.target import Target
-from fencepost.traces import Command, FileOperation, Statement
+from fencepost.traces import Command, FileAction, FileOperation, Statement
 
 
 class _Medium(Enum):
@@ -92,10 +92,17 @@ def _for_circumstances(evidence: Evidence, conclusion: Conclusion, medium: _Medi
         if medium is _Medium.SQLITE:
             return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
         return "fsync the file, and after a rename also its directory, before returning"
+    if kind is Kind.PARTIAL_WRITE and trigger is Trigger.POWER_LOSS and _is_rename(conclusion):
+        return "fsync the new file before renaming it over the original"
     is_pragma = not set(evidence.opening.steps).isdisjoint(conclusion.steps) and medium is _Medium.SQLITE
     if isinstance(evidence.problem, CorruptDatabase) or (is_pragma and evidence.calls):
         return "keep SQLite's journal on disk and synced: avoid journal_mode = OFF or MEMORY, and synchronous = OFF"
     return None
+
+
+def _is_rename(conclusion: Conclusion) -> bool:
+    accesses = [step.access for step in conclusion.steps]
+    return any(isinstance(access, FileOperation) and access.action is FileAction.RENAME for access in accesses)
 
 
 def _medium(conclusion: Conclusion, target: Target) -> _Medium | None:

@@ -146,16 +146,25 @@ def _race_stack(evidence: Evidence) -> CallStack:
     for call in race:
         if call.preemption and call.preemption.stack:
             return call.preemption.stack
-    # If the results of the race were correct, its writes did the damage.
-    has_wrong_results = evidence.has_wrong_results(race)
-    for call in race:
-        others_ns = [step.time_ns for other in race if other.actor != call.actor for step in other.own_steps]
-        overtaken_ns = min((time_ns for time_ns in others_ns if time_ns > call.trace.started_ns), default=math.inf)
-        for step in call.own_steps:
-            if step.time_ns > overtaken_ns and (has_wrong_results or step.effect.writes):
-                return step.event.stack
+    resumed = [(call, step) for call in race for step in _after_being_overtaken(call, race)]
+    for call, step in resumed:
+        others_commits = [commit for other in race if other is not call for commit in other.commits]
+        if step.effect.overwrites and any(commit.writes & step.effect.writes for commit in others_commits):
+            return step.event.stack
+    for _, step in resumed:
+        if step.effect.writes or evidence.has_wrong_results(
+            race
+        ):  # after correct results, only a write can be the cause
+            return step.event.stack
     writers = [call for call in race if not call.only_reads] or race
     return _last_stack(writers[0]) if writers else ()
+
+
+def _after_being_overtaken(call: TracedCall, race: list[TracedCall]) -> list[Step]:
+    """Return the steps that a call made after another actor had used the storage in the middle of it."""
+    others_ns = [step.time_ns for other in race if other.actor != call.actor for step in other.own_steps]
+    overtaken_ns = min((time_ns for time_ns in others_ns if time_ns > call.trace.started_ns), default=math.inf)
+    return [step for step in call.own_steps if step.time_ns > overtaken_ns]
 
 
 def _last_stack(call: TracedCall | None) -> CallStack:

@@ -4,6 +4,7 @@ The calls that matter are shown with their accesses, in the order in which those
 """
 
 import math
+import re
 from collections.abc import Sequence
 from itertools import groupby
 
@@ -26,6 +27,8 @@ MAX_STEPS = 10  # of one call
 MAX_PROBES = 3
 MIN_REPEATS_OF_POLLING = 10
 TEXT_WIDTH = 160
+
+_LONG_HASH = re.compile(r"(?P<start>[0-9a-f]{8})[0-9a-f]{16,}")
 
 _Timed = tuple[float, Entry]
 
@@ -67,7 +70,7 @@ def access_text(access: Access) -> str:
             return shorten(" ".join(words), TEXT_WIDTH)
         case FileOperation(action, name, destination):
             text = f"{action.value} {name} to {destination}" if destination else f"{action.value} {name}"
-            return without_scratch_path(text)
+            return _LONG_HASH.sub(r"\g<start>...", without_scratch_path(text))
 
 
 class _Builder:

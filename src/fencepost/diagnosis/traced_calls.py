@@ -162,8 +162,7 @@ class TracedCall:
         """The files and keys that the call has claimed and not released, each with the step that claimed it."""
         held = {}
         for step in self._successful_steps:
-            is_waiting = isinstance(step.access, FileOperation) and step.access.action is FileAction.TRY_LOCK
-            if step.effect.acquires and not is_waiting:
+            if step.effect.acquires:
                 held[step.effect.acquires] = step
             for name in step.effect.releases:
                 held.pop(name, None)

@@ -1,4 +1,4 @@
-"""Makes the opening of a data file a failpoint, for targets that keep files beside a database or instead of one."""
+"""Makes the opening of a data file a failpoint, for targets that keep files next to a database or instead of one."""
 
 import functools
 import os

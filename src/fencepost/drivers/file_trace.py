@@ -20,7 +20,7 @@ _ACTIONS = {
     "os.mkdir": FileAction.CREATE,
     "os.remove": FileAction.DELETE,
     "os.rename": FileAction.RENAME,
-    "os.rmdir": FileAction.DELETE,
+    "os.rmdir": FileAction.DELETE_DIRECTORY,
     "os.scandir": FileAction.LIST,
     "os.symlink": FileAction.LINK,
     "os.truncate": FileAction.TRUNCATE,
@@ -49,7 +49,7 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         path, _mode, flags = arguments
         # `tempfile` passes its directory to `open`, and a directory is opened in order to sync it.
         if name and not _is_directory(path):
-            record(FileOperation(_action_of_open(flags), name))
+            _record(_action_of_open(flags), name, path)
         return
 
     action = _ACTIONS[event]
@@ -57,7 +57,13 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         if destination := _data_file_name(arguments[1]):
             record(FileOperation(action, name or "another file", destination))
     elif name:
-        record(FileOperation(action, name))
+        _record(action, name, arguments[0])
+
+
+def _record(action: FileAction, name: str, path: Any) -> None:
+    if action is FileAction.CREATE and os.access(path, os.F_OK):
+        action = FileAction.TRY_CREATE
+    record(FileOperation(action, name))
 
 
 def display_name(relative_path: str) -> str:

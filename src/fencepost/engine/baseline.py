@@ -93,7 +93,7 @@ class Baseline:
             self._resources.keep_between_checks(process.pid)
 
     def _ask(self, query: Query) -> list[Any]:
-        """Return the answer of each process. Raise ``ConfigError`` if a call hangs or ends its process."""
+        """Return the answer of each process. Raise ``ConfigError`` if a call hangs or exits the process."""
         started = time.monotonic()
         replies = self._exchange(query)
         answers = [reply.answer for reply in replies if reply is not None]

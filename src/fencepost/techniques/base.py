@@ -14,7 +14,7 @@ class Profile:
     """How the runner treats a technique. The defaults suit one that injects a fault into the calls of scenarios."""
 
     injects_faults: bool = True
-    """The technique disturbs calls. If no such technique disturbs an operation that writes, the verdict is unknown."""
+    """The technique injects faults or rivals. If an operation that writes never gets one, the verdict is unknown."""
     needs_exploration: bool = True
     """The technique uses scenarios, so the runner explores the model before the checks start."""
     checks_the_model: bool = False
@@ -40,7 +40,7 @@ class Technique(Protocol):
     - It keeps no state between checks, and takes all randomness from ``context.random``.
     - It raises ``Violation`` only for behavior that the model forbids. ``Trial`` takes care of that.
     - It counts in ``context.stats`` only what really happened, such as a fault that a call reached. A check
-      without any count is reported as not tried.
+      without any count is reported as skipped.
     - It raises ``Unsupported`` if it turns out that it cannot work on this target or this machine.
     - It lets ``DeadlineExceeded`` propagate, and can be killed at any time without leaving anything outside of
       ``context.scratch``.

@@ -1,4 +1,4 @@
-"""Trace, disturb and simulate what a process does to its disk.
+"""Trace and simulate what a process does to its disk, and inject faults into it.
 
 - ``syscall_table`` lists the system calls that work on files, and ``strace`` attaches strace to a forked process.
 - ``injections`` makes one of those system calls fail, for the technique ``syscalls``.
