@@ -35,10 +35,13 @@ class _ImportHook(AbstractContextManager["_ImportHook"]):
         self._applied_patches = ExitStack()
         self._is_active = True
         self._is_searching = False
+        self._is_finalizing = sys.is_finalizing  # at shutdown, even the global ``sys`` may be gone
 
     def __exit__(self, *_: object) -> None:
+        if self._is_finalizing():  # a permanent patch is being garbage-collected, and there is no import system left
+            return
         self._is_active = False  # a module keeps its loader, and so can still reach this hook
-        if sys.meta_path and self in sys.meta_path:  # it is None while the interpreter shuts down
+        if self in sys.meta_path:
             sys.meta_path.remove(self)
         self._applied_patches.close()
 

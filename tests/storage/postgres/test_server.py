@@ -33,6 +33,13 @@ def test_the_users_server_is_never_crashed(server, url, tmp_path):
         bystander.execute("SELECT 1")  # killing any backend would have ended this session
 
 
+def test_a_runner_exits_without_printing_errors(server, tmp_path, capfd):
+    """The interceptors are never uninstalled, so Python finalizes them while it shuts down."""
+    (tmp_path / "mine.py").write_text(COUNTER)
+    Runner(tmp_path / "mine.py", RunSettings(database=server.url.text)).close()
+    assert capfd.readouterr().err == ""
+
+
 def test_a_connection_that_leads_to_another_database_is_not_used(server, url):
     """A pooler may map every name to one database."""
     with (
