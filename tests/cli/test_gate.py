@@ -105,6 +105,7 @@ def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
     title, diagnostic, _, reproducer, versions = issue.split("```")
     assert re.fullmatch(r"# .*take\(.*", title.strip())
     assert diagnostic.startswith("text\nerror[wrong-result]: ")
+    assert "\n    process A\n" in diagnostic
     assert "fencepost" not in diagnostic
     assert "sqlite3.connect(" in reproducer
     assert f"psutil {psutil.__version__}" in versions

@@ -134,10 +134,10 @@ def test_actors_share_a_column_if_theirs_would_be_too_narrow():
 
 
 def test_wide_characters_keep_the_locations_aligned():
-    timeline = [Entry(Role.ACCESS, "read 商品", 0, READ), Entry(Role.ACCESS, "read item", 0, READ)]
+    timeline = [Entry(Role.ACCESS, "read 商品名", 0, READ), Entry(Role.ACCESS, "read item", 0, READ)]
     assert timeline_of(replace(LOST_UPDATE, timeline=timeline)).splitlines()[1:] == [
-        "      read 商品  settings.py:12",
-        "      read item  settings.py:12",
+        "      read 商品名  settings.py:12",
+        "      read item    settings.py:12",
     ]
 
 

@@ -35,7 +35,7 @@ def _format_issue(outcome: Outcome, finding: Finding) -> list[str]:
         remarks.append(Remark("help", diagnostic.help))
     description = styles.plain(diagnostic_lines(diagnostic, remarks=remarks))
 
-    lines = ["", f"# {markdown_text(diagnostic.message)}", "", *markdown_code([description], "text"), ""]
+    lines = ["", f"# {markdown_text(diagnostic.message)}", "", *markdown_code(description.splitlines(), "text"), ""]
     if code := outcome.standalone_reproducer:
         lines += ["To reproduce:", "", *markdown_code(code), ""]
         if caveat := reproduction_caveat(finding):
