@@ -1,4 +1,4 @@
-"""How Sphinx makes a site of these pages: ``tox run -e docs``."""
+"""Sphinx configuration. Build the site with ``tox run -e docs``."""
 
 project = html_title = "Fencepost"
 extensions = ["myst_parser"]

@@ -6,8 +6,10 @@ from pathlib import Path
 from typing import Self
 
 from fencepost.cli.config import ProjectConfig
+from fencepost.explain.catalog import StorageName
 from fencepost.guard.addresses import ServerKind, parse_option
 from fencepost.guard.policy import Policy
+from fencepost.kinds import Kind
 from fencepost.settings import DATABASE_VARIABLE, database_from_environment
 
 
@@ -72,6 +74,18 @@ class ReplayOptions:
     @classmethod
     def from_arguments(cls, arguments: Namespace, config: ProjectConfig) -> Self:
         return cls(previous_results=arguments.folder, gate=GateOptions.from_arguments(arguments, config))
+
+
+@dataclass(frozen=True, kw_only=True)
+class ExplainOptions:
+    """The options of ``fencepost explain``."""
+
+    kind: Kind | None
+    storage: StorageName | None
+
+    @classmethod
+    def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
+        return cls(kind=arguments.kind, storage=StorageName(arguments.storage) if arguments.storage else None)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -14,13 +14,16 @@ from fencepost.cli.options import (
     BenchOptions,
     ChaosOptions,
     DraftOptions,
+    ExplainOptions,
     ExploreOptions,
     GateOptions,
     JudgeOptions,
     ReplayOptions,
 )
 from fencepost.errors import ConfigError
+from fencepost.explain.catalog import StorageName
 from fencepost.host import usable_cpus
+from fencepost.kinds import Kind
 from fencepost.report import messages
 from fencepost.text import one_line
 
@@ -79,6 +82,8 @@ class Command:
     epilog: str
     needs_linux: bool = True
     takes_pytest_options: bool = False
+    runs_user_code: bool = True
+    """If not, the command has no network options, and ignores pyproject.toml."""
 
 
 # argparse quotes the names of these two functions, as in "invalid number value: 'x'".
@@ -93,6 +98,16 @@ def number(text: str) -> float:
 def jobs(text: str) -> int:
     """Parse the value of ``-n``, which accepts the same words as in pytest-xdist."""
     return usable_cpus() if text in ("auto", "logical") else int(text)
+
+
+def _parse_kind(text: str) -> Kind:
+    if text in list(Kind):
+        return Kind(text)
+    name = text.lower()
+    similar = [kind for kind in Kind if name in kind] or get_close_matches(name, list(Kind), n=1)
+    if name and similar:
+        raise argparse.ArgumentTypeError(f"unknown kind {text!r}; did you mean {' or '.join(similar)}?")
+    raise argparse.ArgumentTypeError(f"unknown kind {text!r}; run 'fencepost explain' to list all kinds")
 
 
 def _add_gate_arguments(parser: Parser) -> None:
@@ -149,6 +164,16 @@ def _add_run_options(parser: Parser) -> None:
     add("--database", metavar="URL", help="PostgreSQL or Redis server to use (default: start a temporary one)")
     add("--issue", action="store_true", help="print each failure as a bug report in Markdown")
     _add_results_option(parser)
+
+
+def _add_explain_arguments(parser: Parser) -> None:
+    add = parser.add_argument
+    add("kind", nargs="?", type=_parse_kind, metavar="KIND", help="e.g. lost-update (default: list all kinds)")
+    add(
+        "--storage",
+        choices=[storage.value for storage in StorageName],
+        help="show the fix for this storage only, with its example in full",
+    )
 
 
 def _add_draft_arguments(parser: Parser) -> None:
@@ -239,6 +264,17 @@ COMMANDS = (
         description="Rerun the checks that failed in an earlier local or CI run, with the same seed.",
         epilog=f"{PYTEST_OPTIONS}\n\nExit status: 0 all checks pass, 1 some still fail, 2 unknown.",
         takes_pytest_options=True,
+    ),
+    Command(
+        name="explain",
+        module="fencepost.cli.explain",
+        add_arguments=_add_explain_arguments,
+        make_options=ExplainOptions.from_arguments,
+        help="explain a kind of bug, and how to fix it",
+        description="Explain a kind of bug, as named in error[KIND], with an example and the usual fix.",
+        epilog="Exit status: 0, or 2 if the kind is unknown.",
+        needs_linux=False,
+        runs_user_code=False,
     ),
     Command(
         name="try",
@@ -333,7 +369,8 @@ def _build_parsers() -> tuple[Parser, dict[str, Parser]]:
             formatter_class=argparse.RawDescriptionHelpFormatter if is_preformatted else argparse.HelpFormatter,
         )
         command.add_arguments(subparser)
-        _add_network_options(subparser)
+        if command.runs_user_code:
+            _add_network_options(subparser)
         subparsers[command.name] = subparser
     return parser, subparsers
 
@@ -347,6 +384,8 @@ def _exit_without_command(parser: Parser, words: Sequence[str]) -> NoReturn:
 
 
 def _config_for(command: Command, gate_parser: Parser) -> ProjectConfig:
+    if not command.runs_user_code:
+        return ProjectConfig()
     try:
         config = load_config(gate_parser.arguments)
     except ConfigError as error:

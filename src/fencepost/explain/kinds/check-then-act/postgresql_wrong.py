@@ -1,0 +1,23 @@
+import psycopg
+
+SCHEMA = """
+    SELECT pg_advisory_xact_lock(0);  -- concurrent CREATE TABLE statements can fail
+    CREATE TABLE IF NOT EXISTS reserved (seat TEXT PRIMARY KEY);
+"""
+
+
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute(SCHEMA)
+    return con
+
+
+def is_reserved(con, seat=("1A", "1B")):
+    return bool(con.execute("SELECT 1 FROM reserved WHERE seat = %s", (seat,)).fetchall())
+
+
+def reserve(con, seat=("1A", "1B")):
+    if is_reserved(con, seat):
+        return False
+    con.execute("INSERT INTO reserved VALUES (%s)", (seat,))
+    return True

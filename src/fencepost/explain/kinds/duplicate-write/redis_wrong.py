@@ -1,0 +1,15 @@
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+
+def open(url):
+    return redis.Redis.from_url(url, retry=Retry(NoBackoff(), retries=3))
+
+
+def count(client):
+    return client.llen("events")
+
+
+def record(client):
+    client.rpush("events", "login")

@@ -1,0 +1,13 @@
+import redis
+
+
+def open(url):
+    return redis.Redis.from_url(url, decode_responses=True)
+
+
+def value(client):
+    return int(client.get("counter") or 0)
+
+
+def increment(client):
+    client.set("counter", value(client) + 1)

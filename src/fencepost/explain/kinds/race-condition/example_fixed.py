@@ -1,0 +1,15 @@
+import sqlite3
+
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY)")
+    return con
+
+
+def count(con):
+    return con.execute("SELECT count(*) FROM orders").fetchone()[0]
+
+
+def create_order(con):
+    return con.execute("INSERT INTO orders DEFAULT VALUES").lastrowid

@@ -1,0 +1,23 @@
+import asyncio
+
+import redis.asyncio
+
+
+async def open(url):
+    return redis.asyncio.Redis.from_url(url)
+
+
+async def count(client):
+    return await client.llen("events")
+
+
+async def record(client, name="login"):
+    progress = asyncio.create_task(_show_progress())
+    await client.rpush("events", name)
+    progress.cancel()
+
+
+async def _show_progress():
+    while True:
+        await asyncio.sleep(60)
+        print("still working")
