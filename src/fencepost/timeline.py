@@ -26,8 +26,7 @@ class Fault(Protocol):
     def render(self, writer: Any, /) -> list[str]:
         """Return the lines of a reproducer that make the call with this fault.
 
-        ``writer`` is a ``FaultWriter`` from ``fencepost.reproducer``, which this layer cannot import. The last line
-        should make sense by itself, since it also serves as the one-line description of the step.
+        ``writer`` is a ``FaultWriter`` from ``fencepost.reproducer``, which this layer cannot import.
         """
 
 

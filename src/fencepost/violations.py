@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, auto
 
+from fencepost.model.base import Raised
 from fencepost.model.history import Operation
 from fencepost.problems import Problem
 from fencepost.results import StateRow
@@ -64,6 +65,9 @@ class Listing:
     """The reproducer is given line by line."""
 
     lines: tuple[str, ...]
+    actual: str | Raised | None = None
+    """The ``repr`` of the last statement's wrong value, or the exception that it raised. None if it has neither."""
+    expected: str = ""
 
 
 Layout = OpenOnly | AcrossVersions | FirstOpens | Listing

@@ -149,7 +149,7 @@ def open(_url): return psycopg.connect(URL, autocommit=True)
 def test_a_connection_that_the_import_leaves_open_is_explained(tmp_path):
     run = check(tmp_path, JOBS + "KEPT = psycopg.connect()\n")
     assert run.returncode == EXIT_UNKNOWN
-    assert "its import leaves a connection to PostgreSQL open" in run.stdout
+    assert "importing the check file leaves a PostgreSQL connection open" in run.stdout
 
 
 def test_a_file_without_a_server_does_not_get_the_users_variables(shop, tmp_path, monkeypatch):

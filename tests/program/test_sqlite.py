@@ -5,7 +5,7 @@ import sqlite3
 
 import pytest
 
-from fencepost import before_statement, killed
+from fencepost import before_statement, killed, while_read, while_written
 
 
 def insert_two_rows():
@@ -41,3 +41,26 @@ def test_no_statement_has_the_number_zero():
     calls = []
     before_statement(insert_two_rows, 0, lambda: calls.append("other"))
     assert calls == []
+
+
+def test_a_reproducer_from_an_earlier_release_locks_only_its_own_file():
+    with contextlib.closing(sqlite3.connect("real.db", timeout=0)) as real:
+        real.execute("CREATE TABLE orders (id)")
+        with while_read():
+            real.execute("DROP TABLE orders")
+            with contextlib.closing(sqlite3.connect("queue.db", timeout=0)) as own, pytest.raises(sqlite3.Error):
+                own.execute("DROP TABLE numbers")
+
+
+def test_a_write_lock_covers_a_database_below_the_address(tmp_path):
+    (tmp_path / "cache").mkdir()
+    (tmp_path / "cache" / "notes.txt").write_text("not a database")
+
+    def create_table():
+        with contextlib.closing(sqlite3.connect("cache/index.db", timeout=0)) as connection:
+            connection.execute("CREATE TABLE IF NOT EXISTS t (n)")
+            connection.execute("INSERT INTO t VALUES (1)")
+
+    create_table()
+    with pytest.raises(sqlite3.OperationalError, match="database is locked"):
+        while_written(create_table, 1, address=str(tmp_path / "cache"))

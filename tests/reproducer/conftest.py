@@ -1,40 +1,77 @@
 """Fixtures for writing reproducers and running them."""
 
+import inspect
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
+from fencepost.model.base import Model
+from fencepost.problems import Problem, WrongResult
 from fencepost.program import sqlite
+from fencepost.reproducer.draft import Draft
 from fencepost.reproducer.standalone import standalone
-from fencepost.reproducer.writer import ReproducerWriter
+from fencepost.reproducer.writer import write_reproducer
 from fencepost.storage.base import Dialect
 from fencepost.target.functions import CloseStyle
+from fencepost.target.operations import RESERVED_NAMES
 from fencepost.target.source import module_at
+from fencepost.target.target import Target
+from fencepost.timeline import TimelineStep, operations_in
+from fencepost.violations import Violation
 
-SQLITE = Dialect("queue.db", sqlite, "database is locked")
+FILES = Dialect(tools=sqlite)
 
 
 @pytest.fixture
-def writer_for(tmp_path: Path) -> Callable[..., ReproducerWriter]:
-    """Return a function that imports source code as a check file, and returns a writer for it."""
+def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Draft]:
+    """Return a function that imports source code as ``check_shop.py``, and writes a reproducer for some steps.
 
-    def make(source: str, dialect: Dialect = SQLITE, close_style: CloseStyle = CloseStyle.PLAIN) -> ReproducerWriter:
-        path = tmp_path / "mine.py"
+    By default, the problem is that the last call should have returned 0.
+    """
+
+    def fail(error: Exception, _context: str) -> None:
+        raise error
+
+    monkeypatch.setattr("fencepost.reproducer.writer.post_internal_error", fail)
+
+    def write_draft(
+        source: str,
+        steps: Sequence[TimelineStep],
+        problem: Problem | None = None,
+        *,
+        dialect: Dialect = FILES,
+        close_style: CloseStyle = CloseStyle.NONE,
+        **evidence: Any,
+    ) -> Draft:
+        path = tmp_path / "check_shop.py"
         path.write_text(source)
-        return ReproducerWriter(module_at(path, "mine"), dialect, is_inferred=False, close_style=close_style)
+        module = module_at(path, "check_shop")
+        model = Model()
+        functions = [name for name, value in vars(module).items() if inspect.isfunction(value)]
+        model.operations = [name for name in functions if name not in RESERVED_NAMES]
+        storage = SimpleNamespace(dialect=lambda: dialect)
+        target = Target(
+            name="check_shop", module=module, model=model, storage=storage, instruments=None, close_style=close_style
+        )
+        problem = problem or WrongResult(operations_in(steps)[-1], (0,))
+        return write_reproducer(Violation(problem, steps=steps, **evidence), target)
 
-    return make
+    return write_draft
 
 
 @pytest.fixture
-def output_of(tmp_path: Path) -> Callable[[Sequence[str]], str]:
-    """Return a function that runs the standalone form of a reproducer, and returns what it prints."""
+def output_of(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[Sequence[str]], list[str]]:
+    """Return a function that runs the standalone form of a reproducer, and returns the lines that it prints."""
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
 
-    def run(lines: Sequence[str]) -> str:
+    def run(lines: Sequence[str]) -> list[str]:
         command = [sys.executable, "-c", "\n".join(standalone(lines))]
-        return subprocess.check_output(command, cwd=tmp_path, text=True, timeout=30)  # noqa: S603 - our own program
+        output = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=30)  # noqa: S603 - our own program
+        return [" ".join(line.split()) for line in output.splitlines()]
 
     return run

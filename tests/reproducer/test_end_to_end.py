@@ -10,9 +10,12 @@ import pytest
 
 from fencepost.guard.environment import variables_for
 from fencepost.reproducer.standalone import standalone
+from fencepost.results import Reproduction
 from fencepost.runner import Check, Runner, Status
 from fencepost.storage.postgres.own_server import OwnPostgresServer
+from fencepost.storage.postgres.storage import REPRODUCER_DATABASE
 from fencepost.storage.redis.own_server import OwnRedisServer
+from fencepost.storage.redis.storage import REPRODUCER_PORT
 from fencepost.storage.resources import Resources
 
 # A counter that must always be even.
@@ -137,8 +140,6 @@ async def add(q):
     await q.incrby('v', 2)
 """
 
-REDIS_PORT_IN_REPRODUCERS = "6379"
-
 
 def without_await(source):
     return re.sub(r"async |await |Async|\.asyncio", "", source)
@@ -163,24 +164,24 @@ def assert_reproduces(tmp_path_factory):
     def empty_servers():
         redis.admin.execute("FLUSHALL")
         with psycopg.connect(postgres.url.text, autocommit=True) as connection:
-            connection.execute("DROP DATABASE IF EXISTS queue WITH (FORCE)")
-            connection.execute("CREATE DATABASE queue")
+            connection.execute(f"DROP DATABASE IF EXISTS {REPRODUCER_DATABASE} WITH (FORCE)")
+            connection.execute(f"CREATE DATABASE {REPRODUCER_DATABASE}")
 
     def check(result):
         assert result.status is Status.FAILED, result
+        assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
         empty_servers()
-        source = "\n".join(standalone(result.reproducer)).replace(REDIS_PORT_IN_REPRODUCERS, str(redis.url.port))
-        assert "fencepost" not in source
+        source = "\n".join(standalone(result.reproducer)).replace(str(REPRODUCER_PORT), str(redis.url.port))
+        assert "fencepost" not in source.replace(REPRODUCER_DATABASE, "")
         process = subprocess.run(  # noqa: S603 - our own program
             [sys.executable, "-I", "-c", source],
-            cwd=tmp_path_factory.mktemp("reproducer"),
-            env=os.environ | variables_for(postgres.url),
+            env=os.environ | variables_for(postgres.url) | {"TMPDIR": str(tmp_path_factory.mktemp("reproducer"))},
             capture_output=True,
             text=True,
             timeout=60,
             check=False,
         )
-        (wrong_value,) = re.findall(r"there is (\d+), must be", result.message)
+        wrong_value = result.finding.diagnostic.difference.actual
         details = "\n".join([*result.reproducer, process.stderr])
         assert process.returncode == 0, details
         assert process.stdout.split()[-1:] == [wrong_value], details
@@ -205,7 +206,7 @@ def test_each_technique_reproduces_a_write_that_is_not_atomic(driver, is_async, 
             assert_reproduces(runner.run(Check(technique, "short", seed=1)))
 
 
-def test_a_race_that_a_crowd_finds_by_luck_is_reproduced_deterministically(runner_for, assert_reproduces):
+def test_a_race_that_a_crowd_finds_at_random_is_reproduced_deterministically(runner_for, assert_reproduces):
     with runner_for(without_await(MODEL + DRIVERS["redis"] + IN_STEPS)) as runner:
         assert_reproduces(runner.run(Check("crowd", "1", seed=1, effort=5)))
 
@@ -229,7 +230,7 @@ def test_a_bug_that_needs_two_cancellations_and_a_kill_is_reproduced(runner_for,
     with runner_for(MODEL + DRIVERS["sqlite"] + CLEANS_UP_IF_CANCELLED_TWICE) as runner:
         result = runner.run(Check("kill", "tasks cancelled", seed=1))
         assert_reproduces(result)
-    assert "await cancelled(task, 2, 3)" in map(str.strip, result.reproducer)
+    assert "await cancelled(cancelled_add, 2, 3)" in map(str.strip, result.reproducer)
 
 
 @pytest.mark.parametrize(("technique", "part"), [("syscalls", "short"), ("power_cut", "1")])
@@ -237,8 +238,8 @@ def test_the_reproducer_of_a_disk_fault_includes_the_cancellation(technique, par
     with runner_for(MODEL + DRIVERS["sqlite"] + CLEANS_UP_IN_STEPS) as runner:
         assert runner.run(Check(technique, part, seed=1, effort=0.2)).message == ""
         result = runner.run(Check(technique, "tasks cancelled", seed=1, effort=8))
-    assert re.search(r"there is [357], must be", result.message), result  # 3, and up to two more calls
-    assert any("await cancelled(task, 2" in line for line in result.reproducer)
+    assert result.finding.diagnostic.difference.actual in ("3", "5", "7")  # 3, and up to two more calls
+    assert any("await cancelled(cancelled_add, 2" in line for line in result.reproducer)
 
 
 def test_a_bug_that_needs_many_cancellations_on_one_handle_is_reproduced(runner_for, assert_reproduces):
@@ -252,7 +253,7 @@ def test_a_rival_is_paused_where_it_sleeps(runner_for, assert_reproduces):
     with runner_for(without_await(MODEL + DRIVERS["redis"]) + SLEEPS_WHEN_BUSY) as runner:
         result = runner.run(Check("interleave", "short", seed=1))
         assert_reproduces(result)
-    assert "both_halfway(call, 4, other, 0)" in result.reproducer
+    assert "both_halfway(process_a, 4, process_b, 0)" in map(str.strip, result.reproducer)
 
 
 def test_a_task_on_redis_may_wait_for_a_thread(runner_for):

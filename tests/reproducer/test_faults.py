@@ -17,19 +17,19 @@ CHECK_FILE = """
 def open(path):
     return [1, 2]
 
-def size(q):
-    return len(q)
+def size(shop):
+    return len(shop)
 
-def claim(q):
-    return 'a', q.pop()
+def claim(shop):
+    return 'a', shop.pop()
 
-def ack(q, t):
-    both = [*q, t]
-    q.clear()
+def ack(shop, t):
+    both = [*shop, t]
+    shop.clear()
     return both
 """
 
-REDIS = Dialect("redis://127.0.0.1:6379/0", network, "OOM")
+REDIS = Dialect(tools=network, url="redis://127.0.0.1:1/0")
 SIZE = Operation(Call("size"), 2)
 THIRD_EXECUTE = faults.FunctionReturn("execute", 3)
 
@@ -37,36 +37,37 @@ THIRD_EXECUTE = faults.FunctionReturn("execute", 3)
 @pytest.mark.parametrize(
     ("fault", "rivals", "line"),
     [
-        (faults.Killed(2), (), "killed(call, 2)"),
-        (faults.Killed(None), (), "killed(call)"),
-        (faults.Interrupted(THIRD_EXECUTE), (), "interrupted(call, 3, 'execute')"),
-        (faults.Interrupted(THIRD_EXECUTE, SIGTERM), (), "interrupted(call, 3, 'execute', signal.SIGTERM)"),
-        (faults.Interleaved(2), (SIZE,), "before_statement(call, 2, other)"),
-        (faults.BothPaused(2, 4), (SIZE,), "both_halfway(call, 2, other, 4)"),
-        (faults.BothPaused(2, None), (SIZE,), "both_halfway(call, 2, other, 0)"),
-        (faults.ReadLockHeld(), (), "with while_read():"),
-        (faults.WriteLockHeld(2), (), "while_written(call, 2)"),
-        (faults.ThreadPreempted(THIRD_EXECUTE), (SIZE,), "in_two_threads(call, 3, other, 'execute')"),
+        (faults.Killed(2), (), "killed(call_size, 2)"),
+        (faults.Killed(None), (), "killed(call_size)"),
+        (faults.Interrupted(THIRD_EXECUTE), (), "interrupted(call_size, 3, 'execute')"),
+        (faults.Interrupted(THIRD_EXECUTE, SIGTERM), (), "interrupted(call_size, 3, 'execute', signal.SIGTERM)"),
+        (faults.Interleaved(2), (SIZE,), "before_statement(process_a, 2, process_b)"),
+        (faults.BothPaused(2, 4), (SIZE,), "both_halfway(process_a, 2, process_b, 4)"),
+        (faults.BothPaused(2, None), (SIZE,), "both_halfway(process_a, 2, process_b, 0)"),
+        (faults.ReadLockHeld(), (), "with while_read(address=path):"),
+        (faults.WriteLockHeld(2), (), "while_written(call_size, 2, address=path)"),
+        (faults.ThreadPreempted(THIRD_EXECUTE), (SIZE,), "in_two_threads(thread_a, 3, thread_b, 'execute')"),
         (
             faults.ThreadPreempted(THIRD_EXECUTE, faults.FunctionReturn("commit", 1)),
             (SIZE,),
-            "in_two_threads(call, 3, other, 'execute', 1, 'commit')",
+            "in_two_threads(thread_a, 3, thread_b, 'execute', 1, 'commit')",
         ),
-        (faults.ThreadsRacing(), (SIZE,), "at_once(call, other)"),
-        (faults.CalledInFork(), (), "in_a_copy(call)"),
-        (faults.ForkedDuringCall(THIRD_EXECUTE), (SIZE,), "copied_within(call, 3, other, 'execute')"),
-        (faults.RacingWithFork(), (SIZE,), "beside_a_copy(call, other)"),
-        (faults.TaskOvertaken((2,)), (SIZE,), "await meanwhile(call, 2, other=other)"),
-        (faults.TaskCancelled((2, 3)), (), "await cancelled(call, 2, 3)"),
-        (faults.TaskCancelled((2,), anyio_scope=True), (), "await cancelled(call, 2, scope=anyio.CancelScope)"),
+        (faults.ThreadsRacing(), (SIZE,), "at_once(thread_a, thread_b)"),
+        (faults.CalledInFork(), (), "in_a_copy(call_size)"),
+        (faults.ForkedDuringCall(THIRD_EXECUTE), (SIZE,), "copied_within(process_a, 3, process_b, 'execute')"),
+        (faults.RacingWithFork(), (SIZE,), "beside_a_copy(process_a, process_b)"),
+        (faults.TaskOvertaken((2,)), (SIZE,), "await meanwhile(task_a, 2, other=task_b)"),
+        (faults.TaskCancelled((2, 3)), (), "await cancelled(call_size, 2, 3)"),
+        (faults.TaskCancelled((2,), anyio_scope=True), (), "await cancelled(call_size, 2, scope=anyio.CancelScope)"),
     ],
 )
-def test_a_fault_survives_pickling_and_uses_a_public_tool(writer_for, fault, rivals, line):
+def test_a_fault_survives_pickling_and_uses_a_public_tool(write, fault, rivals, line):
     event = pickle.loads(pickle.dumps(FaultEvent(fault, SIZE, rivals)))  # noqa: S301 - pickled right here
-    lines = writer_for(CHECK_FILE).program([event])
+    lines = write(CHECK_FILE, [event]).lines
     tool_name = line.partition("(")[0].split()[-1]
-    assert lines[0] == f"from fencepost import {tool_name}"
+    assert f"from fencepost import {tool_name}" in lines
     assert line in map(str.strip, lines)
+    compile("\n".join(lines), "reproducer", "exec")
 
 
 @pytest.mark.parametrize(
@@ -79,21 +80,27 @@ def test_a_fault_survives_pickling_and_uses_a_public_tool(writer_for, fault, riv
         (faults.TaskCancelledBeforeResult((1,)), "cancelled_unanswered"),
     ],
 )
-def test_on_a_server_a_fault_uses_the_tool_for_that_server(writer_for, fault, tool_name):
-    lines = writer_for(CHECK_FILE, REDIS).program([FaultEvent(fault, SIZE)])
-    assert lines[0] == f"from fencepost.program.network import {tool_name}"
+def test_on_a_server_a_fault_uses_the_tool_for_that_server(write, fault, tool_name):
+    draft = write(CHECK_FILE, [FaultEvent(fault, SIZE)], dialect=REDIS)
+    assert f"from fencepost.program.network import {tool_name}" in draft.lines
 
 
-def test_a_fault_without_effect_on_the_storage_leaves_a_plain_call(writer_for):
-    writer = writer_for(CHECK_FILE, REDIS)
-    assert writer.program([FaultEvent(faults.ReadLockHeld(), SIZE)]) == writer.program([SIZE])
+def test_a_fault_without_effect_on_the_storage_leaves_a_plain_call(write, output_of):
+    draft = write(CHECK_FILE, [FaultEvent(faults.ReadLockHeld(), SIZE)], dialect=REDIS)
+    assert not any("fencepost" in line for line in draft.lines)
+    assert output_of(draft.lines) == ["expected: 0", "actual: 2"]
 
 
-def test_later_steps_use_the_handle_and_the_ticket_of_the_faulted_call(writer_for, output_of):
+def test_later_steps_use_the_handle_and_the_ticket_of_the_faulted_call(write, output_of):
     claim = Operation(Call("claim", ticket=Ticket(1)), "a")
     ack = Operation(Call("ack", (Ticket(1),)), [1, 2])
-    lines = writer_for(CHECK_FILE).program([FaultEvent(faults.WriteLockHeld(1), claim), ack], prints=True)
-    assert output_of(lines) == "[1, 2]\n"
+    draft = write(CHECK_FILE, [FaultEvent(faults.WriteLockHeld(1), claim), ack])
+    assert output_of(draft.lines) == ["claim() returned a", "expected: 0", "actual: [1, 2]"]
+
+
+def test_what_a_child_process_prints_appears_once_in_a_pipe(write, output_of, monkeypatch):
+    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
+    assert output_of(write(CHECK_FILE, [FaultEvent(faults.CalledInFork(), SIZE)]).lines) == ["expected: 0", "actual: 2"]
 
 
 def repeat(call, times):
@@ -106,14 +113,15 @@ class Repeated:
     times: int
 
     def render(self, writer):
-        return [*writer.define_call(), *writer.invoke(repeat, self.times)]
+        return [*writer.new_handles(), *writer.define_call(), *writer.invoke(repeat, self.times)]
 
 
-def test_a_new_fault_needs_no_change_to_the_writer(writer_for):
-    assert writer_for(CHECK_FILE).program([FaultEvent(Repeated(3), SIZE)]) == [
-        f"from {__name__} import repeat",
-        "q = [1, 2]",
-        "def call():",
-        "    print(len(q))  # 2",
-        "repeat(call, 3)",
-    ]
+def test_a_new_fault_needs_no_change_to_the_writer(write):
+    lines = write(CHECK_FILE, [FaultEvent(Repeated(3), SIZE)]).lines
+    assert f"from {__name__} import repeat" in lines
+    start = lines.index("    shop = [1, 2]")
+    assert lines[start + 1 : start + 4] == (
+        "    def call_size():",
+        "        print('actual:  ', len(shop))  # 2",
+        "    repeat(call_size, 3)",
+    )

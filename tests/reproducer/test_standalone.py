@@ -37,7 +37,21 @@ def test_a_pasted_tool_sees_connections_of_a_class_that_the_program_defines(outp
         "class Own(sqlite3.Connection): pass",
         "before_statement(lambda: sqlite3.connect('', factory=Own).execute('SELECT 1'), 1, lambda: print('here'))",
     ]
-    assert output_of(lines) == "here\n"
+    assert output_of(lines) == ["here"]
+
+
+def test_the_runtime_follows_the_lines_that_matter():
+    program = ['"""Doc."""', "", "import os", "from fencepost import killed", "def main():", "    killed(os.getpid)"]
+    lines = standalone([*program, "if __name__ == '__main__':", "    main()"])
+    definitions = [line for line in lines if line.startswith(("def ", "class "))]
+    assert lines[:3] == ['"""Doc."""', "", "import contextlib"]
+    assert definitions[0] == "def main():"
+    assert "def killed(call, number=0):" in definitions
+    assert lines[-2:] == ['if __name__ == "__main__":', "    main()"]
+
+
+def test_lines_that_are_not_python_are_kept():
+    assert standalone(["not Python at all"]) == ["not Python at all"]
 
 
 def defined_names(path):

@@ -18,8 +18,9 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
     ("module", "function", "status"),
     [
         ("target.target", "Target.clauses_on", 2),
-        ("reproducer.writer", "ReproducerWriter._program", 1),
-        ("reproducer.calls", "inline", 1),
+        ("reproducer.writer", "_write", 1),
+        ("reproducer.formatting", "_with_wrapped_comments", 1),
+        ("runner.confirmation", "Recording", 1),
         ("runner.check_job", "without_faults", 1),
         ("engine.inferred", "InferredModel.require_useful_calls", 2),
     ],
@@ -60,8 +61,8 @@ def test_a_timeout_is_shown_in_the_table_and_next_to_the_verdict(tmp_path):
     write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(30))
     process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
     assert process.stdout.rstrip().endswith("verdict: valid (timed out before the end: blocked)")
-    assert "blocked     timed out" in process.stdout
-    assert "timed out: take in situation " in process.stdout
+    assert "blocked  incomplete" in process.stdout
+    assert "take in scenario 3 of 10" in process.stdout
     assert "timed out before the end" in result_file(tmp_path, "summary.md")
 
 
@@ -69,7 +70,9 @@ def test_a_writer_whose_checks_all_timed_out_early_gives_unknown(tmp_path):
     write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(0))
     process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
     assert process.returncode == 2
-    assert "take writes, but no check injected a fault or a rival into it (blocked: timed out)" in process.stdout
+    assert (
+        "take() writes, but was never tested with a fault or a concurrent call (blocked: timed out)" in process.stdout
+    )
 
 
 WITHOUT_FAILPOINTS = """
@@ -94,18 +97,18 @@ SQL = "INSERT INTO t SELECT WHERE NOT EXISTS (TABLE t); COMMIT"
     [(WITHOUT_FAILPOINTS, "interleave"), (WRITES_IN_A_SUBPROCESS, "kill")],
     ids=["files", "server"],
 )
-def test_a_writer_that_was_never_disturbed_gives_unknown(text, technique, tmp_path):
+def test_a_writer_that_was_never_tested_with_a_fault_gives_unknown(text, technique, tmp_path):
     write_check_file(tmp_path, text)
     process = gate(tmp_path, "mine.py", "-k", f"answers or {technique} and make", "--effort", 0.1)
     assert process.returncode == 2
-    assert "make writes, but no check injected" in process.stdout
+    assert "make() writes, but was never tested with a fault" in process.stdout
     assert written(tmp_path)["verdict"] == "unknown"
 
 
 def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
     write_check_file(tmp_path, WITHOUT_FAILPOINTS)
     process = gate(tmp_path, "mine.py::kill[make]")
-    assert "killed only after it had returned" in process.stdout
+    assert "skipped make (the call has no failpoint, so" in process.stdout
     assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: kill)")
 
 
@@ -113,7 +116,8 @@ def test_the_text_of_a_result_cannot_make_the_runner_retry(tmp_path):
     phrase = "on the handle of an earlier trial, "
     write_check_file(tmp_path, INBOX.read_text().replace("return row is not None", f"return {phrase!r}"))
     with Runner(tmp_path / "mine.py") as runner:
-        assert phrase in runner.run(Check("replay", "1-of-12")).message
+        result = runner.run(Check("replay", "1-of-12"))
+    assert result.finding.diagnostic.difference.actual == repr(phrase)
 
 
 @pytest.mark.parametrize("victim", [0, 1])

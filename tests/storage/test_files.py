@@ -72,7 +72,7 @@ def test_a_database_is_restored_under_an_idle_connection_only(statement, storage
     connection.execute(statement)
     assert connection.execute("SELECT * FROM jobs").fetchall() == []
 
-    with pytest.raises(OSError, match=r"unavailable|only files of SQLite"):
+    with pytest.raises(OSError, match=r"unavailable|only SQLite databases"):
         storage.restore(tmp_path, empty, in_use=True)
 
 

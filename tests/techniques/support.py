@@ -1,5 +1,6 @@
 """Runs checks on check files that are given as text, and runs the reproducers that they print."""
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -69,10 +70,16 @@ def assert_technique_passes(check_file: Path, technique: str) -> None:
 
 
 def run_program(directory: Path, lines: Sequence[str]) -> subprocess.CompletedProcess[str]:
-    """Run these lines in a new Python."""
+    """Run these lines in a new Python, whose temporary files go to the directory."""
     command = [sys.executable, "-c", "\n".join(lines)]
     return subprocess.run(  # noqa: S603 - a reproducer for a check file of these tests
-        command, cwd=directory, capture_output=True, text=True, timeout=PROGRAM_TIMEOUT_S, check=False
+        command,
+        cwd=directory,
+        env=os.environ | {"TMPDIR": str(directory)},
+        capture_output=True,
+        text=True,
+        timeout=PROGRAM_TIMEOUT_S,
+        check=False,
     )
 
 

@@ -41,7 +41,7 @@ async def move(con):
 def test_a_write_lock_is_taken_in_the_middle_of_a_call(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + IGNORES_A_LOCK_AT_ITS_SECOND_WRITE), "blocked")
     assert difference(result) == "afterwards, taken[0][1] is 0; expected 1"
-    assert "while_written(call, 3)" in result.reproducer
+    assert "while_written(call_take, 3, address=path)" in map(str.strip, result.reproducer)
 
 
 def test_a_target_that_sets_a_long_lock_timeout_does_not_hang(tmp_path):

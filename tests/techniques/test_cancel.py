@@ -97,7 +97,7 @@ async def rows(pool):
 def test_what_a_cancelled_task_leaves_behind_is_found(broken_move, symptom, tmp_path):
     result = check_source(tmp_path, TRANSFER + broken_move, CANCEL)
     assert result.status is Status.FAILED
-    assert any(line.strip().startswith("await cancelled(call, ") for line in result.reproducer)
+    assert any(line.strip().startswith("await cancelled(call_move, ") for line in result.reproducer)
 
     process = run_reproducer(tmp_path, result)
     assert symptom in process.stdout + process.stderr

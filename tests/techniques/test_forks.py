@@ -107,7 +107,7 @@ def check_notes(directory, notes_class, part, *, additions="", effort=0.3):
 def test_a_fork_that_closes_the_session_of_its_parent_is_found(tmp_path):
     result = check_notes(tmp_path, "Notes", "add")
     assert result.status is Status.FAILED
-    assert "in_a_copy(call)" in result.reproducer
+    assert "in_a_copy(call_close)" in map(str.strip, result.reproducer)
     assert "RuntimeError: closed" in run_program(tmp_path, result.reproducer).stderr
 
 
@@ -139,7 +139,7 @@ def test_a_fork_calls_forked_before_it_closes_the_handle(tmp_path):
 def test_a_fork_never_gets_a_lock_that_another_thread_was_holding(tmp_path):
     result = check_source(tmp_path, counter() + "THREADS = True\nFORKS = True\n", IN_THE_MIDDLE)
     assert result.message == "add() hangs in a forked process, although no call is running in its parent"
-    assert any(line.startswith("copied_within(call, ") for line in result.reproducer)
+    assert any(line.strip().startswith("copied_within(process_a, ") for line in result.reproducer)
 
 
 def test_a_target_without_locks_may_fork_in_the_middle_of_a_call(tmp_path):

@@ -60,10 +60,12 @@ async def move(con):
 def test_a_race_that_needs_both_calls_half_done_is_found(tmp_path):
     source = INBOX + open_that_executes("CREATE TABLE IF NOT EXISTS held (by)") + TAKE_UNDER_A_HOMEMADE_LOCK
     failure = first_failure(write_check_file(tmp_path, source), "interleave")
-    assert any(line.startswith("both_halfway(call, ") for line in failure.reproducer)
+    assert any(line.strip().startswith("both_halfway(process_a, ") for line in failure.reproducer)
 
     process = run_reproducer(tmp_path, failure)
-    assert process.stdout == "True\nTrue\n", "both calls take the same delivery for a new one"
+    assert sorted(process.stdout.splitlines()[1:]) == ["A: take() returned True", "B: take() returned True"], (
+        "both calls take the same delivery for a new one"
+    )
     assert not process.stderr
 
 
@@ -85,7 +87,7 @@ def test_the_statements_that_a_coroutine_runs_in_a_thread_are_failpoints(tmp_pat
     assert result.status is Status.FAILED
 
     process = run_reproducer(tmp_path, result)
-    assert process.stdout == "4\n4\n"
+    assert process.stdout.splitlines()[1:] == ["B: move() returned 4", "A: move() returned 4"]
     assert not process.stderr
 
 

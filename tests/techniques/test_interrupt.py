@@ -73,7 +73,7 @@ signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):
     result = check_source(tmp_path, INBOX + LOCKS_BEFORE_ITS_TRY, TAKE)
     assert result.status is Status.FAILED
-    assert "interrupted(call, 1, 'acquire')" in result.reproducer
+    assert 'interrupted(call_take, 1, "acquire")' in map(str.strip, result.reproducer)
     assert "the lock is kept" in run_reproducer(tmp_path, result).stderr
 
 

@@ -133,7 +133,7 @@ def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path
     assert result.status is Status.FAILED
 
     process = run_reproducer(tmp_path, result)
-    assert process.stdout == "(4, 5)\n"
+    assert process.stdout == "expected: (4, 6) or (5, 5)\nactual:   (4, 5)\n"
     assert not process.stderr
 
 
@@ -147,5 +147,6 @@ def test_the_reproducer_leaves_half_of_the_change(form, tmp_path):
     assert len(result.reproducer) < len(standalone(result.reproducer)) - 10
 
     run_program(tmp_path, form(result.reproducer))
-    with contextlib.closing(sqlite3.connect(tmp_path / "queue.db")) as connection:
+    (database,) = tmp_path.glob("tmp*/mine.db")
+    with contextlib.closing(sqlite3.connect(database)) as connection:
         assert ("a", 0) in connection.execute("SELECT * FROM inbox").fetchall()

@@ -27,9 +27,9 @@ def test_a_lost_update_is_found_and_reproduced(part, tmp_path):
     result = check_threads(tmp_path, counter(lock=NO_LOCK), part)
     assert result.status is Status.FAILED
 
-    output = run_reproducer(tmp_path, result).stdout
+    _expected, *output = run_reproducer(tmp_path, result).stdout.splitlines()
     assert output
-    assert "3" not in output, "neither thread sees the sum of both numbers"
+    assert "3" not in "".join(output), "neither thread sees the sum of both numbers"
 
 
 def test_a_lost_update_is_found_at_full_speed(tmp_path):

@@ -82,7 +82,7 @@ def test_jobs_of_the_old_version_that_the_new_one_does_not_see_are_found(tmp_pat
 
     process = run_reproducer(tmp_path, result)
     assert process.returncode == 0
-    assert process.stdout.splitlines()[-1] == "None"
+    assert process.stdout.splitlines()[-1].split() == ["actual:", "None"]
 
 
 def test_compatible_versions_pass(tmp_path):

@@ -14,6 +14,7 @@ from typing import Any
 
 from fencepost.exercises.contract import Contract
 from fencepost.exercises.problems import AssertionFailed, StatementProblem, UnexpectedError, UnexpectedValue
+from fencepost.model.base import Raised
 from fencepost.model.comparison import same_result
 from fencepost.reproducer.dependencies import needed
 from fencepost.reproducer.inliner import Expression, Substitution
@@ -47,7 +48,7 @@ class ContractProgram:
                 continue
             self._executed.append(statement)
             if problem := self._execute(statement):
-                raise Violation(problem, layout=Listing(self._reproducer()))
+                raise Violation(problem, layout=_listing(self._reproducer(), problem))
 
     def _reproducer(self) -> tuple[str, ...]:
         source = "\n".join(map(ast.unparse, self._executed))
@@ -144,3 +145,13 @@ def _trailing_comments(text: str) -> dict[int, str]:
 
 def _one_line(statement: ast.stmt) -> str:
     return " ".join(ast.unparse(statement).split())
+
+
+def _listing(lines: tuple[str, ...], problem: StatementProblem) -> Listing:
+    """Return the reproducer, with the outcome of its last statement."""
+    if isinstance(problem, AssertionFailed):
+        return Listing(lines, Raised(AssertionError.__name__), "no exception")
+    expected = problem.expected_error or problem.expected_value or "no exception"
+    if isinstance(problem, UnexpectedValue):
+        return Listing(lines, problem.value, expected)
+    return Listing(lines, Raised(problem.error_type, problem.message), expected)

@@ -1,4 +1,4 @@
-"""The one place where asyncpg is monkeypatched."""
+"""The only monkeypatch of asyncpg."""
 
 import contextlib
 import functools

@@ -27,7 +27,7 @@ def in_own_loop(call: AsyncCall) -> Callable[[], object]:
     return run_to_completion
 
 
-async def awaited(tool: Callable[..., object], call: AsyncCall, number: int) -> None:
+async def awaited(tool: Callable[..., object], call: AsyncCall, number: int, **options: object) -> None:
     """Apply a tool for ordinary functions, ``tool(call, number)``, to a coroutine that runs in the current loop."""
     import asyncio  # noqa: PLC0415 - see the module docstring
 
@@ -36,7 +36,7 @@ async def awaited(tool: Callable[..., object], call: AsyncCall, number: int) -> 
     def blocking_call() -> object:
         return asyncio.run_coroutine_threadsafe(call(), loop).result()
 
-    await asyncio.to_thread(tool, blocking_call, number)
+    await asyncio.to_thread(tool, blocking_call, number, **options)
 
 
 def delay_results(loop: Any, pause_s: float) -> None:

@@ -1,7 +1,9 @@
-"""Make a call in a forked child process, which inherits the open connections of its parent."""
+"""Run a call in a forked child process, which inherits the open connections of its parent."""
 
 import os
 import signal
+import sys
+import traceback
 import warnings
 from collections.abc import Callable
 
@@ -12,27 +14,31 @@ FORK_TIMEOUT_S = 100
 
 
 def in_a_copy(call: Callable[[], object]) -> None:
-    """Make the call in a fork of this process, and wait until the child has exited."""
+    """Run ``call`` in a fork of this process, and wait until the child has exited."""
     # Forking while other threads run is intended. The filter is never removed, as catch_warnings is not thread-safe.
     warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
+    sys.stdout.flush()  # or the child would print the buffered output again
     pid = os.fork()
     if pid == 0:
         signal.alarm(FORK_TIMEOUT_S)  # the default action of SIGALRM terminates the process
         try:
             call()
+        except Exception:  # noqa: BLE001 - it cannot propagate to the parent
+            traceback.print_exc()
         finally:
+            sys.stdout.flush()
             os._exit(0)  # neither return into the parent's code nor run its exit handlers
     os.waitpid(pid, 0)
 
 
 def beside_a_copy(call: Callable[[], object], other: Callable[[], object]) -> None:
-    """Make the call while a fork of this process makes ``other``."""
+    """Run ``call`` while a fork of this process runs ``other``."""
     at_once(call, lambda: in_a_copy(other))
 
 
 def copied_within(call: Callable[[], object], number: int, other: Callable[[], object], function: str) -> None:
-    """Make the call; when the named C function has returned ``number`` times, a second thread forks.
+    """Run ``call``; when the named C function has returned ``number`` times, a second thread forks.
 
-    The child process makes ``other``.
+    The child process runs ``other``.
     """
     in_two_threads(call, number, lambda: in_a_copy(other), function)

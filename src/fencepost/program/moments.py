@@ -45,7 +45,7 @@ def no_moment(_caller: FrameType, _function: object) -> bool:
 
 
 def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callable[[], object]) -> bool:
-    """Make the call, and run the action at the first matching moment. Return whether that moment was reached.
+    """Run ``call``, and run the action at the first matching moment. Return whether that moment was reached.
 
     An exception from the action is raised inside the call, like one from a signal handler.
     """

@@ -9,6 +9,7 @@ import select
 import socket
 from collections.abc import Callable
 from typing import Any
+from urllib.parse import urlsplit
 
 from fencepost.program.event_loops import AsyncCall
 from fencepost.program.resp import data_commands
@@ -16,13 +17,13 @@ from fencepost.program.socket_patch import Packet, discard_result, intercept_pac
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.tasks import cancelled
 
-REDIS_ADDRESS = ("127.0.0.1", 6379)
+REDIS_URL = "redis://127.0.0.1:6379"  # only for reproducers from earlier releases, which pass no address
 RESULT_DELAY_S = 0.05  # how long to wait for a result to arrive, and then how long to hold it back
 LATE_RESULT_DELAY_S = 1  # after the cancellation: long enough for the next call to have sent its command
 
 
 def at_command(call: Callable[[], object], number: int, instead: Callable[[socket.socket, bytes], object]) -> None:
-    """Make the call, and run ``instead(connection, data)`` before its command with this number.
+    """Run ``call``, and run ``instead(connection, data)`` before its command with this number.
 
     The command is then sent as usual, unless ``instead`` returns a true value.
     """
@@ -38,7 +39,7 @@ def at_command(call: Callable[[], object], number: int, instead: Callable[[socke
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
-    """Make the call, and run ``other`` before its command with this number."""
+    """Run ``call``, and run ``other`` before its command with this number."""
 
     def run_other(_connection: socket.socket, _data: bytes) -> None:
         other()
@@ -47,7 +48,7 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
 
 
 def killed(call: Callable[[], object], number: int = 0) -> None:
-    """Make the call in a child process that is killed before its command with this number, or with 0 after the call."""
+    """Run ``call`` in a child process that is killed before its command with this number, or with 0 after the call."""
     kill_before_statement(before_statement, call, number)
 
 
@@ -56,9 +57,10 @@ def both_halfway(call: Callable[[], object], number: int, other: Callable[[], ob
     pause_both_calls(before_statement, call, number, other, other_number)
 
 
-def without_memory(call: Callable[[], object], number: int) -> None:
-    """Make the call. From its command with this number on, Redis is out of memory and refuses to add data."""
-    with socket.create_connection(REDIS_ADDRESS) as admin:
+def without_memory(call: Callable[[], object], number: int, address: str = REDIS_URL) -> None:
+    """Run ``call``. From its command with this number on, Redis is out of memory and refuses to add data."""
+    server = urlsplit(address)
+    with socket.create_connection((server.hostname, server.port or 6379)) as admin:
 
         def set_memory_limit(size: int) -> None:
             admin.sendall(b"CONFIG SET maxmemory %d\r\n" % size)  # not RESP, so it does not count as a command
@@ -77,12 +79,12 @@ while_read = None
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:
-    """Make the call, and break the connection to Redis before its command with this number."""
+    """Run ``call``, and break the connection to Redis before its command with this number."""
     at_command(call, number, lambda connection, _data: connection.shutdown(socket.SHUT_RDWR))
 
 
 def unanswered(call: Callable[[], object], number: int) -> None:
-    """Make the call. Redis runs its command with this number, but the connection breaks before the result arrives."""
+    """Run ``call``. Redis runs its command with this number, but the connection breaks before the result arrives."""
 
     def send_and_discard_result(connection: socket.socket, data: bytes) -> bool:
         connection.sendall(data)

@@ -15,21 +15,29 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import psycopg
+from psycopg import sql
 
 from fencepost.program.asyncpg_patch import AsyncpgRequest, asyncpg_socket, intercept_asyncpg
 from fencepost.program.psycopg_patch import PsycopgRequest, intercept_psycopg
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 
-POSTGRES_URL = "postgresql:///queue"
+POSTGRES_URL = "postgresql:///queue"  # only for reproducers from earlier releases, which pass no address
+LOCK_TIMEOUT_MS = 1000
 SERVER_FINISHES_S = 0.2  # the server may still be running a statement whose client has gone
 SO_ATTACH_FILTER = 26  # see socket(7); Python does not define it
 BPF_RETURN = 6  # the instruction of a socket filter that says how many bytes of a packet to keep
+
+EXPECT_ONE_ROW = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
+"""Sets the planner's statistics as ANALYZE would if each of the user's tables had one row.
+
+Object ids below 16384 belong to PostgreSQL itself.
+"""
 
 
 def at_statement(
     call: Callable[[], object], number: int, action: Callable[[Any], object], *, early: bool = False
 ) -> None:
-    """Make the call, and run ``action(connection)`` before its statement with this number.
+    """Run ``call``, and run ``action(connection)`` before its statement with this number.
 
     The connection is anything with a ``fileno()``. With ``early``, the action runs before asyncpg prepares the
     statement, not just before it runs it.
@@ -57,12 +65,12 @@ def at_statement(
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
-    """Make the call, and run ``other`` before its statement with this number."""
+    """Run ``call``, and run ``other`` before its statement with this number."""
     at_statement(call, number, lambda _connection: other(), early=True)
 
 
 def killed(call: Callable[[], object], number: int = 0) -> None:
-    """Make the call in a child process that is killed before its statement with this number, or with 0 afterwards."""
+    """Run ``call`` in a child process that is killed before its statement with this number, or with 0 afterwards."""
     kill_before_statement(before_statement, call, number)
 
 
@@ -72,12 +80,12 @@ def both_halfway(call: Callable[[], object], number: int, other: Callable[[], ob
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:
-    """Make the call, and break the connection before its statement with this number."""
+    """Run ``call``, and break the connection before its statement with this number."""
     at_statement(call, number, break_connection)
 
 
 def unanswered(call: Callable[[], object], number: int) -> None:
-    """Make the call. The server runs its statement with this number, but the result never arrives."""
+    """Run ``call``. The server runs its statement with this number, but the result never arrives."""
     at_statement(call, number, stop_receiving)
 
 
@@ -98,17 +106,39 @@ def stop_receiving(connection: Any) -> None:
         duplicate.shutdown(socket.SHUT_RD)
 
 
-def while_read(mode: str = "ACCESS SHARE") -> psycopg.Connection[Any]:
+def while_read(mode: str = "ACCESS SHARE", address: str = POSTGRES_URL) -> psycopg.Connection[Any]:
     """Lock all tables in this mode from another connection. Use the result as a context, which releases the locks."""
-    connection = psycopg.connect(POSTGRES_URL)
+    connection = psycopg.connect(address)
     lock_all_tables(connection, f"{mode} MODE")
     return connection
 
 
-def while_written(call: Callable[[], object], number: int) -> None:
-    """Make the call. From its statement with this number on, another client holds a write lock on all tables."""
+def while_written(call: Callable[[], object], number: int, address: str = POSTGRES_URL) -> None:
+    """Run ``call``. From its statement with this number on, another client holds a write lock on all tables."""
     with contextlib.ExitStack() as stack:
-        before_statement(call, number, lambda: stack.enter_context(while_read("EXCLUSIVE")))
+        before_statement(call, number, lambda: stack.enter_context(while_read("EXCLUSIVE", address)))
+
+
+def limit_lock_waits(address: str) -> None:
+    """Make new connections to this database give up on a lock after a second. By default, they wait forever."""
+    with psycopg.connect(address, autocommit=True) as connection:
+        name = sql.Identifier(connection.info.dbname)
+        connection.execute(sql.SQL("ALTER DATABASE {} SET lock_timeout = {}").format(name, LOCK_TIMEOUT_MS))
+
+
+def plan_for_small_tables(address: str) -> None:
+    """Make the query planner expect one row in each table, as it does after ANALYZE of nearly empty tables."""
+    with psycopg.connect(address, autocommit=True) as connection:
+        connection.execute(EXPECT_ONE_ROW)
+
+
+def other_sessions(address: str) -> list[tuple[str, str]]:
+    """Return the state and the last statement of each session in this database."""
+    with psycopg.connect(address) as connection:
+        return connection.execute(
+            "SELECT state, query FROM pg_stat_activity"
+            " WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type = 'client backend'"
+        ).fetchall()
 
 
 def relation_names(connection: psycopg.Connection[Any], relkind: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""The one place where psycopg is monkeypatched."""
+"""The only monkeypatch of psycopg."""
 
 import contextlib
 import functools

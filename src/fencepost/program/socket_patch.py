@@ -1,4 +1,4 @@
-"""The one place where Python's sockets are monkeypatched to see the commands of any Redis client."""
+"""The only monkeypatch of Python's sockets that sees the commands of any Redis client."""
 
 import contextlib
 import select

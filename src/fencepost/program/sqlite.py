@@ -1,4 +1,4 @@
-"""Faults for a call on SQLite or on plain files."""
+"""Reproducer tools that inject faults into a call on SQLite or on plain files."""
 
 import contextlib
 import itertools
@@ -6,7 +6,9 @@ import os
 import sqlite3
 import sys
 import tempfile
+import traceback
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 from fencepost.program.data_files import DATABASE_NAME, is_data_file
@@ -15,7 +17,7 @@ from fencepost.program.statements import kill_before_statement, pause_both_calls
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
-    """Make the call, and run ``other`` before its SQL statement with this number, counted from 1.
+    """Run ``call``, and run ``other`` before its SQL statement with this number, counted from 1.
 
     The call must open its own connection. Opening a data file counts as a statement.
     """
@@ -23,7 +25,11 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
 
     def count(_statement: str) -> None:
         if next(numbers) == number:
-            other()
+            try:
+                other()
+            except Exception:
+                traceback.print_exc()  # SQLite discards the exceptions of a trace callback
+                raise
 
     with tracing_statements(count), tracing_data_files(count):
         call()
@@ -65,27 +71,49 @@ def tracing_data_files(callback: Callable[[str], None]) -> Iterator[None]:
         is_active = False  # Python cannot remove an audit hook
 
 
-def while_read(call: Callable[[], object] = lambda: None) -> contextlib.closing[sqlite3.Connection]:
-    """Make the call while another connection holds a read lock. The returned context releases the lock at its end."""
-    reader = sqlite3.connect(DATABASE_NAME, isolation_level=None)
-    reader.execute("BEGIN")
-    reader.execute("SELECT count(*) FROM sqlite_master").fetchall()  # BEGIN takes no lock before the first read
-    call()
-    return contextlib.closing(reader)
+def while_read(call: Callable[[], object] = lambda: None, address: str = "") -> contextlib.ExitStack:
+    """Run ``call`` while other connections hold read locks. The returned context releases the locks at its end."""
+    with contextlib.ExitStack() as stack:
+        for reader in connect_to_databases(address, stack):
+            reader.execute("BEGIN")
+            reader.execute("PRAGMA schema_version").fetchall()  # BEGIN takes no lock before the first read
+        call()
+        return stack.pop_all()
 
 
-def while_written(call: Callable[[], object], number: int) -> None:
-    """Make the call while another connection holds the write lock, from the SQL statement with this number on.
+def while_written(call: Callable[[], object], number: int, address: str = "") -> None:
+    """Run ``call`` while other connections hold the write locks, from the SQL statement with this number on.
 
     The call must open its own connection.
     """
-    # The library may run its statements in a thread of its own, so any thread must be able to use the writer.
-    with contextlib.closing(sqlite3.connect(DATABASE_NAME, timeout=0, check_same_thread=False)) as writer:
-        before_statement(call, number, lambda: writer.execute("BEGIN IMMEDIATE"))
+    with contextlib.ExitStack() as stack:
+        writers = connect_to_databases(address, stack)
+        before_statement(call, number, lambda: [writer.execute("BEGIN IMMEDIATE") for writer in writers])
+
+
+def connect_to_databases(address: str, stack: contextlib.ExitStack) -> list[sqlite3.Connection]:
+    """Connect to each database in the directory of ``address``, until the stack is closed.
+
+    Reproducers from earlier releases pass no address. They run in the user's directory, and mean only one file in it.
+    """
+    paths = [Path(DATABASE_NAME)]
+    if address:
+        files = [path for path in sorted(Path(address).parent.rglob("*")) if path.is_file() and path.stat().st_size]
+        paths = [path for path in files if not path.name.endswith(("-journal", "-shm", "-wal"))]
+    connections = []
+    for path in paths:
+        # The library may run its statements in a thread of its own, so any thread must be able to use the connection.
+        connection = sqlite3.connect(path, timeout=0, isolation_level=None, check_same_thread=False)
+        stack.callback(connection.close)
+        # Ask SQLite whether it is a database: closing the file after a look at it would release this process's locks.
+        with contextlib.suppress(sqlite3.DatabaseError):
+            connection.execute("PRAGMA schema_version").fetchall()
+            connections.append(connection)
+    return connections
 
 
 def killed(call: Callable[[], object], number: int = 0) -> None:
-    """Make the call in a process that is killed before its SQL statement with this number, or with 0 after the call."""
+    """Run ``call`` in a process that is killed before its SQL statement with this number, or with 0 after the call."""
     kill_before_statement(before_statement, call, number)
 
 

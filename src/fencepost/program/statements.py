@@ -13,14 +13,14 @@ from typing import Any
 from fencepost.program.forks import in_a_copy
 
 BeforeStatement = Callable[[Callable[[], object], int, Callable[[], object]], None]
-"""Makes a call, and runs an action before the call's statement with this number, counted from 1."""
+"""Runs a call, and an action before that call's statement with this number, counted from 1."""
 
 HALFWAY_TIMEOUT_S = 3
 """A paused call resumes after this time, as the other call may be waiting for one of its locks."""
 
 
 def kill_before_statement(before_statement: BeforeStatement, call: Callable[[], object], number: int) -> None:
-    """Make the call in a child process that is killed before the statement with this number.
+    """Run ``call`` in a child process that is killed before the statement with this number.
 
     With the number 0, the child exits as soon as the call has returned, without any cleanup.
     """

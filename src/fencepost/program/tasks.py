@@ -37,7 +37,7 @@ async def meanwhile(
     scope: Callable[[], Any] | None = None,
     watch_threads: bool = True,
 ) -> int:
-    """Make the call in a task; at the first of these moments, a second task makes ``other``.
+    """Run ``call`` in a task; at the first of these moments, a second task runs ``other``.
 
     Return how many moments the call had. With ``cancels``, the call is also cancelled at each of these moments: through
     a new ``scope()`` if that is given, such as ``anyio.CancelScope``, and otherwise through its task.
@@ -88,7 +88,7 @@ async def meanwhile(
 
 
 async def cancelled(call: AsyncCall, *moments: int, **options: Any) -> int:
-    """Make the call in a task, and cancel it at each of these moments. Return how many moments the call had.
+    """Run ``call`` in a task, and cancel it at each of these moments. Return how many moments the call had.
 
     The options are those of ``meanwhile``.
     """

@@ -1,4 +1,4 @@
-"""Make two calls concurrently, in two threads."""
+"""Run two calls concurrently, in two threads."""
 
 import sys
 import threading
@@ -19,7 +19,7 @@ def in_two_threads(
     other_number: int = 0,
     other_function: str = "",
 ) -> None:
-    """Make the call; when the named C function has returned ``number`` times, make ``other`` in a second thread.
+    """Run ``call``; when the named C function has returned ``number`` times, run ``other`` in a second thread.
 
     If ``other_number`` is given, the second thread pauses in the same way until the first call is over. If either
     thread has to wait for the other, both resume.
@@ -33,7 +33,7 @@ def preempt_at_moment(
     other: Callable[[], object],
     other_moment: MomentMatcher = no_moment,
 ) -> None:
-    """Make the call, and pause it at ``moment`` while a second thread makes ``other``.
+    """Run ``call``, and pause it at ``moment`` while a second thread runs ``other``.
 
     The call resumes when the second thread has finished, is blocked, or has paused at ``other_moment``. A paused second
     thread resumes when the call has finished or is blocked.
@@ -66,8 +66,13 @@ def preempt_at_moment(
             thread.join()
 
 
+def other_threads() -> list[threading.Thread]:
+    """Return the running threads, except for the main thread and the thread pools of event loops."""
+    return [each for each in threading.enumerate() if not each.name.startswith(("MainThread", "asyncio_", "AnyIO"))]
+
+
 def at_once(call: Callable[[], object], other: Callable[[], object]) -> None:
-    """Make both calls at full speed, each in its own thread. How they interleave is up to the scheduler."""
+    """Run both calls at full speed, each in its own thread. How they interleave is up to the scheduler."""
     both_ready = threading.Barrier(2)
 
     def make_other() -> None:

@@ -2,13 +2,15 @@
 
 import os
 import sys
+import textwrap
 from collections.abc import Callable
 from pathlib import Path
 
 INTERPRETER_LOOP = """import sys
 for quoted_source in sys.stdin:
     exec(eval(quoted_source))
-    print('done', flush=True)"""
+    sys.stdout.write('done\\n')
+    sys.stdout.flush()"""
 """What the other process runs. Each line of its input is the ``repr`` of a piece of source code."""
 
 
@@ -30,9 +32,11 @@ def python(folder: str) -> Callable[[str], None]:
     """
     import subprocess  # noqa: PLC0415 - slow to import, and few reproducers need it
 
+    # The packages of the directory take precedence, but the modules of the user's project must still be found.
+    search_path = [*package_environment(folder).values(), *os.environ.get("PYTHONPATH", "").split(os.pathsep)]
     process = subprocess.Popen(  # noqa: S603 - this interpreter, with a constant program
         [sys.executable, "-c", INTERPRETER_LOOP],
-        env=os.environ | package_environment(folder),
+        env=os.environ | {"PYTHONPATH": os.pathsep.join(filter(None, search_path))},
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,
@@ -40,7 +44,7 @@ def python(folder: str) -> Callable[[str], None]:
     )
 
     def run_source(source: str) -> None:
-        print(repr(source), file=process.stdin)
+        print(repr(textwrap.dedent(source)), file=process.stdin)
         for line in process.stdout or ():
             if line == "done\n":
                 break

@@ -1,30 +1,53 @@
 """Write single calls of a check file, and the opening and closing of its handles."""
 
-from collections.abc import Iterable, Sequence
-from types import ModuleType
+import ast
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 from fencepost.model.base import CLOSE, LOCKED, WAIT, Call, Raised, Ticket
-from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.reproducer.dependencies import needed_from_check_file
-from fencepost.reproducer.inliner import Expression, call_expression, inline
-from fencepost.reproducer.lines import COMMENT_SEPARATOR, awaits, define_function, indented, suppressing_errors
+from fencepost.model.history import INDETERMINATE
+from fencepost.reproducer.check_file import CheckFile
+from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Outcome, Printed, Thrown
+from fencepost.reproducer.inliner import Expression, as_expression, as_statement
+from fencepost.reproducer.lines import INDENT, define_function, indented, suppressing_errors
 from fencepost.reproducer.literals import ValueWriter, is_literal
+from fencepost.reproducer.names import Names
 from fencepost.storage.base import Dialect
 from fencepost.target.async_libraries import uses_anyio
-from fencepost.target.functions import CloseStyle, function_of
+from fencepost.target.functions import CheckFunction, CloseStyle
+from fencepost.text import shorten
 from fencepost.timeline import CancelledCall, format_result
 
 ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
 """The argument that makes the tool ``cancelled`` use a cancel scope of AnyIO instead of ``Task.cancel``."""
 
+MAX_COMMENT_WIDTH = 200
+MAX_PRINTED_EXPRESSION = 40  # a longer one gets a statement of its own, or the formatter would tear the line apart
 
-def handle_name(client: int) -> str:
-    """Return the variable that holds this client's handle: ``q``, ``q2``, ``q3`` and so on."""
-    return "q" if client == 0 else f"q{client + 1}"
+
+@dataclass(frozen=True, kw_only=True)
+class Display:
+    """How a program shows the outcome of a call."""
+
+    prints: bool = False
+    """Whether to print it. An exception is printed in any case."""
+    actor: str = ""
+    """The letter of the client, if the call is one of several concurrent ones."""
+    is_wrong: bool = False
+    """Whether this is the wrong outcome, which is labeled as the actual one."""
+    propagates: bool = False
+    """Whether an exception ends the program with a traceback."""
+    any_error: bool = False
+    """Whether the type of an exception is irrelevant, because it depends on how the fault is injected."""
+
+    def label(self, function: str, verb: str) -> str:
+        if self.is_wrong:
+            return ACTUAL
+        return f"{self.actor}: {function}() {verb}" if self.actor else f"{function}() {verb}"
 
 
 class CallWriter:
-    """Writes the calls of one check file on one storage.
+    """Writes the calls of one program, and records what they print.
 
     ``is_inferred`` says that the check file has no model. ``close_style`` is how to close a handle if it has no
     ``close`` function.
@@ -32,28 +55,30 @@ class CallWriter:
     The methods run nothing: each returns the lines of source code that do what its docstring says.
     """
 
-    def __init__(self, module: ModuleType, dialect: Dialect, *, is_inferred: bool, close_style: CloseStyle) -> None:
-        self.module = module
+    def __init__(
+        self, check_file: CheckFile, names: Names, dialect: Dialect, *, is_inferred: bool, close_style: CloseStyle
+    ) -> None:
+        self.check_file = check_file
+        self.names = names
         self.dialect = dialect
+        self.address = names.variable("URL" if dialect.url else "path")
+        """The variable that holds what ``open`` receives."""
+        self.values = ValueWriter(check_file.module, check_file.name_of)
+        self.outcomes: list[Outcome] = []
+        """What the lines so far print or raise, if the code under test behaves as it did in the check."""
         self._is_inferred = is_inferred
         self._close_style = close_style
-        self._values = ValueWriter(module)
-
-    def dependencies(self, lines: Iterable[str]) -> list[str]:
-        """Return the imports and definitions that lines from this writer need."""
-        return needed_from_check_file(self.module, lines, self._values.imports)
-
-    # Handles
 
     def open(self, client: int = 0) -> list[str]:
         """Open the handle of a client."""
-        return inline(function_of(self.module, "open"), [self.dialect.address], assign_to=handle_name(client))
+        opening = as_expression(self.check_file.function("open"), [Expression(self.address)])
+        return [f"{self.names.handle(client)} = {opening}"]
 
     def close(self, client: int = 0) -> list[str]:
         """Close the handle of a client. There are no lines if it cannot be closed."""
-        handle = handle_name(client)
-        if hasattr(self.module, "close"):
-            return inline(function_of(self.module, "close"), [Expression(handle)])
+        handle = self.names.handle(client)
+        if self.check_file.defines("close"):
+            return [as_statement(self.check_file.function("close"), [Expression(handle)])]
         match self._close_style:
             case CloseStyle.NONE:
                 return []
@@ -62,105 +87,112 @@ class CallWriter:
             case CloseStyle.AWAITED:
                 return [f"await {handle}.close()"]
 
-    def discard(self) -> list[str]:
-        """Close the first handle if it is asynchronous, because it could keep the program from exiting.
+    def announce(self, text: str) -> list[str]:
+        """Print a text, which shows that the program has come this far."""
+        self.outcomes.append(Printed(text))
+        return [f"print({text!r})"]
 
-        A synchronous handle is left to the garbage collector, which keeps the program short.
-        """
-        return self.close() if awaits(self.open()) else []
+    def show(self, label: str, expression: str, value: str) -> list[str]:
+        """Print an expression. ``value`` is the ``repr`` of what it was in the check."""
+        self.outcomes.append(Printed(label, value))
+        lines = []
+        if len(expression) > MAX_PRINTED_EXPRESSION:
+            result = self.names.variable("result")
+            lines.append(f"{result} = {expression}")
+            expression = result
+        return [*lines, with_comment(f"print({label!r}, {expression})", value)]
 
-    def reopen(self) -> list[str]:
-        """Replace the first handle by a new one.
+    def fail(self, line: str, error: Raised) -> list[str]:
+        """End the program with a line that raises an exception."""
+        self.outcomes.append(Thrown(UNCAUGHT, (error.error,)))
+        return [with_comment(line, self._describe(error))]
 
-        A trial injects its fault into a call on a new handle, so the reproducer must do the same: a used handle may
-        send fewer statements, or wait less often.
-        """
-        return [*self.discard(), *self.open()]
-
-    def closing_afterwards(self, opening: Sequence[str], body: Sequence[str], clients: Iterable[int]) -> list[str]:
-        """Join the lines that open handles and the lines that use them.
-
-        If the lines are asynchronous, also close the handles, since some connections keep the program from exiting.
-        """
-        closing = [line for client in clients for line in self.close(client)]
-        if body and closing and awaits([*opening, *body]):
-            return [*opening, "try:", *indented(body), "finally:", *indented(closing)]
-        return [*opening, *body]
-
-    def function_with_own_handle(
-        self, name: str, body: Sequence[str], client: int, declarations: Sequence[str] = ()
-    ) -> list[str]:
-        """Define an ordinary function that opens the client's handle and runs the body, even if that is asynchronous.
-
-        ``declarations`` become the first lines of the function.
-        """
-        lines = [*declarations, *self.closing_afterwards(self.open(client), body, [client])]
-        definition = define_function(name, lines)
-        return ["@in_own_loop", *definition] if awaits(lines) else definition
-
-    # Calls
-
-    def step(self, operation: Operation, *, is_last: bool, client: int | None = None) -> list[str]:
-        """Like ``call``, but suppress the error that the operation raises, unless this is the last step.
-
-        ``client`` overrides the client of the operation.
-        """
-        if client is None:
-            client = operation.client
-        lines = self.call(operation.call, operation.result, client, is_last=is_last)
-        if isinstance(operation.result, Raised) and not is_last:
-            return suppressing_errors(lines)
-        return lines
-
-    def call(self, call: Call, result: object, client: int = 0, *, is_last: bool = False) -> list[str]:
-        """Make a call, or one of the special ones: a cancelled call, ``CLOSE`` or ``WAIT``.
-
-        ``is_last`` says that the program ends with this call, so that its last line will be wrapped in ``print``.
-        """
+    def call(self, call: Call, result: object, client: int, display: Display) -> list[str]:
+        """Make a call, or one of the special ones: a cancelled call, ``CLOSE`` or ``WAIT``."""
         if isinstance(call, CancelledCall) and result is INDETERMINATE:
             return self._cancelled_call(call, client)
         if call.function == CLOSE:
             return self.close(client)
         if call.function == WAIT:
             return [f"time.sleep({call.arguments[0]})"]
-        return self._ordinary_call(call, result, client, is_last=is_last)
 
-    def _ordinary_call(self, call: Call, result: object, client: int, *, is_last: bool) -> list[str]:
-        """Inline a function of the check file, and give its result in a comment unless it never returns one."""
-        function = function_of(self.module, call.function)
-        values = [Expression(handle_name(client)), *map(self._argument, call.arguments)]
-        if result is None and function.returns_nothing:
-            if is_last:  # do not inline it: printing the last line of its body could show a value other than None
-                return [f"{call_expression(function, values)}{COMMENT_SEPARATOR}None"]
-            return inline(function, values)
+        function = self.check_file.function(call.function)
+        values = [Expression(self.names.handle(client)), *map(self._argument, call.arguments)]
+        if result is INDETERMINATE:
+            return [as_statement(function, values)]
+        if isinstance(result, Raised):
+            return self._raising(
+                as_statement(function, values), result, display.label(call.function, "raised"), display
+            )
+        label = display.label(call.function, "returned")
+        if result is None and function.returns_nothing and not display.is_wrong:
+            return [as_statement(function, values), *(self.announce(label) if display.prints else [])]
 
-        if call.ticket is None or result is None:
-            lines = inline(function, values)
-        elif self._is_inferred:  # without a model, the ticket stands for the whole return value
-            lines = inline(function, values, assign_to=repr(call.ticket))
-        else:
-            lines = inline(function, values, ticket=call.ticket)
-        lines[-1] += COMMENT_SEPARATOR + self._comment(call, result)
-        return lines
+        assignments, expression = self._evaluation(function, values, call.ticket if result is not None else None)
+        if self._is_inferred and isinstance(result, list) and _returns_iterator(function):
+            expression = f"list({expression})"  # the check consumed it, too
+        if display.prints or display.is_wrong:
+            return [*assignments, *self.show(label, expression, repr(result))]
+        return [with_comment(assignments[0] if assignments else expression, repr(result))]
+
+    def _evaluation(
+        self, function: CheckFunction, values: Sequence[object], ticket: Ticket | None
+    ) -> tuple[list[str], str]:
+        """Return the line that assigns the ticket, if there is one, and an expression for the result."""
+        expression = as_expression(function, values)
+        if ticket is None:
+            return [], expression
+        ticket_name = self.names.ticket(ticket)
+        if self._is_inferred:  # without a model, the ticket stands for the whole return value
+            return [f"{ticket_name} = {expression}"], ticket_name
+        result = self.names.variable("result")
+        return [f"{result}, {ticket_name} = {expression}"], result
+
+    def _raising(self, line: str, error: Raised, label: str, display: Display) -> list[str]:
+        if display.propagates:
+            return self.fail(line, error)
+        self.outcomes.append(Thrown(label, () if display.any_error else (error.error,)))
+        base_class = "BaseException" if error.error == "CancelledError" else "Exception"
+        variable = self.names.variable("error")
+        return [
+            "try:",
+            *indented([with_comment(line, self._describe(error))]),
+            f"except {base_class} as {variable}:",
+            f"{INDENT}print({label!r}, repr({variable}))",
+        ]
 
     def _cancelled_call(self, call: CancelledCall, client: int) -> list[str]:
-        task = define_function("task", suppressing_errors(self.call(call.plain, INDETERMINATE, client)))
-        arguments = [str(moment) for moment in call.cancellation.moments]
+        name = self.names.variable(f"cancelled_{call.function}")
+        task = define_function(name, suppressing_errors(self.call(call.plain, INDETERMINATE, client, Display())))
+        arguments = [name, *map(str, call.cancellation.moments)]
         if uses_anyio():
             arguments.append(ANYIO_SCOPE_OPTION)
-        return [*task, f"await cancelled(task, {', '.join(arguments)})"]
+        return [*task, f"await cancelled({', '.join(arguments)})"]
 
     def _argument(self, value: object) -> object:
         """Return a value whose ``repr`` is source code for this argument."""
         if isinstance(value, Ticket):
-            return Expression(repr(value))
+            return Expression(self.names.ticket(value))
         if is_literal(value):
             return value
-        return Expression(self._values.expression(value))
+        return Expression(self.values.expression(value))
 
-    def _comment(self, call: Call, result: object) -> str:
-        if result == LOCKED:
-            result = Raised(self.dialect.busy_error)
-        text = format_result(result)
-        # The line of a call with a ticket usually assigns the ticket, and does not evaluate to the result: hence "got".
-        return text if call.ticket is None else f"got {text}"
+    def _describe(self, error: Raised) -> str:
+        return f"fails: {self.dialect.busy_error}" if error == LOCKED else format_result(error)
+
+
+def print_expected(text: str) -> list[str]:
+    """Print what the next step should give."""
+    return [f"print({'expected: ' + shorten(text, MAX_COMMENT_WIDTH)!r})"]
+
+
+def with_comment(line: str, comment: str) -> str:
+    return f"{line}  # {shorten(comment, MAX_COMMENT_WIDTH)}"
+
+
+def _returns_iterator(function: CheckFunction) -> bool:
+    """Return whether the source shows that the function returns a generator or a cursor, whose ``repr`` is useless."""
+    match function.definition and function.definition.body[-1]:
+        case ast.Return(value=ast.GeneratorExp() | ast.Call(func=ast.Attribute(attr="execute"))):
+            return True
+    return function.is_generator

@@ -1,58 +1,102 @@
 """The building blocks from which a ``Fault`` renders itself.
 
-Nearly every fault defines the operation as a function ``call``, its rivals as a function ``other``, and passes both to
-a *tool*: a function from ``fencepost.program`` that injects the fault.
+Nearly every fault defines one function for the operation and one for its rivals, and passes them to a *tool*: a
+function from ``fencepost.program`` that injects the fault.
 """
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
-from fencepost.model.base import Call, Raised, Ticket
-from fencepost.model.history import Operation
-from fencepost.reproducer.calls import CallWriter, handle_name
-from fencepost.reproducer.lines import awaits, define_function, printing_errors, printing_result, suppressing_errors
+from fencepost.model.base import Call, Ticket
+from fencepost.model.history import INDETERMINATE
+from fencepost.reproducer.calls import CallWriter, Display
+from fencepost.reproducer.handles import Handles
+from fencepost.reproducer.lines import awaits, define_function, finally_running
 from fencepost.timeline import FaultEvent
 
 Tool = Callable[..., object]
 
-SHARE_FIRST_HANDLE = f"global {handle_name(0)}"
-"""Lets a function replace the first handle for the rest of the program."""
+
+@dataclass(frozen=True)
+class Sequel:
+    """What the steps after a fault need from it."""
+
+    clients: frozenset[int]
+    """The clients that make a call before the handles are closed."""
+    tickets: frozenset[Ticket]
+    """The tickets that are passed to a call."""
 
 
 class FaultWriter:
     """Helps to write one fault event, and notes what the resulting lines need from the rest of the program.
 
-    ``is_last`` says that the program ends with the outcome of this event. ``used_tickets`` are the tickets that other
-    steps pass to their calls.
+    ``is_wrong`` says that the outcome of the operation is the wrong one. ``remarks`` are the comments with which the
+    technique described the fault.
     """
 
     def __init__(
-        self, calls: CallWriter, event: FaultEvent, *, is_last: bool, used_tickets: Collection[Ticket] = ()
+        self,
+        calls: CallWriter,
+        handles: Handles,
+        event: FaultEvent,
+        sequel: Sequel,
+        *,
+        is_wrong: bool,
+        remarks: Sequence[str],
     ) -> None:
         self.calls = calls
-        self.is_last = is_last
-        self.rival_lines = [line for rival in event.rivals for line in self._rival(rival)]
-        """The calls of the rivals, which print their results."""
-        self.call_lines = calls.call(event.operation.call, event.operation.result, event.operation.client)
-        """The call that suffers the fault."""
+        self.handles = handles
+        self.function = event.operation.call.function
+        """The operation that suffers the fault."""
+        self.rival_lines: list[str] = []
+        """The calls of the rivals, which print their outcomes."""
+        for rival in event.rivals:
+            self.rival_lines += calls.call(rival.call, rival.result, rival.client, Display(prints=True, actor="B"))
+        display = Display(
+            prints=True, actor="A" if event.rivals else "", is_wrong=is_wrong, any_error=not (is_wrong or event.rivals)
+        )
+        self.call_lines = calls.call(event.operation.call, event.operation.result, event.operation.client, display)
+        """The call that suffers the fault, which prints its outcome if it had one."""
+        self.call_name = calls.names.variable(f"call_{self.function}")
+        self.rival_name = calls.names.variable("concurrent_calls")
         self.tools: list[Tool] = []
         """The tools that the program must import."""
         self.may_block = bool(event.rivals)
         """Whether a call may have to wait for a lock. A fault that takes a lock itself sets this."""
+        self.depends_on_timing = False
+        """Whether the program shows the bug only in some runs. A fault that leaves the schedule open sets this."""
+        self.tickets = [
+            calls.names.ticket(operation.call.ticket)
+            for operation in event.operations
+            if operation.call.ticket in sequel.tickets and operation.call.ticket is not None
+        ]
+        """The variables that the functions assign for later steps."""
         self._event = event
-        # A ticket is assigned within ``call`` or ``other``, so declare it global if another step uses it.
-        tickets = [operation.call.ticket for operation in event.operations]
-        self._declarations = [f"global {ticket!r}" for ticket in tickets if ticket in used_tickets]
+        self._sequel = sequel
+        self._remarks = remarks
 
-    def _rival(self, rival: Operation) -> list[str]:
-        lines = printing_result(self.calls.call(rival.call, rival.result, rival.client))
-        if isinstance(rival.result, Raised):
-            return printing_errors(lines)  # the error must not propagate into the call that is paused
-        return lines
+    def name_actors(self, kind: str) -> None:
+        """Name the two functions after what runs them: ``thread_a`` and ``thread_b`` for "thread"."""
+        self.call_name = self.calls.names.variable(f"{kind}_a")
+        self.rival_name = self.calls.names.variable(f"{kind}_b")
 
-    @property
-    def must_suppress_error(self) -> bool:
-        """Whether the operation raises an error although more steps follow it."""
-        return isinstance(self._event.operation.result, Raised) and not self.is_last
+    def comment(self, text: str) -> list[str]:
+        """Explain the next line."""
+        return [f"# {text}", *self._remarks]
+
+    # Handles
+
+    def new_handles(self) -> list[str]:
+        """Replace the open handles by new ones, for the call and for the steps after it.
+
+        A trial injects its fault into a call on a new handle, so the reproducer must do the same: a used handle may
+        send fewer statements, or wait less often.
+        """
+        return [*self.handles.close_all(), *self.handles.open(sorted({0, *self._sequel.clients}))]
+
+    def no_handles(self) -> list[str]:
+        """Leave the storage ready for use, with all handles closed."""
+        return [*self.handles.create_storage(), *self.handles.close_all()]
 
     # Tools
 
@@ -71,57 +115,64 @@ class FaultWriter:
         return tool.__name__
 
     def invoke(self, tool: Tool, *arguments: object) -> list[str]:
-        """Write ``tool(call, *arguments)``. Strings are taken as source code."""
-        return self._continuing(f"{self.use(tool)}({_argument_list(arguments)})")
+        """Pass the function of the call and these arguments to a tool. Strings are taken as source code."""
+        return [f"{self.use(tool)}({self._argument_list(arguments)})"]
 
-    def invoke_in_current_loop(self, tool: Tool, statement: int, prelude: Sequence[str] = ()) -> list[str]:
-        """Write ``tool(call, statement)``, or its awaited form if ``call`` is a coroutine function.
-
-        Pass the same ``prelude`` as to ``define_call``.
-        """
+    def invoke_in_current_loop(self, tool: Tool, *arguments: object, prelude: Sequence[str] = ()) -> list[str]:
+        """Like ``invoke``, but the call may be a coroutine. Pass the same ``prelude`` as to ``define_call``."""
         if not awaits([*prelude, *self.call_lines]):
-            return self.invoke(tool, statement)
-        return self._continuing(f"await awaited({self.use(tool)}, {_argument_list([statement])})")
+            return self.invoke(tool, *arguments)
+        return [f"await awaited({self.use(tool)}, {self._argument_list(arguments)})"]
 
-    def _continuing(self, line: str) -> list[str]:
-        return suppressing_errors([line]) if self.must_suppress_error else [line]
+    def _argument_list(self, arguments: Sequence[object]) -> str:
+        return ", ".join([self.call_name, *map(str, arguments)])
 
     # The functions that are passed to tools
 
-    def define(self, name: str, body: Sequence[str]) -> list[str]:
-        """Define a function that uses the handles of the program. An empty body defines nothing."""
-        return define_function(name, [*self._declarations, *body]) if body else []
-
-    def define_with_own_handle(self, name: str, body: Sequence[str], client: int) -> list[str]:
-        """Define an ordinary function that opens a handle, for the tools that see only new connections."""
-        return self.calls.function_with_own_handle(name, body, client, self._declarations)
-
     def define_call(self, prelude: Sequence[str] = ()) -> list[str]:
-        """Define ``call``, which runs ``prelude`` and the operation, and may print the result.
+        """Define the function that runs ``prelude`` and the operation, on the handles of the program."""
+        return self._define(self.call_name, [*prelude, *self.call_lines])
 
-        The result is printed if this is the last step, or if there are rivals.
-        """
-        body = [*prelude, *self.call_lines]
-        if self.is_last or self._event.rivals:
-            body = printing_result(body)
-        return self.define("call", body)
+    def define_rivals(self, prelude: Sequence[str] = ()) -> list[str]:
+        """Define the function that runs ``prelude`` and the rivals, if there are any."""
+        return self._define(self.rival_name, [*prelude, *self.rival_lines]) if self._event.rivals else []
 
-    def define_other(self, prelude: Sequence[str] = ()) -> list[str]:
-        """Define ``other``, which runs ``prelude`` and the rivals."""
-        return self.define("other", [*prelude, *self.rival_lines])
+    def define_call_with_own_handle(self) -> list[str]:
+        """Define the call as an ordinary function that opens a handle, for the tools that see only new connections."""
+        return self.define_synchronously(self.call_name, with_own_handle(self.calls, self.call_lines, client=0))
+
+    def define_rivals_with_own_handle(self) -> list[str]:
+        """Define the rivals like ``define_call_with_own_handle``."""
+        return self.define_synchronously(self.rival_name, with_own_handle(self.calls, self.rival_lines, client=1))
+
+    def define_synchronously(self, name: str, body: Sequence[str]) -> list[str]:
+        """Define an ordinary function, even if its body is asynchronous."""
+        return in_own_loop_if_needed(self._define(name, body))
+
+    def _define(self, name: str, body: Sequence[str]) -> list[str]:
+        return define_function(name, [*(f"nonlocal {ticket}" for ticket in self.tickets), *body])
 
     # Other lines
 
+    def opening_for_program(self) -> list[str]:
+        """Within a function, open the first handle so that it outlives the function."""
+        return [f"nonlocal {self.calls.names.handle(0)}", *self.calls.open()]
+
     def after_fork(self) -> list[str]:
         """Call ``forked``, if the check file defines it, as a child process must before it uses a handle."""
-        if not hasattr(self.calls.module, "forked"):
+        if not self.calls.check_file.defines("forked"):
             return []
-        return self.calls.call(Call("forked"), None)
-
-    def without_fault(self) -> list[str]:
-        """Write the operation as an ordinary step."""
-        return self.calls.step(self._event.operation, is_last=self.is_last)
+        return self.calls.call(Call("forked"), INDETERMINATE, 0, Display())
 
 
-def _argument_list(arguments: Sequence[object]) -> str:
-    return ", ".join(["call", *map(str, arguments)])
+def with_own_handle(calls: CallWriter, lines: Sequence[str], client: int) -> list[str]:
+    """Surround the lines with the opening and the closing of a handle."""
+    opening = calls.open(client)
+    if awaits(opening):  # some asynchronous connections keep the program from exiting after an exception
+        return [*opening, *finally_running(lines, calls.close(client))]
+    return [*opening, *lines, *calls.close(client)]
+
+
+def in_own_loop_if_needed(definition: Sequence[str]) -> list[str]:
+    """Decorate the definition of a coroutine function so that it can be called like an ordinary one."""
+    return ["@in_own_loop", *definition] if awaits(definition) else list(definition)

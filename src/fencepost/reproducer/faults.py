@@ -1,7 +1,7 @@
 """The faults that the built-in techniques inject. Each is a ``timeline.Fault``, and writes its own reproducer lines.
 
-Statements are counted from 1. If a fault's reproducer opens the handle within its function ``call``, the statements of
-``open`` count, too.
+Statements are counted from 1. If a fault's reproducer opens the handle within the function of the call, the statements
+of ``open`` count, too.
 """
 
 from collections.abc import Sequence
@@ -14,8 +14,8 @@ from fencepost.program.signals import interrupted
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.program.threads import at_once, in_two_threads
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
-from fencepost.reproducer.fault_writer import SHARE_FIRST_HANDLE, FaultWriter, Tool
-from fencepost.reproducer.lines import awaits, indented, printing_result
+from fencepost.reproducer.fault_writer import FaultWriter, Tool
+from fencepost.reproducer.lines import awaits, indented, suppressing_errors
 
 
 @dataclass(frozen=True)
@@ -24,6 +24,9 @@ class FunctionReturn:
 
     function: str
     number: int
+
+    def __str__(self) -> str:
+        return f"when call {self.number} of the C function {self.function}() returns"
 
 
 # Crashes and signals
@@ -36,12 +39,20 @@ class Killed:
     statement: int | None
 
     def render(self, writer: FaultWriter) -> list[str]:
-        arguments = [] if self.statement is None else [self.statement]
+        body = [*writer.opening_for_program(), *writer.call_lines]  # a local handle would be closed on return
+        if self.statement is None:
+            body += writer.calls.announce(f"{writer.function}() returned")
+            arguments = []
+            when = "as soon as the call has returned"
+        else:
+            arguments = [self.statement]
+            when = _before(self.statement)
         return [
-            *writer.calls.close(),  # the child process must not inherit an open handle
-            *writer.define_with_own_handle("call", printing_result(writer.call_lines), client=0),
+            *writer.no_handles(),  # the child process must not inherit an open handle
+            *writer.handles.declare(client=0),
+            *writer.define_synchronously(writer.call_name, body),
+            *writer.comment(f"Run the call in a child process, and kill that process {when}."),
             *writer.invoke(writer.storage_tool("killed"), *arguments),
-            *writer.calls.open(),
         ]
 
 
@@ -56,7 +67,17 @@ class Interrupted:
         arguments = [self.at.number, repr(self.at.function)]
         if self.signal != Signals.SIGINT:
             arguments.append(f"signal.{self.signal.name}")
-        return [*writer.calls.reopen(), *writer.define_call(), *writer.invoke(interrupted, *arguments)]
+        signal_name = "SIGINT (Ctrl-C)" if self.signal == Signals.SIGINT else self.signal.name
+        return [
+            *writer.new_handles(),
+            *writer.define_call(),
+            *writer.comment(f"Deliver {signal_name} {self.at}."),
+            *writer.invoke(interrupted, *arguments),
+        ]
+
+
+def _before(statement: int) -> str:
+    return f"before its storage access number {statement}"
 
 
 # Other clients
@@ -69,14 +90,19 @@ class Interleaved:
     statement: int
 
     def render(self, writer: FaultWriter) -> list[str]:
+        writer.name_actors("process")
         if awaits(writer.rival_lines):  # the rivals run in their own event loop, so they need their own handle
-            other = writer.define_with_own_handle("other", writer.rival_lines, client=1)
+            handles = writer.no_handles()
+            rivals = writer.define_rivals_with_own_handle()
         else:
-            other = writer.define_other()
+            handles = [*writer.handles.close_all(), *writer.handles.open([1])]
+            rivals = writer.define_rivals()
         return [
-            *other,
-            *writer.define_with_own_handle("call", printing_result(writer.call_lines), client=0),
-            *writer.invoke(writer.storage_tool("before_statement"), self.statement, "other"),
+            *handles,
+            *writer.define_call_with_own_handle(),
+            *rivals,
+            *writer.comment(f"Pause process A {_before(self.statement)}, run process B, and resume A."),
+            *writer.invoke(writer.storage_tool("before_statement"), self.statement, writer.rival_name),
         ]
 
 
@@ -89,10 +115,18 @@ class BothPaused:
     """The statement before which the rivals pause, or None if they pause where they sleep."""
 
     def render(self, writer: FaultWriter) -> list[str]:
+        writer.name_actors("process")
+        rival_pause = _before(self.rival_statement) if self.rival_statement else "where it waits"
+        tool = writer.storage_tool("both_halfway")
         return [
-            *writer.define_with_own_handle("other", writer.rival_lines, client=1),
-            *writer.define_with_own_handle("call", printing_result(writer.call_lines), client=0),
-            *writer.invoke(writer.storage_tool("both_halfway"), self.statement, "other", self.rival_statement or 0),
+            *writer.no_handles(),
+            *writer.define_call_with_own_handle(),
+            *writer.define_rivals_with_own_handle(),
+            *writer.comment(
+                f"Pause process A {_before(self.statement)}. Start process B, and pause it {rival_pause}."
+                " Then finish A, and then B."
+            ),
+            *writer.invoke(tool, self.statement, writer.rival_name, self.rival_statement or 0),
         ]
 
 
@@ -101,16 +135,16 @@ class ReadLockHeld:
     """Another connection holds a read lock during the whole call."""
 
     def render(self, writer: FaultWriter) -> list[str]:
-        if not writer.has_storage_tool("while_read"):  # on this storage, a reader blocks nobody
-            return writer.without_fault()
+        handles = writer.new_handles()  # first, since the lock may keep a new handle from opening
+        if not writer.has_storage_tool("while_read"):  # on this storage, a reader does not block other clients
+            return [*handles, *writer.call_lines]
         writer.may_block = True
-        contexts = [f"{writer.use(writer.storage_tool('while_read'))}()"]
-        if writer.must_suppress_error:
-            contexts.insert(0, "contextlib.suppress(Exception)")
         return [
-            *writer.calls.reopen(),  # first, since the lock may keep a new handle from opening
-            f"with {', '.join(contexts)}:",
-            *indented(printing_result(writer.call_lines)),
+            *handles,
+            "",
+            *writer.comment("Run the call while another connection holds a read lock."),
+            f"with {writer.use(writer.storage_tool('while_read'))}(address={writer.calls.address}):",
+            *indented(writer.call_lines),
         ]
 
 
@@ -122,13 +156,16 @@ class WriteLockHeld:
 
     def render(self, writer: FaultWriter) -> list[str]:
         writer.may_block = True
-        # The tool sees only connections that are opened within ``call``, so open the handle there. Later steps must use
-        # the same handle, so make it global.
-        opening = [SHARE_FIRST_HANDLE, *writer.calls.open()]
+        handles = writer.no_handles()
+        # The tool sees only connections that are opened within the call. Later steps must use the same handle.
+        opening = writer.opening_for_program()
+        writer.handles.note_opened(client=0)
+        tool = writer.storage_tool("while_written")
         return [
-            *writer.calls.discard(),
+            *handles,
             *writer.define_call(opening),
-            *writer.invoke_in_current_loop(writer.storage_tool("while_written"), self.statement, prelude=opening),
+            *writer.comment(f"Run the call. Just {_before(self.statement)}, {writer.calls.dialect.write_lock}."),
+            *writer.invoke_in_current_loop(tool, self.statement, f"address={writer.calls.address}", prelude=opening),
         ]
 
 
@@ -142,7 +179,8 @@ class RequestLost:
     statement: int
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return _with_broken_connection(writer, writer.storage_tool("disconnected"), self.statement)
+        comment = f"Break the connection before the call's request number {self.statement} reaches the server."
+        return _with_broken_connection(writer, writer.storage_tool("disconnected"), self.statement, comment)
 
 
 @dataclass(frozen=True)
@@ -152,13 +190,19 @@ class ResponseLost:
     statement: int
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return _with_broken_connection(writer, writer.storage_tool("unanswered"), self.statement)
+        comment = f"Let the server execute the call's request number {self.statement}, but lose the response."
+        return _with_broken_connection(writer, writer.storage_tool("unanswered"), self.statement, comment)
 
 
-def _with_broken_connection(writer: FaultWriter, tool: Tool, statement: int) -> list[str]:
-    lines = [*writer.calls.reopen(), *writer.define_call(), *writer.invoke_in_current_loop(tool, statement)]
-    if not writer.is_last:
-        lines += writer.calls.reopen()
+def _with_broken_connection(writer: FaultWriter, tool: Tool, statement: int, comment: str) -> list[str]:
+    lines = [
+        *writer.new_handles(),
+        *writer.define_call(),
+        *writer.comment(comment),
+        *writer.invoke_in_current_loop(tool, statement),
+    ]
+    if closing := writer.handles.close_all():  # later steps use a new handle
+        lines += suppressing_errors(closing)
     return lines
 
 
@@ -174,10 +218,13 @@ class ThreadPreempted:
     """Where the second thread pauses until the call is over. None if it does not pause."""
 
     def render(self, writer: FaultWriter) -> list[str]:
-        arguments = [self.at.number, "other", repr(self.at.function)]
+        writer.name_actors("thread")
+        arguments = [self.at.number, writer.rival_name, repr(self.at.function)]
+        comment = f"Pause thread A {self.at}, and run thread B."
         if self.rival_at is not None:
             arguments += [self.rival_at.number, repr(self.rival_at.function)]
-        return [*_on_shared_handle(writer), *writer.invoke(in_two_threads, *arguments)]
+            comment += f" Pause B {self.rival_at}, until A has finished."
+        return [*_on_shared_handle(writer), *writer.comment(comment), *writer.invoke(in_two_threads, *arguments)]
 
 
 @dataclass(frozen=True)
@@ -185,12 +232,18 @@ class ThreadsRacing:
     """The call and its rivals run in two threads at full speed."""
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return [*_on_shared_handle(writer), *writer.invoke(at_once, "other")]
+        writer.name_actors("thread")
+        writer.depends_on_timing = True
+        return [
+            *_on_shared_handle(writer),
+            *writer.comment("Run both threads concurrently."),
+            *writer.invoke(at_once, writer.rival_name),
+        ]
 
 
 def _on_shared_handle(writer: FaultWriter, rival_prelude: Sequence[str] = ()) -> list[str]:
-    """Define ``other`` and ``call``, which both use a new first handle."""
-    return [*writer.calls.reopen(), *writer.define_other(rival_prelude), *writer.define_call()]
+    """Define the functions of the call and of its rivals, which both use a new first handle."""
+    return [*writer.new_handles(), *writer.define_call(), *writer.define_rivals(rival_prelude)]
 
 
 # Child processes that inherit a handle
@@ -198,10 +251,15 @@ def _on_shared_handle(writer: FaultWriter, rival_prelude: Sequence[str] = ()) ->
 
 @dataclass(frozen=True)
 class CalledInFork:
-    """A child process makes the call."""
+    """A child process runs the call."""
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return [*writer.calls.reopen(), *writer.define_call(writer.after_fork()), *writer.invoke(in_a_copy)]
+        return [
+            *writer.new_handles(),
+            *writer.define_call(writer.after_fork()),
+            *writer.comment("Fork, and run the call in the child process, on the handle that it inherits."),
+            *writer.invoke(in_a_copy),
+        ]
 
 
 @dataclass(frozen=True)
@@ -211,18 +269,26 @@ class ForkedDuringCall:
     at: FunctionReturn
 
     def render(self, writer: FaultWriter) -> list[str]:
+        writer.name_actors("process")
         return [
             *_on_shared_handle(writer, writer.after_fork()),
-            *writer.invoke(copied_within, self.at.number, "other", repr(self.at.function)),
+            *writer.comment(f"Pause process A {self.at}. Another of its threads then forks process B."),
+            *writer.invoke(copied_within, self.at.number, writer.rival_name, repr(self.at.function)),
         ]
 
 
 @dataclass(frozen=True)
 class RacingWithFork:
-    """The rivals run in a child process, at the same time as the call."""
+    """The rivals run in a child process, concurrently with the call."""
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return [*_on_shared_handle(writer, writer.after_fork()), *writer.invoke(beside_a_copy, "other")]
+        writer.name_actors("process")
+        writer.depends_on_timing = True
+        return [
+            *_on_shared_handle(writer, writer.after_fork()),
+            *writer.comment("Fork process B, and run it concurrently with process A."),
+            *writer.invoke(beside_a_copy, writer.rival_name),
+        ]
 
 
 # Tasks that share a handle. See ``fencepost.program.tasks`` for the numbering of moments.
@@ -235,7 +301,7 @@ class TaskOvertaken:
     moments: tuple[int, ...]
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return _in_task(writer, meanwhile, self.moments)
+        return _in_task(writer, meanwhile, self.moments, f"Run task B {_at_moments(self.moments, 'task A')}.")
 
 
 @dataclass(frozen=True)
@@ -248,7 +314,11 @@ class TaskCancelled:
 
     def render(self, writer: FaultWriter) -> list[str]:
         options = [ANYIO_SCOPE_OPTION] if self.anyio_scope else []
-        return _in_task(writer, cancelled, self.moments, options)
+        if writer.rival_lines:
+            comment = f"Run task B and then cancel task A, {_at_moments(self.moments, 'A')}."
+        else:
+            comment = f"Cancel the task {_at_moments(self.moments, 'the call')}."
+        return _in_task(writer, cancelled, self.moments, comment, options)
 
 
 @dataclass(frozen=True)
@@ -258,17 +328,21 @@ class TaskCancelledBeforeResult:
     moments: tuple[int, ...]
 
     def render(self, writer: FaultWriter) -> list[str]:
-        return _in_task(writer, cancelled_unanswered, self.moments)
+        comment = f"Delay the server's response, and cancel the task {_at_moments(self.moments, 'the call')}."
+        return _in_task(writer, cancelled_unanswered, self.moments, comment)
 
 
-def _in_task(writer: FaultWriter, tool: Tool, moments: Sequence[int], options: Sequence[str] = ()) -> list[str]:
-    arguments = ["call", *map(str, moments)]
+def _at_moments(moments: Sequence[int], subject: str) -> str:
+    """Put moments into words: "when the call starts its wait number 1"."""
+    events = [f"{'starts' if moment % 2 else 'finishes'} its wait number {(moment + 1) // 2}" for moment in moments]
+    return f"when {subject} {', and again when it '.join(events)}"
+
+
+def _in_task(
+    writer: FaultWriter, tool: Tool, moments: Sequence[int], comment: str, options: Sequence[str] = ()
+) -> list[str]:
     if writer.rival_lines:
-        arguments.append("other=other")
-    arguments += options
-    return [
-        *writer.calls.reopen(),
-        *writer.define_other(),
-        *writer.define("call", printing_result(writer.call_lines)),
-        f"await {writer.use(tool)}({', '.join(arguments)})",
-    ]
+        writer.name_actors("task")
+        options = [f"other={writer.rival_name}", *options]
+    (invocation,) = writer.invoke(tool, *moments, *options)
+    return [*_on_shared_handle(writer), *writer.comment(comment), f"await {invocation}"]

@@ -1,12 +1,10 @@
-"""Replace a call of a function in the check file by the function's body, with the arguments filled in."""
+"""Write a call of a function in the check file: as its body if that is one statement, and otherwise as a call."""
 
 import ast
 import copy
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
-from fencepost.model.base import Ticket
 from fencepost.reproducer.literals import is_literal
 from fencepost.target.functions import CheckFunction
 from fencepost.target.syntax import Definition, contains, names_in
@@ -34,52 +32,54 @@ def call_expression(function: CheckFunction, values: Sequence[object]) -> str:
     return f"await {call}" if function.is_coroutine else call
 
 
-def inline(
-    function: CheckFunction, values: Sequence[object], *, assign_to: str | None = None, ticket: Ticket | None = None
-) -> list[str]:
-    """Write the body of the function for these arguments, or an ordinary call if the body would be misleading.
-
-    The return value is assigned to ``assign_to``. With a ``ticket``, the function returns a pair, and the second item
-    is assigned to the name of the ticket.
-    """
-    if ticket is not None:
-        assign_to = repr(ticket)
-    if function.definition and _can_inline(function, function.definition, values, returns_pair=ticket is not None):
-        parameter_names = [parameter.name for parameter in function.parameters]
-        body = _Body(function.definition, dict(zip(parameter_names, values, strict=True)))
-        if body.replace_return(assign_to, returns_pair=ticket is not None):
-            return body.lines(function.function.__globals__)
-        return [call_expression(function, values)]
-
-    call = call_expression(function, values)
-    if ticket is not None:
-        return [f"_, {assign_to} = {call}"]
-    if assign_to is not None:
-        return [f"{assign_to} = {call}"]
-    return [call]
+def as_expression(function: CheckFunction, values: Sequence[object]) -> str:
+    """Write an expression that has the effect and the result of the call."""
+    match _inlined(function, values):
+        case ast.Return(value=ast.expr() as value):
+            return ast.unparse(value)
+    return call_expression(function, values)
 
 
-def _can_inline(
-    function: CheckFunction, definition: Definition, values: Sequence[object], *, returns_pair: bool
-) -> bool:
-    """Return whether the body is straight-line code that means the same outside of its function."""
-    if not function.is_plain or len(values) != len(function.parameters) or not _without_docstring(definition):
+def as_statement(function: CheckFunction, values: Sequence[object]) -> str:
+    """Write a statement that has the effect of the call."""
+    statement = _inlined(function, values)
+    if statement is None or isinstance(statement, ast.Return):
+        return as_expression(function, values)
+    return ast.unparse(statement)
+
+
+def can_inline(function: CheckFunction) -> bool:
+    """Return whether the body is one simple statement that means the same outside of its function."""
+    if function.definition is None or not function.is_plain:
         return False
-    if contains(definition, ast.If, ast.Try, ast.Global):
+    body = _without_docstring(function.definition)
+    if len(body) != 1 or contains(body[0], ast.NamedExpr, ast.Yield, ast.YieldFrom):
         return False
-    parameter_names = {node.arg for node in ast.walk(definition.args) if isinstance(node, ast.arg)}
-    if parameter_names & _local_names(definition.body):
-        return False  # a value cannot take the place of a name that is assigned to
+    if _bound_names(body[0]) & {parameter.name for parameter in function.parameters}:
+        return False  # a value cannot replace a name that is bound again
+    match body[0]:
+        case ast.Return() | ast.Expr():
+            return True
+        case ast.Assign(targets=[target]) | ast.Delete(targets=[target]) | ast.AugAssign(target=target):
+            return isinstance(target, ast.Attribute | ast.Subscript)
+    return False
 
-    returns = [node for node in ast.walk(definition) if isinstance(node, ast.Return)]
-    if not returns:
-        return not returns_pair
-    if returns != [definition.body[-1]]:
-        return False
-    final_return = returns[0]
-    if isinstance(final_return.value, ast.Constant) and final_return.value.value is not None:
-        return False  # the comment with the result would end up on a line that does not produce it
-    return not returns_pair or contains(final_return, ast.Tuple)
+
+def _inlined(function: CheckFunction, values: Sequence[object]) -> ast.stmt | None:
+    """Return the body with the arguments and the constants of the check file filled in, if it can be inlined."""
+    if function.definition is None or not can_inline(function) or len(values) != len(function.parameters):
+        return None
+    (statement,) = copy.deepcopy(_without_docstring(function.definition))
+    function_globals = function.function.__globals__
+    known = {}
+    for name in (names_in(statement) - _bound_names(statement)) & function_globals.keys():
+        value = function_globals[name]
+        # A mutable global, such as a list, may be shared between calls: it has to keep its name.
+        if isinstance(value, Hashable) and is_literal(value):
+            known[name] = value
+    known.update(zip((parameter.name for parameter in function.parameters), values, strict=True))
+    inlined: ast.stmt = Substitution(known).visit(statement)
+    return inlined
 
 
 def _without_docstring(definition: Definition) -> list[ast.stmt]:
@@ -88,97 +88,15 @@ def _without_docstring(definition: Definition) -> list[ast.stmt]:
     return definition.body[1:]
 
 
-def _local_names(statements: Sequence[ast.stmt]) -> set[str]:
-    """Return the names that these statements assign or delete, and the parameters of their inner functions."""
+def _bound_names(statement: ast.stmt) -> set[str]:
+    """Return the variables of the comprehensions and lambdas in a statement."""
     names = set()
-    for statement in statements:
-        for node in ast.walk(statement):
-            if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
-                names.add(node.id)
-            elif isinstance(node, ast.arg):
-                names.add(node.arg)
+    for node in ast.walk(statement):
+        if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
+            names.add(node.id)
+        elif isinstance(node, ast.arg):
+            names.add(node.arg)
     return names
-
-
-class _Body:
-    """A copy of a function's body, which is rewritten for use in a reproducer."""
-
-    def __init__(self, definition: Definition, arguments: Mapping[str, object]) -> None:
-        self._statements = copy.deepcopy(_without_docstring(definition))
-        self._locals = _local_names(definition.body)
-        self._arguments = arguments
-        self._renamed: dict[str, Expression] = {}
-
-    def replace_return(self, assign_to: str | None, *, returns_pair: bool) -> bool:
-        """Turn a final ``return`` into an assignment, an expression or nothing.
-
-        Return False if the last line would then have nothing to do with the result.
-        """
-        last = self._statements[-1]
-        if not isinstance(last, ast.Return):
-            return True
-        self._statements.pop()
-        if last.value is None:
-            return True
-        value = _SecondOfPair().visit(last.value) if returns_pair else last.value
-
-        if assign_to and isinstance(value, ast.Name) and value.id not in self._arguments:
-            self._renamed[value.id] = Expression(assign_to)  # "q = connect()" rather than "con = connect(); q = con"
-        elif assign_to and not isinstance(value, ast.Constant):
-            self._statements.append(ast.Assign([ast.Name(assign_to)], value, lineno=0))  # unparse needs a lineno
-        elif not self._statements or self._does_work(value):
-            self._statements.append(ast.Expr(value))
-        else:
-            return self._last_statement_produces(value)
-        return True
-
-    def _does_work(self, value: ast.expr) -> bool:
-        """Return whether a returned expression may use the storage, rather than just reformat an earlier result."""
-        handle_name = next(iter(self._arguments))
-        if handle_name in names_in(value):
-            return True
-        return isinstance(value, ast.Call) and not names_in(value) & self._locals
-
-    def _last_statement_produces(self, value: ast.expr) -> bool:
-        """Return whether the expression reads a variable that the last statement assigns, or reads no locals at all."""
-        locals_read = names_in(value) & self._locals
-        if not locals_read:
-            return True
-        targets = getattr(self._statements[-1], "targets", ())
-        return any(names_in(target) & locals_read for target in targets)
-
-    def lines(self, function_globals: Mapping[str, Any]) -> list[str]:
-        """Return the source, with the arguments and the constants of the check file filled in."""
-        constants = {}
-        for statement in self._statements:
-            for name in (names_in(statement) - self._locals) & function_globals.keys():
-                value = function_globals[name]
-                # A mutable global, such as a list, may be shared between calls: it has to keep its name.
-                if isinstance(value, Hashable) and is_literal(value):
-                    constants[name] = value
-        substitution = Substitution({**constants, **self._arguments, **self._renamed})
-        source = "\n".join(ast.unparse(substitution.visit(statement)) for statement in self._statements)
-        return source.split("\n")
-
-
-class _SecondOfPair(ast.NodeTransformer):
-    """Reduces an expression for ``(result, object)`` to one for the object.
-
-    ``found and (found.text, found)`` becomes ``found``.
-    """
-
-    def visit_Tuple(self, node: ast.Tuple) -> ast.expr:
-        return node.elts[1]
-
-    def visit_BoolOp(self, node: ast.BoolOp) -> ast.expr:
-        self.generic_visit(node)
-        condition = node.values[0]
-        second = node.values[-1]
-        if isinstance(condition, ast.NamedExpr):
-            condition = condition.value
-        if isinstance(second, ast.Constant) or ast.unparse(condition) == ast.unparse(second):
-            return condition
-        return node
 
 
 class WithoutHooks(ast.NodeTransformer):

@@ -1,26 +1,36 @@
 """Small transformations of Python source code, given as a list of lines."""
 
 import ast
-import contextlib
-import io
-import tokenize
 from collections.abc import Iterable, Sequence
 
 from fencepost.target.syntax import contains
-from fencepost.timeline import ERROR_PREFIX
 
 INDENT = "    "
 
-COMMENT_SEPARATOR = "  # "
-"""Stands between a call and the comment that gives its result."""
+ENTER_TEMPORARY_DIRECTORY = "os.chdir(tempfile.mkdtemp())"
+"""A check runs in a scratch directory. So must its reproducer, or a relative path would reach the user's own files."""
 
 
 def parse(lines: Iterable[str]) -> ast.Module:
     return ast.parse("\n".join(lines))
 
 
+def unparse(statements: Iterable[ast.AST]) -> list[str]:
+    return [line for statement in statements for line in ast.unparse(statement).split("\n")]
+
+
 def indented(lines: Iterable[str]) -> list[str]:
-    return [INDENT + line for line in lines]
+    return [INDENT + line if line else line for line in lines]
+
+
+def paragraphs(*groups: Sequence[str]) -> list[str]:
+    """Join groups of lines, with a blank line between any two that are not empty."""
+    lines: list[str] = []
+    for group in groups:
+        if lines and group:
+            lines.append("")
+        lines += group
+    return lines
 
 
 def awaits(lines: Iterable[str]) -> bool:
@@ -28,12 +38,11 @@ def awaits(lines: Iterable[str]) -> bool:
     return contains(parse(lines), ast.Await, ast.AsyncWith)
 
 
-def define_function(name: str, body: Sequence[str]) -> list[str]:
-    """Define a function without parameters, as a coroutine function if necessary. An empty body defines nothing."""
-    if not body:
-        return []
+def define_function(name: str, body: Sequence[str], parameter: str = "") -> list[str]:
+    """Define a function, as a coroutine function if necessary."""
     keyword = "async def" if awaits(body) else "def"
-    return [f"{keyword} {name}():", *indented(body)]
+    has_statements = bool(parse(body).body)
+    return [f"{keyword} {name}({parameter}):", *indented(body if has_statements else [*body, "pass"])]
 
 
 def suppressing_errors(lines: Iterable[str]) -> list[str]:
@@ -41,39 +50,8 @@ def suppressing_errors(lines: Iterable[str]) -> list[str]:
     return ["with contextlib.suppress(Exception):", *indented(lines)]
 
 
-def printing_errors(lines: Iterable[str]) -> list[str]:
-    """Wrap the lines so that the program prints an exception and continues."""
-    return ["try:", *indented(lines), "except Exception as error:", f"{INDENT}print(repr(error))"]
-
-
-def split_comment(line: str) -> tuple[str, str]:
-    """Return the code of a line and the text of its comment, which may be empty. A ``#`` in a string is code."""
-    with contextlib.suppress(tokenize.TokenError):  # the line may be only a part of a statement
-        for token in tokenize.generate_tokens(io.StringIO(line).readline):
-            if token.type == tokenize.COMMENT:
-                _, column = token.start
-                return line[:column].rstrip(), token.string.removeprefix("# ")
-    return line, ""
-
-
-def printing_result(lines: Sequence[str]) -> list[str]:
-    """Return the lines, changed so that they print the result of the last line.
-
-    This works if the last line is an assignment, or an expression with its result in a comment. Otherwise, or if the
-    comment says that the call raises, the lines are returned unchanged.
-    """
-    if not lines:
-        return []
-    code, comment = split_comment(lines[-1])
-    if comment.startswith(ERROR_PREFIX):
+def finally_running(lines: Sequence[str], cleanup: Sequence[str]) -> list[str]:
+    """Wrap the lines so that the cleanup follows them, even after an exception."""
+    if not cleanup:
         return list(lines)
-    try:
-        statements = ast.parse(code).body
-    except SyntaxError:  # the line is indented: it is the end of a compound statement
-        return list(lines)
-    match statements:
-        case [ast.Assign(targets=[target])]:
-            return [*lines, f"print({ast.unparse(target)})"]
-        case [ast.Expr()] if comment:
-            return [*lines[:-1], f"print({code}){COMMENT_SEPARATOR}{comment}"]
-    return list(lines)
+    return ["try:", *indented(lines), "finally:", *indented(cleanup)]

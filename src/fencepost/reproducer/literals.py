@@ -5,7 +5,7 @@ import dataclasses
 import datetime as dt
 import pickle
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
 from enum import Enum
 from fractions import Fraction
@@ -26,10 +26,14 @@ def is_literal(value: object) -> bool:
 
 
 class ValueWriter:
-    """Writes expressions for use in the reproducers of one check file, and collects the imports that they need."""
+    """Writes expressions for use in the reproducers of one check file, and collects the imports that they need.
 
-    def __init__(self, module: ModuleType) -> None:
+    ``name_of`` returns what a reproducer calls a global variable of the check file.
+    """
+
+    def __init__(self, module: ModuleType, name_of: Callable[[str], str]) -> None:
         self._module = module
+        self._name_of = name_of
         self.imports: list[str] = []
         """The import statements that the expressions written so far need, besides those of the check file."""
 
@@ -63,7 +67,7 @@ class ValueWriter:
     def _standard_library_value(self, value: Any) -> str | None:
         value_type = type(value)
         if isinstance(value, Path):
-            return self._construction(Path, [str(value)])  # not PosixPath, which nobody writes
+            return self._construction(Path, [str(value)])  # rather than the unusual PosixPath
         if isinstance(value, PurePath | UUID | Decimal | Fraction | float):  # inf and nan have no literal
             return self._construction(value_type, [str(value)])
         if value_type in (dt.date, dt.time, dt.datetime) and _survives_isoformat(value):
@@ -94,7 +98,7 @@ class ValueWriter:
     def _name_in_check_file(self, value: object) -> str | None:
         for name, bound_value in vars(self._module).items():
             if bound_value is value:
-                return name
+                return self._name_of(name)
         return None
 
     def _reference(self, definition: Any, module_name: str | None = None) -> str:

@@ -1,275 +1,264 @@
 """Assemble the steps of a timeline into a whole program."""
 
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field
-from types import ModuleType
+import inspect
+import os
+import sys
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from pathlib import Path
 
 from fencepost import public_tools
-from fencepost.model.base import Ticket
+from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.notices import post_internal_error
 from fencepost.program.effects import stub_effects
 from fencepost.program.event_loops import awaited, in_own_loop
+from fencepost.program.network import cancelled_unanswered
 from fencepost.program.tasks import cancelled
-from fencepost.program.threads import at_once
-from fencepost.reproducer.calls import CallWriter
-from fencepost.reproducer.fault_writer import SHARE_FIRST_HANDLE, FaultWriter, Tool
-from fencepost.reproducer.faults import TaskCancelled
-from fencepost.reproducer.lines import COMMENT_SEPARATOR, awaits, define_function, parse, printing_result
-from fencepost.storage.base import Dialect
-from fencepost.target.async_libraries import uses_anyio
-from fencepost.target.functions import CloseStyle
-from fencepost.target.syntax import names_in
-from fencepost.text import shorten
-from fencepost.timeline import (
-    Annotation,
-    FaultEvent,
-    Leak,
-    PendingCancellation,
-    ProbesBegin,
-    TimelineStep,
-    format_result,
-    operations_in,
+from fencepost.program.threads import at_once, other_threads
+from fencepost.program.versions import python
+from fencepost.reproducer.calls import CallWriter, Display
+from fencepost.reproducer.check_file import CheckFile
+from fencepost.reproducer.draft import Draft
+from fencepost.reproducer.expectation import UNCAUGHT, Ending, Expectation, Thrown
+from fencepost.reproducer.fault_writer import Tool, in_own_loop_if_needed, with_own_handle
+from fencepost.reproducer.handles import Handles
+from fencepost.reproducer.imports import packages_of, sorted_imports
+from fencepost.reproducer.lines import (
+    ENTER_TEMPORARY_DIRECTORY,
+    awaits,
+    define_function,
+    indented,
+    paragraphs,
+    parse,
 )
-
-NO_CLIENT = -1
-"""Takes the place of the client in ``ReproducerWriter.lanes``, for a step that makes no call."""
-
-MAX_REMARK_WIDTH = 100
+from fencepost.reproducer.listing import write_listing
+from fencepost.reproducer.names import Names
+from fencepost.reproducer.steps import Step, StepWriter, has_uninjected_fault, program_steps, sleep_s
+from fencepost.reproducer.symptoms import (
+    FailedOpen,
+    Invisible,
+    Symptom,
+    Unfinished,
+    WrongCall,
+    WrongObservation,
+    symptom_of,
+)
+from fencepost.target.syntax import names_in
+from fencepost.target.target import Target
+from fencepost.text import one_line
+from fencepost.timeline import FaultEvent, format_result, operations_in
+from fencepost.violations import AcrossVersions, FirstOpens, Listing, OpenOnly, Violation
 
 VERSION_NAMES = ("old", "new")
 """For clients 0 and 1, the variable that holds the interpreter with that client's version of the library."""
 
-_COMMON_TOOLS = (stub_effects, in_own_loop, awaited, cancelled)
-"""The tools that a program may use even if no fault registers them with ``FaultWriter.use``."""
+INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "psycopg", "redis"}
+"""These do not read the address of a database from the environment when they are imported."""
 
-_POSTGRES_LOCK_TIMEOUT = (
-    "psycopg.connect({!r}, autocommit=True).execute('ALTER DATABASE queue SET lock_timeout = 1000')"
-)
-"""By default, PostgreSQL waits forever for a lock. A check limits that wait, so its reproducer must, too."""
-
-_OTHER_SESSIONS = (
-    "SELECT state, query FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()"
-)
-_LEAK_EVIDENCE = {
-    Leak.SESSION: f"psycopg.connect('postgresql:///queue').execute({_OTHER_SESSIONS!r}).fetchall()",
-    Leak.TASK: "*asyncio.all_tasks() - {asyncio.current_task()}",
-    Leak.THREAD: "*threading.enumerate()",
-}
-"""The arguments of the ``print`` call that shows each kind of leak."""
+_COMMON_TOOLS = (stub_effects, in_own_loop, awaited, cancelled, cancelled_unanswered, at_once, other_threads, python)
+"""The tools that are not specific to a storage, and that a program may use without ``FaultWriter.use``."""
 
 
-@dataclass
-class _Fragment:
-    """Lines of a program, and what they need from the rest of it."""
+def write_reproducer(violation: Violation, target: Target, *, is_new_storage: bool = False) -> Draft:
+    """Return the reproducer of a violation. Call this in a process that has imported the code under test.
 
-    lines: list[str] = field(default_factory=list)
-    tools: list[Tool] = field(default_factory=list)
-    may_block: bool = False
+    ``is_new_storage`` says that the first call also had to create the storage.
 
-    def extend(self, other: "_Fragment") -> None:
-        self.lines += other.lines
-        self.tools += other.tools
-        self.may_block = self.may_block or other.may_block
-
-
-class ReproducerWriter:
-    """Writes reproducers for one check file on one storage.
-
-    ``is_inferred`` says that the file has no model of its own. ``close_style`` matters only if it does not define
-    ``close``. Use the writer in a process that has imported the code under test.
+    If writing fails, this reports an internal error and returns the calls as comments, so that no finding is lost.
     """
+    try:
+        return _write(violation, target, is_new_storage=is_new_storage)
+    except Exception as error:  # noqa: BLE001 - the writer evaluates code from the check file
+        post_internal_error(error, "while writing a reproducer")
+        comments = [one_line(f"# {operation.call}") for operation in violation.operations]
+        return Draft(lines=("# The calls were:", *comments), obstacle="it is incomplete because of an internal error")
 
-    def __init__(self, module: ModuleType, dialect: Dialect, *, is_inferred: bool, close_style: CloseStyle) -> None:
-        self._dialect = dialect
-        self._has_effects = bool(getattr(module, "EFFECTS", None))
-        self._calls = CallWriter(module, dialect, is_inferred=is_inferred, close_style=close_style)
 
-    def program(
-        self, steps: Iterable[TimelineStep], *, clients: int = 1, epilogue: Sequence[str] = (), prints: bool = False
-    ) -> list[str]:
-        """Return a program that opens a handle for each client, and then runs the steps.
+def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Draft:
+    steps = program_steps(violation.steps)
+    symptom = symptom_of(violation, has_observe=target.defines("observe"))
+    match violation.layout:
+        case None:
+            several_clients = any(operation.client for operation in operations_in(steps))
+            program = _Program(target, symptom, several_handles=several_clients and not target.options.single_client)
+            return program.in_one_process(steps, is_new_storage=is_new_storage)
+        case AcrossVersions(versions):
+            # Within its own interpreter, each client has the only handle.
+            return _Program(target, symptom, several_handles=False).across_versions(steps, versions)
+        case OpenOnly(clients):
+            return _Program(target, symptom, several_handles=clients > 1).opening(clients)
+        case FirstOpens(first, second):
+            return _Program(target, symptom, several_handles=True).racing_first_opens(first, second)
+        case Listing() as listing:
+            return replace(write_listing(listing), import_roots=_import_roots(target))
 
-        ``clients`` is the minimum number of handles. The lines of ``epilogue`` end the program, and may call functions
-        of the check file. With ``prints``, the program prints the result of its last line.
 
-        If writing fails, this reports an internal error and returns the steps as comments, so that no finding is lost.
-        """
-        steps = list(steps)
-        try:
-            return self._program(steps, clients, epilogue, prints=prints)
-        except Exception as error:  # noqa: BLE001 - the writer evaluates code from the check file
-            post_internal_error(error, "while writing a reproducer")
-            comments = [f"# {text}" for _, text in self.lanes(steps)]
-            return ["# Fencepost could not write a reproducer. The steps were:", *comments]
+class _Program:
+    """Writes one reproducer. Call one of the public methods, once."""
 
-    def program_for_first_opens(self, one: Operation, other: Operation) -> list[str]:
-        """Return a program in which two threads open a new storage at the same time, and each makes one call."""
-        call_body = self._calls.call(one.call._replace(ticket=None), one.result)
-        other_body = self._calls.call(other.call._replace(ticket=None), other.result)
-        lines = [
-            *self._calls.function_with_own_handle("other", other_body, client=0),
-            *self._calls.function_with_own_handle("call", call_body, client=0),
-            "at_once(call, other)  # it needs luck",
+    def __init__(self, target: Target, symptom: Symptom, *, several_handles: bool) -> None:
+        self._target = target
+        self._symptom = symptom
+        self._dialect = target.storage.dialect()
+        self._tools: list[Tool] = [*_COMMON_TOOLS, *_tools_in(vars(self._dialect.tools).values())]
+        tool_names = {*public_tools.__all__, *(tool.__name__ for tool in self._tools)}
+        self._check_file = CheckFile(target.module, target.model.operations, tool_names)
+        self._names = Names(self._check_file, several_handles=several_handles)
+        self._names.handle(0)  # the handle has the first choice of a name
+        self._calls = CallWriter(
+            self._check_file, self._names, self._dialect, is_inferred=target.is_inferred, close_style=target.close_style
+        )
+        self._file_name = f"{self._check_file.subject}.db"
+
+    # The layouts
+
+    def in_one_process(self, steps: Sequence[Step], *, is_new_storage: bool) -> Draft:
+        """Make all calls in this process, or in its forks."""
+        handles = Handles(self._calls, is_new_storage=is_new_storage)
+        writer = StepWriter(self._calls, handles, self._symptom, self._file_name)
+        body = []
+        if self._dialect.after_open:
+            body += [*handles.create_storage(), *self._use_on_address(self._dialect.after_open)]
+        body += writer.steps(steps)
+        self._tools += writer.tools
+        may_block = writer.may_block or any(operation.result == LOCKED for operation in operations_in(steps))
+        preparation = self._use_on_address(self._dialect.before_waits) if may_block else []
+        lines = self._module(preparation, body, writer.observation())
+        return self._draft(lines, steps, depends_on_timing=writer.depends_on_timing)
+
+    def opening(self, clients: int) -> Draft:
+        """Only open handles."""
+        *body, last = [line for client in range(clients) for line in self._calls.open(client)]
+        if isinstance(self._symptom, FailedOpen):
+            return self._draft(self._module([], [*body, *self._calls.fail(last, self._symptom.error)]))
+        return self._draft(self._module([], [*body, last]))
+
+    def racing_first_opens(self, first: Operation, second: Operation) -> Draft:
+        """Let two threads open a new storage concurrently, and make one call each. The ``first`` call raised."""
+        names = [self._names.variable("process_a"), self._names.variable("process_b")]
+        body = []
+        for client, operation in enumerate((first, second)):
+            call = self._calls.call(operation.call, INDETERMINATE, client, Display())
+            body += in_own_loop_if_needed(define_function(names[client], with_own_handle(self._calls, call, client)))
+        body += [
+            f"# Both open the new storage concurrently, and one {one_line(format_result(first.result))}",
+            f"at_once({', '.join(names)})",
         ]
-        return self._with_dependencies(lines, [at_once])
+        if isinstance(first.result, Raised):
+            self._calls.outcomes.append(Thrown(UNCAUGHT, (first.result.error,)))
+        return self._draft(self._module([], body), depends_on_timing=True)
 
-    def program_for_versions(
-        self,
-        versions: Sequence[str],
-        steps: Iterable[TimelineStep],
-        *,
-        epilogue: Sequence[str] = (),
-        prints: bool = False,
-    ) -> list[str]:
-        """Return a program in which each client is a separate interpreter with its own version of the library.
-
-        ``versions`` has the directory with the packages of each client. Steps other than operations are left out.
-        ``epilogue`` and ``prints`` are as for ``program``.
-        """
+    def across_versions(self, steps: Sequence[Step], versions: Sequence[str]) -> Draft:
+        """Let each client be a separate interpreter, with the packages in its directory of ``versions``."""
+        writer = StepWriter(self._calls, Handles(self._calls, is_new_storage=False), self._symptom, self._file_name)
         operations = [step for step in steps if isinstance(step, Operation)]
+        interpreters = [self._names.variable(name) for name in VERSION_NAMES]
         calls = []
         lines_by_client: dict[int, list[str]] = {}
-        for number, operation in enumerate(operations, start=1):
-            is_last = number == len(operations) and not epilogue
-            # Within its own interpreter, each client has the first handle.
-            lines = printing_result(self._calls.step(operation, is_last=is_last, client=0))
+        for index, operation in enumerate(operations):
+            lines = writer.operation(operation, is_last=index == len(operations) - 1)
             lines_by_client.setdefault(operation.client, []).extend(lines)
-            calls += _run_in(VERSION_NAMES[operation.client], lines)
+            calls += _run_in(interpreters[operation.client], lines)
 
         startup = []
         for client, lines in sorted(lines_by_client.items()):
-            startup.append(f"{VERSION_NAMES[client]} = python({versions[client]!r})")
-            startup += _run_in(VERSION_NAMES[client], self._interpreter_setup(lines))
-
-        if prints:
-            epilogue = printing_result(epilogue)
-        return ["from fencepost import python", *self._calls.dependencies(epilogue), *startup, *calls, *epilogue]
-
-    def describe(self, step: TimelineStep) -> str:
-        """Return the step in one line. For an operation, that is its last use of the library, with the result."""
-        try:
-            return self._step(step, is_last=True).lines[-1].strip()
-        except Exception as error:  # noqa: BLE001 - a finding must not be lost because it cannot be printed
-            post_internal_error(error, "while writing a call")
-            if isinstance(step, Annotation):
-                return step.text
-            operation = operations_in([_expand(step)])[-1]
-            return f"{operation.call}{COMMENT_SEPARATOR}{format_result(operation.result)}"
-
-    def lanes(self, steps: Iterable[TimelineStep]) -> list[tuple[int, str]]:
-        """Return ``(client, description)`` for each operation, and ``(NO_CLIENT, text)`` for each annotation."""
-        rows = []
-        for step in steps:
-            if isinstance(step, Annotation):
-                rows.append((NO_CLIENT, step.text))
-            else:
-                rows += [(operation.client, self.describe(operation)) for operation in operations_in([_expand(step)])]
-        return rows
-
-    def _program(
-        self, steps: Sequence[TimelineStep], clients: int, epilogue: Sequence[str], *, prints: bool
-    ) -> list[str]:
-        for operation in operations_in(steps):
-            clients = max(clients, operation.client + 1)
-        opening = [line for client in range(clients) for line in self._calls.open(client)]
-        body = self._body(steps, ends_program=not epilogue)
-        lines = [*opening, *self._dialect.setup_lines, *body.lines]
-        if prints and not epilogue:
-            lines = printing_result(lines)
-        if awaits(lines):
-            main = self._calls.closing_afterwards(opening, lines[len(opening) :], range(clients))
-            lines = _run_in_event_loop([*main, *_show_leak(steps)])
-
-        if prints:
-            epilogue = printing_result(epilogue)
-        lines += epilogue
-        if body.may_block and self._dialect.address.startswith("postgres"):
-            lines.insert(0, _POSTGRES_LOCK_TIMEOUT.format(self._dialect.address))
-        return self._with_dependencies(lines, body.tools)
-
-    def _body(self, steps: Sequence[TimelineStep], *, ends_program: bool) -> _Fragment:
-        """Write all steps, for a program that has just opened its handles."""
-        reopening = self._calls.reopen()
-        used_tickets = _tickets_used(steps)
-        body = _Fragment()
-        for number, step in enumerate(steps, start=1):
-            fragment = self._step(step, is_last=ends_program and number == len(steps), used_tickets=used_tickets)
-            if number == 1 and fragment.lines[: len(reopening)] == reopening:  # the handle is still new
-                del fragment.lines[: len(reopening)]
-            if isinstance(step, ProbesBegin) and awaits(reopening):  # a cancelled call may have broken the handle
-                body.lines += reopening
-            body.extend(fragment)
-        return body
-
-    def _step(self, step: TimelineStep, *, is_last: bool, used_tickets: Collection[Ticket] = ()) -> _Fragment:
-        step = _expand(step)
-        if isinstance(step, Operation):
-            return _Fragment(self._calls.step(step, is_last=is_last))
-        if isinstance(step, FaultEvent):
-            writer = FaultWriter(self._calls, step, is_last=is_last, used_tickets=used_tickets)
-            lines = step.fault.render(writer)
-            return _Fragment(lines, writer.tools, writer.may_block)
-        return _Fragment([f"# {shorten(step.text, MAX_REMARK_WIDTH)}"])
-
-    def _with_dependencies(self, lines: list[str], tools: Iterable[Tool]) -> list[str]:
-        """Put the stubs of effects, the definitions from the check file and the imports in front of the lines."""
-        if self._has_effects:
-            lines = ["stub_effects(EFFECTS)", *lines]
-        used_names = names_in(parse(lines))
-        used_tools = [tool for tool in (*tools, *_COMMON_TOOLS) if tool.__name__ in used_names]
-        unique_imports = dict.fromkeys(_import_statement(tool) for tool in used_tools)
-        return [*unique_imports, *self._calls.dependencies(lines), *lines]
+            directory = versions[client] and str(Path(self._target.module.__file__ or "").parent / versions[client])
+            startup.append(f"{interpreters[client]} = python({directory!r})")
+            startup += _run_in(interpreters[client], self._interpreter_setup(lines))
+        return self._draft(self._module([], paragraphs(startup, calls), writer.observation()), operations)
 
     def _interpreter_setup(self, calls: Sequence[str]) -> list[str]:
         """Return what a separate interpreter must run before it can make these calls."""
-        setup = []
+        setup = [self._assign_address()]
         if self._has_effects:
-            # Not a "from" import: ``standalone`` would move that out of the string, into the outer program.
-            setup = ["import fencepost.program.effects", "fencepost.program.effects.stub_effects(EFFECTS)"]
+            setup += ["from fencepost.program.effects import stub_effects", "stub_effects(EFFECTS)"]
         setup += self._calls.open()
-        return [*self._calls.dependencies([*setup, *calls]), *setup]
+        dependencies = self._check_file.dependencies([*setup, *calls], self._calls.values.imports)
+        return [*sorted_imports(dependencies.imports), *dependencies.definitions, *setup]
 
+    # The frame around the steps
 
-def _expand(step: TimelineStep) -> Operation | FaultEvent | Annotation:
-    """Replace a pending cancellation by the fault event that it stands for."""
-    if not isinstance(step, PendingCancellation):
-        return step
-    fault = TaskCancelled(step.call.cancellation.moments, anyio_scope=uses_anyio())
-    return FaultEvent(fault, Operation(step.call.plain, INDETERMINATE))
+    @property
+    def _has_effects(self) -> bool:
+        return bool(getattr(self._target.module, "EFFECTS", None))
 
+    def _assign_address(self) -> str:
+        value = repr(self._dialect.url) if self._dialect.url else f"os.path.abspath({self._file_name!r})"
+        return f"{self._calls.address} = {value}"
 
-def _tickets_used(steps: Iterable[TimelineStep]) -> set[Ticket]:
-    """Return the tickets that are passed as arguments. Operations within fault events are not considered."""
-    tickets = set()
-    for step in steps:
-        if isinstance(step, Operation):
-            tickets |= {argument for argument in step.call.arguments if isinstance(argument, Ticket)}
-    return tickets
+    def _use_on_address(self, tool: Tool | None) -> list[str]:
+        return [f"{tool.__name__}({self._calls.address})"] if tool else []
 
+    def _module(self, preparation: Sequence[str], body: Sequence[str], epilogue: Sequence[str] = ()) -> list[str]:
+        """Return the whole program. Only the body may be asynchronous."""
+        start = ["stub_effects(EFFECTS)"] if self._has_effects else []
+        start.append(ENTER_TEMPORARY_DIRECTORY)
+        if not self._dialect.url:
+            start.append(self._assign_address())
 
-def _show_leak(steps: Sequence[TimelineStep]) -> list[str]:
-    """If the timeline ends with a leak, return lines that wait briefly and then print what is still running."""
-    if steps and isinstance(steps[-1], Leak):
-        return ["await asyncio.sleep(0.5)", f"print({_LEAK_EVIDENCE[steps[-1]]})"]
-    return []
+        coroutine = []
+        if awaits(body):
+            name = self._names.variable("scenario")
+            parameter = "" if self._dialect.url else self._calls.address
+            coroutine = define_function(name, body, parameter)
+            body = [f"asyncio.run({name}({parameter}))"]
+        header, redirection = self._header([*coroutine, *start, *preparation, *body, *epilogue])
+        main = self._names.variable("main")
+        main_body = paragraphs([*start, *redirection, *preparation], body, epilogue)
+        guard = ["if __name__ == '__main__':", *indented([f"{main}()"])]
+        return paragraphs(header, coroutine, define_function(main, main_body), guard)
 
+    def _header(self, code: Sequence[str]) -> tuple[list[str], list[str]]:
+        """Return the imports and definitions that the code needs, and any lines that must run after all of them."""
+        constants = [self._assign_address()] if self._dialect.url else []
+        redirection = [line.format(url=self._calls.address) for line in self._dialect.environment_lines]
+        used_names = names_in(parse(code))
+        tool_imports = [_import_statement(tool) for tool in self._tools if tool.__name__ in used_names]
+        needed = self._check_file.dependencies([*redirection, *code], [*tool_imports, *self._calls.values.imports])
 
-def _run_in_event_loop(lines: Iterable[str]) -> list[str]:
-    """Move the lines into a coroutine ``main``, and run that."""
-    body = []
-    for line in lines:
-        if line.strip() == SHARE_FIRST_HANDLE:  # the handle is about to become a local variable of main
-            body.append(line.replace("global", "nonlocal"))
-        else:
-            body.append(line)
-    return [*define_function("main", body), "asyncio.run(main())"]
+        # The code under test may read the environment as it is imported, so that must be redirected first.
+        early = [each for each in needed.imports if not redirection or packages_of(each) <= INERT_PACKAGES]
+        late = [each for each in needed.imports if each not in early]
+        header = paragraphs(sorted_imports(early), [*constants, *redirection], sorted_imports(late), needed.definitions)
+        if redirection and (late or self._check_file.has_setup):
+            return header, ["# Set these again, in case an import has loaded a .env file.", *redirection]
+        return header, []
+
+    def _draft(self, lines: Sequence[str], steps: Sequence[Step] = (), *, depends_on_timing: bool = False) -> Draft:
+        symptom = self._symptom
+        obstacle = ""
+        if isinstance(symptom, Invisible):
+            obstacle = symptom.reason
+        elif has_uninjected_fault(steps, symptom):
+            obstacle = "it cannot inject the fault, and only marks it with a comment"
+        expectation = Expectation(
+            tuple(self._calls.outcomes),
+            symptom.ending if isinstance(symptom, Unfinished) else Ending.FINISHES,
+            symptom.correct_values if isinstance(symptom, WrongCall | WrongObservation) else (),
+        )
+        return Draft(
+            lines=tuple(lines),
+            expectation=None if obstacle else expectation,
+            obstacle=obstacle,
+            url=self._dialect.url,
+            file_name="" if self._dialect.url else self._file_name,
+            server_instructions=self._dialect.server_instructions,
+            has_fault=any(isinstance(step, FaultEvent) for step in steps),
+            depends_on_timing=depends_on_timing,
+            sleep_s=sleep_s(steps),
+            import_roots=_import_roots(self._target),
+        )
 
 
 def _run_in(interpreter: str, lines: Iterable[str]) -> list[str]:
     """Pass the lines to a separate interpreter, as a triple-quoted string."""
     escaped = [line.replace("\\", r"\\").replace('"""', r"\"\"\"") for line in lines]
-    return [f'{interpreter}("""', *escaped, '""")']
+    return [f'{interpreter}("""', *indented(escaped), '""")']
+
+
+def _tools_in(values: Iterable[object]) -> list[Tool]:
+    return [value for value in values if inspect.isfunction(value) and value.__module__.startswith("fencepost.")]
 
 
 def _import_statement(tool: Tool) -> str:
@@ -277,3 +266,14 @@ def _import_statement(tool: Tool) -> str:
     is_public = getattr(public_tools, tool.__name__, None) is tool
     module = "fencepost" if is_public else tool.__module__
     return f"from {module} import {tool.__name__}"
+
+
+def _import_roots(target: Target) -> frozenset[str]:
+    """Return the directories that hold the top-level modules of this process, except for the check file."""
+    roots = set()
+    for name, module in list(sys.modules.items()):
+        if "." not in name and module is not target.module:
+            attributes = getattr(module, "__dict__", {})  # not ``getattr`` of each, which a lazy module would act on
+            locations = attributes.get("__path__") or [attributes.get("__file__")]
+            roots |= {os.path.dirname(location) for location in locations if isinstance(location, str)}
+    return frozenset(roots)

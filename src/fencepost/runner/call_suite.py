@@ -17,8 +17,9 @@ from fencepost.notices import post_internal_error
 from fencepost.registry import checks_in_order, techniques_for
 from fencepost.report import endings
 from fencepost.results import Check, Result, Status, Variants
-from fencepost.runner.check_job import CheckJob
+from fencepost.runner.check_job import CheckJob, Report
 from fencepost.runner.child import Hang
+from fencepost.runner.confirmation import Confirmer
 from fencepost.runner.protocol import Ready, TechniqueInfo
 from fencepost.runner.suite import Suite, reporting_failed
 from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
@@ -42,7 +43,10 @@ class CallSuite(Suite):
     ``path`` is the file as the user named it, for error messages.
     """
 
-    def __init__(self, path: str, target: Target, supervisor: Supervisor, settings: RunSettings) -> None:
+    def __init__(
+        self, path: str, target: Target, supervisor: Supervisor, confirmer: Confirmer, settings: RunSettings
+    ) -> None:
+        self._confirmer = confirmer
         self._target = target
         self._supervisor = supervisor
         self._settings = settings
@@ -62,34 +66,37 @@ class CallSuite(Suite):
 
     def run(self, check: Check) -> Result:
         technique = self._techniques[check.technique]
-        result = self._run(technique.run, technique.profile, check)
-        if self._may_follow_a_variant(result) and not technique.profile.checks_the_model:
+        report = self._run(technique.run, technique.profile, check)
+        if self._may_follow_a_variant(report.result) and not technique.profile.checks_the_model:
             followed, _ = best_variant(self._replay)
             if followed:
                 # The ``replay`` technique reports that the target follows a variant instead of the model. Run this
                 # check again with that variant, so that it can find other bugs.
                 check = replace(check, variants=followed)
-                result = self._run(technique.run, technique.profile, check)
-        return self._with_hints(result, check)
+                report = self._run(technique.run, technique.profile, check)
+        return self._with_hints(self._confirmer.complete(report, check), check)
 
     # Before the first check
 
     def _require_working_file(self, path: str) -> None:
         """Raise ``ConfigError`` for a mistake that every check would run into, so that it is reported once."""
-        imported = self._run(CheckContext.import_code, Profile(needs_exploration=False), Check("import", part=""))
+        imported = self._run(
+            CheckContext.import_code, Profile(needs_exploration=False), Check("import", part="")
+        ).result
         if imported.status.is_problem:
-            raise ConfigError(f"{path} cannot be imported: {imported.message}")
+            raise ConfigError(f"cannot import {path}: {imported.message}")
 
         if self._target.traits.may_have_mistakes:
-            opened = self._run(_open_and_close, Profile(), Check("open", part=""))
+            opened = self._run(_open_and_close, Profile(), Check("open", part="")).result
             if opened.status is Status.ERROR:
                 raise ConfigError(opened.message, opened.reproducer)
 
         if isinstance(self._target.model, InferredModel):
             self._target.model.require_useful_calls()
-            repeated = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
+            report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
+            repeated = report.result
             if repeated.status is Status.FAILED:
-                raise endings.not_repeatable(repeated)
+                raise endings.not_repeatable(replace(repeated, reproducer=self._confirmer.text_of(report)))
             if repeated.status is Status.ERROR:
                 raise ConfigError(repeated.message, repeated.reproducer)
 
@@ -118,7 +125,7 @@ class CallSuite(Suite):
             effort = max(MIN_VARIANT_EFFORT, STATES_PER_VARIANT / state_count)
             replay = self._techniques[Replay.name]
             check = Check(replay.name, WHOLE_REPLAY, effort=effort, variants=variants)
-            self._replays[variants] = self._run(replay.run, replay.profile, check)
+            self._replays[variants] = self._run(replay.run, replay.profile, check).result
         return self._replays[variants]
 
     def _exploration(self, variants: Variants) -> Exploration:
@@ -130,17 +137,17 @@ class CallSuite(Suite):
 
     # One check
 
-    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> Result:
+    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> Report:
         exploration = self._exploration(check.variants)
         if isinstance(self._target.model, InferredModel):
             self._target.model.baseline.restart_if_dead()
         try:
             _prepare_for_fork(exploration, profile, check)
         except ConfigError as error:
-            return Result.from_config_error(error)
+            return Report(Result.from_config_error(error))
         except Exception as error:  # noqa: BLE001 - the user's model can raise anything
             post_internal_error(error, f"while exploring {self._target.name}")
-            return endings.exploration_failed(error, self._target)
+            return Report(endings.exploration_failed(error, self._target))
 
         started = time.monotonic()
         ending = self._supervise(function, profile, check, exploration)
@@ -149,14 +156,15 @@ class CallSuite(Suite):
             self._may_reuse_handles = False
             started = time.monotonic()
             ending = self._supervise(function, profile, check, exploration)
-        result = replace(self._result_of(ending, check), seconds=time.monotonic() - started)
+        report = self._report_of(ending, check)
+        result = replace(report.result, seconds=time.monotonic() - started)
         if profile.injects_faults and exploration.is_writer(check.part):
-            return replace(result, writer=check.part)
-        return result
+            result = replace(result, writer=check.part)
+        return replace(report, result=result)
 
     def _supervise(
         self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
-    ) -> Result | Hang | Exit | Killed:
+    ) -> Report | Hang | Exit | Killed:
         def run_on_solution(context: CheckContext) -> None:
             if check.solution and isinstance(context.target, Exercise):
                 context.target.solution = Path(check.solution)  # this runs in the child, so later checks are unaffected
@@ -174,21 +182,20 @@ class CallSuite(Suite):
         soft_s = math.inf if self._target.traits.must_finish_checks else hard_s * SOFT_LIMIT_SHARE
         try:
             return self._supervisor.run(job, Limits(soft_s=soft_s, hard_s=hard_s, call_s=check.patience_s))
-        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not end the runner
-            return reporting_failed(error, check, self._target.name)
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
+            return Report(reporting_failed(error, check, self._target.name))
 
-    def _result_of(self, ending: Result | Hang | Exit | Killed, check: Check) -> Result:
+    def _report_of(self, ending: Report | Hang | Exit | Killed, check: Check) -> Report:
         match ending:
-            case Result():
+            case Report():
                 return ending
-            case Hang(activity, reproducer, stats, diagnostic):
+            case Hang(activity, draft, stats, diagnostic):
                 diagnostic = diagnostic or endings.unexplained_hang(activity.call, check)
-                result = endings.fatal_call(diagnostic, self._target, check)
-                return replace(result, reproducer=reproducer, stats=stats)
+                return Report(replace(endings.fatal_call(diagnostic, self._target, check), stats=stats), draft)
             case Exit(activity):
-                return endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check)
+                return Report(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
             case Killed(seconds):
-                return endings.killed_at_limit(seconds)
+                return Report(endings.killed_at_limit(seconds))
 
 
 def _open_and_close(context: CheckContext) -> None:

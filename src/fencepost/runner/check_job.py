@@ -1,10 +1,11 @@
-"""Runs a technique in the process of a check, and turns its return or its exception into a ``Result``."""
+"""Runs a technique in the process of a check, and turns its return or its exception into a ``Report``."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from random import Random
 from typing import TypeGuard
 
+from fencepost.diagnosis.changed_results import ChangedResults
 from fencepost.diagnosis.diagnose import diagnose
 from fencepost.diagnostics import Diagnostic
 from fencepost.engine.activity import Activity
@@ -16,19 +17,30 @@ from fencepost.notices import post_internal_error
 from fencepost.problems import CallHangs, Problem, ProcessExited
 from fencepost.program.call_sites import raising_stack
 from fencepost.report import endings
-from fencepost.report.findings import reproducer_so_far, result_of_violation
+from fencepost.report.findings import result_of_violation
+from fencepost.reproducer.draft import Draft
+from fencepost.reproducer.writer import write_reproducer
 from fencepost.results import Check, Result, Status
 from fencepost.runner.child import Hang, Job, Workspace
 from fencepost.settings import RunSettings
 from fencepost.stats import Stats
+from fencepost.techniques.atomicity import FIRST_OPEN
 from fencepost.techniques.base import Profile
 from fencepost.techniques.simplify import with_fixed_schedule, without_faults
 from fencepost.tracing import record_hang
 from fencepost.violations import Violation
 
 
+@dataclass(frozen=True)
+class Report:
+    """The result of a check. If it has a reproducer, that is still a draft, which the runner completes."""
+
+    result: Result
+    draft: Draft | None = None
+
+
 @dataclass(kw_only=True)
-class CheckJob(Job[Result]):
+class CheckJob(Job[Report]):
     """Runs one check by calling ``function``. The check can pass only if the function returns."""
 
     function: Callable[[CheckContext], None]
@@ -40,11 +52,11 @@ class CheckJob(Job[Result]):
 
     # A signal handler calls ``describe_hang`` in the middle of ``run``, so ``run`` keeps what it needs in these fields.
     _active_context: CheckContext | None = field(default=None, init=False)
-    """The context that is making calls. The search for a simpler reproducer may switch to a second context."""
+    """The context that is running calls. Shrinking may switch to a second context."""
     _technique_stats: Stats = field(default_factory=Stats, init=False)
     """The stats of the first context, which are the ones to report even after that switch."""
 
-    def run(self, workspace: Workspace) -> Result:
+    def run(self, workspace: Workspace) -> Report:
         check = self.check
         context = CheckContext(
             exploration=self.exploration,
@@ -67,63 +79,59 @@ class CheckJob(Job[Result]):
             error = raised
         workspace.exit_if_stray_fork()
 
-        result = _result_of_return(context) if error is None else self._result_of_error(context, error)
-        return replace(result, stats=context.stats, disturbed=sorted(context.coverage.disturbed))
+        report = Report(_result_of_return(context)) if error is None else self._report_error(context, error)
+        result = replace(report.result, stats=context.stats, disturbed=sorted(context.coverage.disturbed))
+        return replace(report, result=result)
 
     def describe_hang(self, activity: Activity) -> Hang:
         record_hang()
-        diagnostic = self._diagnose_unfinished(CallHangs(activity.call, self.check.patience_s))
-        return Hang(activity, self._reproducer_so_far(), self._technique_stats, diagnostic)
+        diagnostic, draft = self._explain_unfinished(CallHangs(activity.call, self.check.patience_s))
+        return Hang(activity, draft, self._technique_stats, diagnostic)
 
-    def _diagnose_unfinished(self, problem: Problem) -> Diagnostic:
-        """Explain a call that has not returned, with the steps that led to it."""
-        violation = Violation(problem)
-        if self._active_context and (session := self._active_context.current_session):
-            progress = session.progress
-            violation.steps = [*progress.completed, *(progress.pending or progress.aborted)]
-            violation.layout = session.layout
-        return diagnose(violation, self.exploration.target)
+    def _explain_unfinished(self, problem: Problem) -> tuple[Diagnostic, Draft | None]:
+        """Explain a call that has not returned. There is no reproducer unless the recorded steps lead to the call."""
+        target = self.exploration.target
+        session = self._active_context.current_session if self._active_context else None
+        if session is None:
+            return diagnose(Violation(problem), target), None
+        progress = session.progress
+        steps = [*progress.completed, *(progress.pending or progress.aborted)]
+        violation = Violation(problem, steps=steps, layout=session.layout)
+        return diagnose(violation, target), self._draft(violation) if progress.is_reproducible else None
 
-    def _reproducer_so_far(self) -> list[str]:
-        """Return a program that leads up to the running call, or no lines if the recorded steps do not lead there."""
-        context = self._active_context
-        if context and (session := context.current_session) and session.progress.is_reproducible:
-            steps = [*session.progress.completed, *session.progress.pending]
-            return reproducer_so_far(steps, session.layout, context.target)
-        return []
-
-    def _result_of_error(self, context: CheckContext, error: BaseException) -> Result:
+    def _report_error(self, context: CheckContext, error: BaseException) -> Report:
         check = self.check
         if isinstance(error, Unsupported):
-            return Result(Status.SKIPPED, str(error))
+            return Report(Result(Status.SKIPPED, str(error)))
         if isinstance(error, ConfigError):
-            return Result.from_config_error(error)
+            return Report(Result.from_config_error(error))
         if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
-            diagnostic = self._diagnose_unfinished(ProcessExited(type(error).__name__, raising_stack(error)))
-            return endings.fatal_call(diagnostic, context.target, check)
+            diagnostic, draft = self._explain_unfinished(ProcessExited(type(error).__name__, raising_stack(error)))
+            return Report(endings.fatal_call(diagnostic, context.target, check), draft)
         if _is_genuine_violation(error, context.deadline):
-            result = result_of_violation(error, context.target, check)
-            return self._simpler_result(context, error) or result
+            report = self._report_violation(error)
+            return self._simpler_report(context, error) or report
 
         # ``DeadlineExceeded`` can interrupt any line, so an exception that follows it also counts as a timeout.
         if isinstance(error, DeadlineExceeded) or context.deadline.was_raised:
-            return self._result_of_masked_violation(context, error) or endings.timed_out(context.coverage)
+            return self._report_masked_violation(context, error) or Report(endings.timed_out(context.coverage))
 
         post_internal_error(error, f"in {check.name} of {context.target.name}, seed {check.seed}")
-        return self._result_of_masked_violation(context, error) or Result(Status.ERROR, endings.describe_error(error))
+        fallback = Report(Result(Status.ERROR, endings.describe_error(error)))
+        return self._report_masked_violation(context, error) or fallback
 
-    def _result_of_masked_violation(self, context: CheckContext, error: BaseException) -> Result | None:
-        """Return the result of a violation that was being handled when ``error`` was raised, if there is one.
+    def _report_masked_violation(self, context: CheckContext, error: BaseException) -> Report | None:
+        """Report the violation that was being handled when ``error`` was raised, if there is one.
 
         The violation still counts if shrinking or cleanup then failed or ran out of time. It is not simplified, because
         that would take more of the shrinking and cleanup that just went wrong.
         """
         for cause in exception_chain(error):
             if _is_genuine_violation(cause, context.deadline):
-                return result_of_violation(cause, context.target, self.check)
+                return self._report_violation(cause)
         return None
 
-    def _simpler_result(self, context: CheckContext, violation: Violation) -> Result | None:
+    def _simpler_report(self, context: CheckContext, violation: Violation) -> Report | None:
         """Look for a reproducer that needs no fault, or else for one that does not depend on timing."""
         try:
             with context.deadline.enforced():
@@ -137,8 +145,17 @@ class CheckJob(Job[Result]):
                 post_internal_error(error, f"while shrinking a finding of {self.check.name}")
             return None
         if _is_genuine_violation(simpler, context.deadline):
-            return result_of_violation(simpler, context.target, self.check, without_fault=needs_no_fault)
+            return self._report_violation(simpler, without_fault=needs_no_fault)
         return None
+
+    def _report_violation(self, violation: Violation, *, without_fault: bool = False) -> Report:
+        result = result_of_violation(violation, self.exploration.target, self.check, without_fault=without_fault)
+        return Report(result, self._draft(violation))
+
+    def _draft(self, violation: Violation) -> Draft:
+        changed_results = ChangedResults(violation.recorded_results)
+        as_recorded = replace(violation, steps=[changed_results.restore_step(step) for step in violation.steps])
+        return write_reproducer(as_recorded, self.exploration.target, is_new_storage=self.check.part == FIRST_OPEN)
 
 
 def _result_of_return(context: CheckContext) -> Result:

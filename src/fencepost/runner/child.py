@@ -11,6 +11,7 @@ from fencepost.diagnostics import Diagnostic
 from fencepost.engine.activity import Activity, ActivityMonitor
 from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL, Deadline
 from fencepost.engine.fork import confine_to
+from fencepost.reproducer.draft import Draft
 from fencepost.stats import Stats
 
 OutcomeT_co = TypeVar("OutcomeT_co", covariant=True)
@@ -21,7 +22,7 @@ class Hang:
     """A call did not return in time. All but the activity are empty if the child could not send them."""
 
     activity: Activity
-    reproducer: list[str] = field(default_factory=list)
+    draft: Draft | None = None
     stats: Stats = field(default_factory=Stats)
     diagnostic: Diagnostic | None = None
 

@@ -61,9 +61,9 @@ class Runner:
         self._captured_output = tempfile.TemporaryFile()  # noqa: SIM115 - closed by ``close``
         self.process = self._start_process(path)
         self._requests = cast(IO[str], self.process.stdin)
-        self._replies = cast(IO[str], self.process.stdout)
+        self._responses = cast(IO[str], self.process.stdout)
 
-        # ``_exit_reason`` is the error to report if the process ends without a reply.
+        # ``_exit_reason`` is the error to report if the process exits without a response.
         self._exit_reason = ConfigError(messages.import_exits(path))
         ready = self._request(settings or RunSettings(), Ready)
         self._exit_reason = ConfigError(messages.RUNNER_ENDED)
@@ -78,7 +78,7 @@ class Runner:
         self.close()
 
     def run(self, check: Check) -> Result:
-        """Run a check. Once the process has ended, every result is an error that says why."""
+        """Run a check. Once the process has exited, every result is an error that says why."""
         if self._is_closed:
             return Result.from_config_error(self._exit_reason)
         try:
@@ -88,7 +88,7 @@ class Runner:
         return replace(result, unseen_drivers=self._inbox.texts(Topic.UNSEEN_DRIVER))
 
     def close(self) -> None:
-        """End the process, along with any check that it is running, and wait for it to clean up."""
+        """Stop the process, along with any check that it is running, and wait for it to clean up."""
         if self._is_closed:
             return
         self._stop_process()
@@ -101,7 +101,7 @@ class Runner:
 
     @property
     def _is_closed(self) -> bool:
-        return self._replies.closed
+        return self._responses.closed
 
     def _start_process(self, path: Path) -> "subprocess.Popen[str]":
         environment = {
@@ -119,7 +119,7 @@ class Runner:
             text=True,
             bufsize=1,  # flush each message
             env=environment,
-            process_group=0,  # Ctrl-C must reach only this process, which then ends the runner in an orderly way
+            process_group=0,  # Ctrl-C must reach only this process, which then stops the runner in an orderly way
         )
 
     def _stop_process(self) -> None:
@@ -128,49 +128,49 @@ class Runner:
         try:
             self.process.wait(CLEANUP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            # The check file started a thread that never ends, or its import cannot be interrupted.
+            # The check file started a thread that never finishes, or its import cannot be interrupted.
             os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()
-        self._replies.close()
+        self._responses.close()
 
     def _end_of_output(self) -> str:
         size = self._captured_output.seek(0, os.SEEK_END)
         self._captured_output.seek(max(0, size - CRASH_OUTPUT_BYTES))
         return self._captured_output.read().decode(errors="replace")
 
-    def _request(self, request: Message, reply_type: type[MessageT]) -> MessageT:
-        """Send a request and return its reply. On any exception, the runner is closed."""
+    def _request(self, request: Message, response_type: type[MessageT]) -> MessageT:
+        """Send a request and return its response. On any exception, the runner is closed."""
         try:
-            with contextlib.suppress(BrokenPipeError):  # the process has ended, which ``_receive`` will explain
+            with contextlib.suppress(BrokenPipeError):  # the process has exited, which ``_receive`` will explain
                 self._requests.write(protocol.encode(request))
-            return protocol.expect(reply_type, self._receive())
+            return protocol.expect(response_type, self._receive())
         except BaseException:
             self.close()
             raise
 
     def _receive(self) -> Message:
-        """Wait for the next reply. Raise ``ConfigError`` if there is none, or if it cannot be trusted."""
+        """Wait for the next response. Raise ``ConfigError`` if there is none, or if it cannot be trusted."""
         line = self._read_line()
         if refused_connections := self._inbox.texts(Topic.REFUSED):
-            # Report the refused connection instead of the reply: any other problem is probably a consequence.
+            # Report the refused connection instead of the response: any other problem is probably a consequence.
             self._exit_reason = ConfigError(one_line(refused_connections[0]))
         elif line is not None:
-            reply = protocol.decode(line)
-            if not isinstance(reply, Refusal):
-                return reply
-            self._exit_reason = self._error_for(reply)
+            response = protocol.decode(line)
+            if not isinstance(response, Refusal):
+                return response
+            self._exit_reason = self._error_for(response)
         raise self._exit_reason
 
     def _read_line(self) -> str | None:
         """Wait for the next line. Return None if the process exits, a connection is refused, or the run is stopping."""
         while not self._context.stopping.is_set():
             # End of file is not enough to detect an exit: a daemon that the target started may hold the pipe
-            # open. The process is polled before the pipe, so that a reply sent just before the exit is not missed.
+            # open. The process is polled before the pipe, so that a response sent just before the exit is not missed.
             has_exited = self.process.poll() is not None
-            readable, _, _ = select.select([self._replies], [], [], POLL_INTERVAL_S)
+            readable, _, _ = select.select([self._responses], [], [], POLL_INTERVAL_S)
             self._forward_notices()
             if readable:
-                return self._replies.readline() or None
+                return self._responses.readline() or None
             if has_exited or self._inbox.texts(Topic.REFUSED):
                 break
         return None

@@ -28,7 +28,7 @@ def read_source(path: Path, exercise: str | None = None) -> Source:
     """
     source = Source(path.resolve())
     if not (exercise or exercise_solved_by(source) or source.names & (CALL_NAMES | WORKER_NAMES)):
-        raise ConfigError(f"{source.path} defines no open(path), which returns what its other functions work with")
+        raise ConfigError(f"{path.name}: open() is missing; define open(path) to return the object to test")
     return source
 
 
@@ -67,5 +67,5 @@ def loaded_target(path: Path, *, undo_patches: bool = True) -> Iterator[Target]:
     with prepared_environment(source, database, undo_patches=undo_patches) as environment:
         target = load(source, environment)
         if isinstance(target, WorkerTarget):
-            raise ConfigError(f"{path} starts a worker: only `fencepost gate` and `fencepost chaos` are for these")
+            raise ConfigError(f"{path} defines a worker; check it with `fencepost gate` or `fencepost chaos`")
         yield target

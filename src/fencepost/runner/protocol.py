@@ -8,7 +8,7 @@ The process is started as ``python -m fencepost.runner PATH``, and the conversat
     Check          ->                       any number of times
                    <-   Result
 
-In place of any reply, the process may send a ``Refusal`` and exit. It also exits as soon as its stdin is closed.
+Instead of any response, the process may send a ``Refusal`` and exit. It also exits as soon as its stdin is closed.
 The settings are a message and not arguments, because every user of the machine can read a command line.
 """
 

@@ -9,6 +9,7 @@ import fcntl
 import os
 import select
 import signal
+import sys
 import warnings
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -22,6 +23,7 @@ from fencepost.guard.policy import Policy
 from fencepost.report.endings import describe_error
 from fencepost.results import Check
 from fencepost.runner.call_suite import CallSuite
+from fencepost.runner.confirmation import Confirmer
 from fencepost.runner.loading import load, read_source
 from fencepost.runner.protocol import Refusal, decode, encode, expect
 from fencepost.runner.suite import Suite
@@ -38,34 +40,34 @@ PR_SET_CHILD_SUBREAPER = 36
 
 
 class ClientGone(BaseException):
-    """The client closed the connection, so whatever is running must end and clean up."""
+    """The client closed the connection, so whatever is running must stop and clean up."""
 
 
 def serve(path: str) -> None:
     """Serve the client on stdin and stdout until it closes the connection."""
     requests = os.fdopen(os.dup(STDIN), "rb", buffering=0)
-    replies = os.fdopen(os.dup(STDOUT), "w", buffering=1)
+    responses = os.fdopen(os.dup(STDOUT), "w", buffering=1)
     _prepare_process()
     cleanup = contextlib.ExitStack()
     try:
         try:
             _raise_when_closed(requests.fileno())
-            _converse(path, requests, replies, cleanup)
+            _converse(path, requests, responses, cleanup)
         finally:
             signal.signal(signal.SIGIO, signal.SIG_IGN)  # nothing may interrupt the cleanup
     except (ClientGone, BrokenPipeError):
         pass
     except ConfigError as error:
-        _refuse(replies, str(error), error.program)
+        _refuse(responses, str(error), error.program)
     except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not look like the user's mistake
         notices.post_internal_error(error, f"in the runner of {path}")
-        _refuse(replies, f"internal error: {describe_error(error)}")
+        _refuse(responses, f"internal error: {describe_error(error)}")
     finally:
         _clean_up(cleanup)
 
 
 def _prepare_process() -> None:
-    # The code under test must neither read our requests nor print into our replies.
+    # The code under test must neither read our requests nor print into our responses.
     os.dup2(os.open(os.devnull, os.O_RDONLY), STDIN)
     os.dup2(STDERR, STDOUT)
     # The import of a library may start a thread, and Python would then warn of every fork.
@@ -92,17 +94,17 @@ def _raise_when_closed(descriptor: int) -> None:
     raise_if_closed()
 
 
-def _converse(path: str, requests: Iterator[bytes], replies: TextIO, cleanup: contextlib.ExitStack) -> None:
+def _converse(path: str, requests: Iterator[bytes], responses: TextIO, cleanup: contextlib.ExitStack) -> None:
     first_line = next(requests, None)
     if first_line is None:
         return
     settings = expect(RunSettings, decode(first_line))
     _apply(settings)
     suite = _load_suite(path, settings, cleanup)
-    replies.write(encode(suite.describe()))
+    responses.write(encode(suite.describe()))
     for line in requests:
         result = suite.run(expect(Check, decode(line)))
-        replies.write(encode(result.printable()))
+        responses.write(encode(result.printable()))
 
 
 def _apply(settings: RunSettings) -> None:
@@ -116,18 +118,19 @@ def _apply(settings: RunSettings) -> None:
 
 def _load_suite(path: str, settings: RunSettings, cleanup: contextlib.ExitStack) -> Suite:
     source = read_source(Path(path), settings.exercise)
+    project_directories = [directory for directory in source.import_path if directory not in sys.path]
     environment = cleanup.enter_context(prepared_environment(source, settings.database))
     supervisor = Supervisor(environment)
     cleanup.callback(supervisor.kill_orphans)
     target = load(source, environment, settings.exercise)
     if isinstance(target, WorkerTarget):
         return WorkerSuite(target, supervisor)
-    return CallSuite(path, target, supervisor, settings)
+    return CallSuite(path, target, supervisor, Confirmer(target, supervisor, project_directories), settings)
 
 
-def _refuse(replies: TextIO, message: str, reproducer: Iterable[str] = ()) -> None:
+def _refuse(responses: TextIO, message: str, reproducer: Iterable[str] = ()) -> None:
     with contextlib.suppress(BrokenPipeError):
-        replies.write(encode(Refusal(one_line(message), printable_lines(reproducer))))
+        responses.write(encode(Refusal(one_line(message), printable_lines(reproducer))))
 
 
 def _clean_up(cleanup: contextlib.ExitStack) -> None:

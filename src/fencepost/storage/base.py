@@ -1,4 +1,4 @@
-"""The interface between the engine and the place where a target keeps its state."""
+"""The interface between the engine and the storage in which a target keeps its state."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -13,6 +13,7 @@ from typing import Protocol, TypeVar, runtime_checkable
 from fencepost.drivers.base import Interceptor
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind
+from fencepost.model.base import LOCKED
 
 SnapshotT = TypeVar("SnapshotT")
 
@@ -31,18 +32,29 @@ class LockUnavailable(Exception):
     """``Storage.locked`` cannot take its lock, usually because the code under test holds a conflicting one."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Dialect:
     """What a reproducer needs to know about a storage."""
 
-    address: str
-    """The path or URL that the reproducer opens."""
     tools: ModuleType
     """The module of ``fencepost.program`` that injects faults into this storage's drivers."""
-    busy_error: str
+    url: str = ""
+    """The server that the reproducer opens, which must not be a plausible one for real data. Empty for files."""
+    server_instructions: tuple[str, ...] = ()
+    """Lines of the reproducer's docstring that say how to provide that server."""
+    environment_lines: tuple[str, ...] = ()
+    """Statements that keep the code under test from finding the user's database in the environment.
+
+    They run before that code is imported. ``{url}`` stands for the variable that holds the URL.
+    """
+    busy_error: str = LOCKED.error
     """How a comment in the reproducer names the error of a call that found the storage busy."""
-    setup_lines: tuple[str, ...] = ()
-    """Statements that run after the handles are opened, to repeat the choices of ``Storage.randomize``."""
+    write_lock: str = "another connection takes a write lock"
+    """How a comment in the reproducer describes what the tool ``while_written`` does."""
+    before_waits: Callable[[str], None] | None = None
+    """A tool that the reproducer calls with the URL first, if a call may have to wait for a lock."""
+    after_open: Callable[[str], None] | None = None
+    """A tool that it calls with the URL once the tables exist, to repeat the choices of ``Storage.randomize``."""
 
 
 class Storage(Protocol[SnapshotT]):
@@ -90,6 +102,12 @@ class Storage(Protocol[SnapshotT]):
 
         With ``in_use``, idle connections stay open and must see the new state. Raise an exception if that is
         impossible: the caller then closes them and tries again.
+        """
+
+    def create_empty(self, directory: Path) -> None:
+        """Create a storage for a reproducer, as a user would provide it: on the real time, and without any data.
+
+        Unlike the initial state, it lacks what the import stored. Call this in a new fork, instead of ``restore``.
         """
 
     def logical_content(self, snapshot: SnapshotT) -> object:
@@ -198,6 +216,6 @@ def require_small(size: int) -> None:
     """Raise ``ConfigError`` if a storage of ``size`` bytes is too large for snapshots."""
     if size > MAX_STORAGE_BYTES:
         raise ConfigError(
-            f"the storage holds more than the limit of {MAX_STORAGE_BYTES // MIB} MiB. Fencepost restores it for"
-            " each of thousands of trials: seed only the few rows that the operations need"
+            f"the storage holds more than the limit of {MAX_STORAGE_BYTES // MIB} MiB; Fencepost restores it"
+            " thousands of times, so seed only the few rows that the operations need"
         )

@@ -13,7 +13,6 @@ from random import Random
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.sqlite import connect_unwatched
-from fencepost.model.base import LOCKED
 from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage import sqlite_files
@@ -46,7 +45,12 @@ class FileStorage(Storage[DirectorySnapshot]):
         return f"{directory}/{DATABASE_NAME}"
 
     def dialect(self) -> Dialect:
-        return Dialect(address=DATABASE_NAME, tools=sqlite_tools, busy_error=LOCKED.error)
+        """Return the dialect. If ``DATABASE_URL`` names an SQLite file, a reproducer replaces it, as the guard does."""
+        scheme, _, _ = os.environ.get("DATABASE_URL", "").partition("://")
+        if not scheme.startswith("sqlite"):
+            return Dialect(tools=sqlite_tools)
+        redirection = f"os.environ['DATABASE_URL'] = {scheme + ':///'!r} + tempfile.mkdtemp() + '/other.db'"
+        return Dialect(tools=sqlite_tools, environment_lines=(redirection,))
 
     # State
 
@@ -61,6 +65,9 @@ class FileStorage(Storage[DirectorySnapshot]):
         else:
             restore_directory(directory, snapshot)
             self._file_times.track(directory)
+
+    def create_empty(self, directory: Path) -> None:
+        """Do nothing: a reproducer creates a temporary directory for its files."""
 
     def logical_content(self, snapshot: DirectorySnapshot) -> object:
         return [_logical_entry(name, snapshot[name]) for name in sorted(snapshot)]
@@ -109,7 +116,7 @@ class FileStorage(Storage[DirectorySnapshot]):
         return contextlib.nullcontext()
 
     def wait_until_idle(self, directory: Path) -> None:
-        """Do nothing: all work on files ends with the process that does it."""
+        """Do nothing: a process that has exited leaves no work on files in progress."""
 
     def wait_until_available(self) -> None:
         """Do nothing: files are always available."""
@@ -132,7 +139,7 @@ def _overwrite_databases(directory: Path, snapshot: DirectorySnapshot) -> None:
     has_same_files = set(os.listdir(directory)) == snapshot.keys()
     has_only_databases = all(entry.content.startswith(sqlite_files.MAGIC) for entry in snapshot.values())
     if not (has_same_files and has_only_databases):
-        raise OSError("only files of SQLite can be changed under their readers")
+        raise OSError("only SQLite databases can be restored while they are open")
     for name, entry in snapshot.items():
         with sqlite_files.open_exclusively(f"{directory}/{name}") as file:
             sqlite_files.overwrite(file.fileno(), entry.content)

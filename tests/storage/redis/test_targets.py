@@ -9,7 +9,9 @@ import pytest
 
 from fencepost.errors import ConfigError
 from fencepost.reproducer.standalone import standalone
+from fencepost.results import Reproduction
 from fencepost.runner import Check, Runner, RunSettings, Status
+from fencepost.storage.redis.storage import REPRODUCER_PORT
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 ATOMIC_LIST = (EXAMPLES / "redis_list.py").read_text()
@@ -81,13 +83,14 @@ def run_checks(directory, source, checks, *, effort=1, database=""):
 
 
 def assert_reproduces(result, server):
-    """Run the standalone reproducer on another server. It must print what its last comment predicts."""
-    source = "\n".join(standalone(result.reproducer)).replace("6379", str(server.url.port))
+    """Run the standalone reproducer on another server. It must print what its comments predict."""
+    source = "\n".join(standalone(result.reproducer)).replace(str(REPRODUCER_PORT), str(server.url.port))
     process = subprocess.run([sys.executable, "-I", "-c", source], capture_output=True, text=True, check=False)  # noqa: S603 - our own program
     server.flush()
     predictions = re.findall(r"print\(.*\)  # (\d)", source)
     assert process.stderr == ""
-    assert process.stdout.split()[-1:] == predictions[-1:], result.reproducer
+    assert re.findall(r"(?:returned|actual:) +(\d)$", process.stdout, re.MULTILINE) == predictions, result.reproducer
+    assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
 def test_a_job_that_is_lost_between_two_commands_is_found(tmp_path, server):
@@ -107,14 +110,14 @@ def test_a_script_is_atomic(tmp_path):
 
 def test_a_late_result_of_a_cancelled_task_that_the_next_call_receives_is_found(tmp_path, server):
     (result,) = run_checks(tmp_path, DROPS_BUFFERED_RESULTS, [("cancel", "short")])
-    assert any("await cancelled_unanswered(call, " in line for line in result.reproducer), result
+    assert any("await cancelled_unanswered(call_" in line for line in result.reproducer), result
     assert_reproduces(result, server)
 
 
 def test_a_large_value_that_is_sent_again_after_a_lost_result_is_found(tmp_path, server):
     """redis-py sends a value of more than 6,000 bytes in a piece of its own."""
     (result,) = run_checks(tmp_path, RETRIES, [("server", "put")], effort=0.2)
-    assert "unanswered(call, 1)" in result.reproducer, result
+    assert "unanswered(call_put, 1)" in map(str.strip, result.reproducer), result
     assert_reproduces(result, server)
 
 

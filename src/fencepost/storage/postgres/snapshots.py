@@ -5,19 +5,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.program.postgres import relation_names
+from fencepost.program.postgres import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
 from fencepost.storage.postgres.server import AdminConnection
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
 
 SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
-
-EXPECT_ONE_ROW = "UPDATE pg_class SET reltuples = 1, relpages = 1 WHERE reltuples < 0 AND oid >= 16384"
-"""Sets the planner's statistics as ANALYZE would if each of the user's tables had one row.
-
-Object ids below 16384 belong to PostgreSQL itself.
-"""
 
 Schema = tuple[str, ...]
 """A description of everything in a database except the rows of its tables and the positions of its sequences.

@@ -20,10 +20,9 @@ from fencepost.drivers.server_clock import ServerClock
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind, ServerURL
 from fencepost.guard.rules import guard
-from fencepost.model.base import LOCKED
 from fencepost.program import postgres as reproducer_tools
 from fencepost.program.moments import PSYCOPG_WAIT
-from fencepost.program.postgres import POSTGRES_URL, lock_all_tables, relation_names
+from fencepost.program.postgres import lock_all_tables, relation_names
 from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
@@ -32,7 +31,6 @@ from fencepost.storage.postgres.faults import connection_faults
 from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.postgres.server import AdminConnection, PostgresServer
 from fencepost.storage.postgres.snapshots import (
-    EXPECT_ONE_ROW,
     PostgresSnapshot,
     Schema,
     SequencePosition,
@@ -44,6 +42,7 @@ from fencepost.storage.postgres.snapshots import (
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import scratch_directory
 
+REPRODUCER_DATABASE = "fencepost_reproducer"
 NO_LOCK_TIMEOUT = 0
 SHORTEST_LOCK_TIMEOUT_MS = 5  # stands in for "do not wait", which `lock_timeout` cannot express
 BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first statement
@@ -107,11 +106,22 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         return self._url(directory).text
 
     def dialect(self) -> Dialect:
-        """Return the dialect, with a line that repeats the planner's statistics if they were changed."""
-        setup_lines: tuple[str, ...] = ()
-        if self._expects_one_row:
-            setup_lines = (f"psycopg.connect({POSTGRES_URL!r}, autocommit=True).execute({EXPECT_ONE_ROW!r})",)
-        return Dialect(address=POSTGRES_URL, tools=reproducer_tools, busy_error=LOCKED.error, setup_lines=setup_lines)
+        """Return the dialect, which repeats the planner's statistics if they were changed."""
+        return Dialect(
+            tools=reproducer_tools,
+            url=f"postgresql:///{REPRODUCER_DATABASE}",
+            server_instructions=(
+                "It needs an empty PostgreSQL database. Before each run:",
+                "",
+                f"    dropdb --if-exists {REPRODUCER_DATABASE} && createdb {REPRODUCER_DATABASE}",
+            ),
+            environment_lines=(
+                "os.environ['DATABASE_URL'] = {url}",
+                "os.environ['PGDATABASE'] = urllib.parse.urlsplit({url}).path.lstrip('/')",
+            ),
+            before_waits=reproducer_tools.limit_lock_waits,
+            after_open=reproducer_tools.plan_for_small_tables if self._expects_one_row else None,
+        )
 
     # State
 
@@ -143,18 +153,24 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         else:
             self.set_lock_timeout(directory, max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS))
 
-        # End the sessions that the last trial left behind, such as the open transaction of a cancelled task.
+        # Terminate the sessions that the last trial left behind, such as the open transaction of a cancelled task.
         leftovers = _BUSY_SESSIONS if in_use else _OTHER_SESSIONS
         connection.execute(f"SELECT pg_terminate_backend(pid) {leftovers}", [name])
         self.wait_until_idle(directory)
         write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
+
+    def create_empty(self, directory: Path) -> None:
+        """Create the directory's database, and let the server's clock run."""
+        self.databases.create(self.databases.name_for(directory), template=EMPTY_TEMPLATE)
+        self.shift_clock(0)
+        guard.use(self._url(directory), owns_server=self.is_ours)
 
     def logical_content(self, snapshot: PostgresSnapshot) -> object:
         """Return the snapshot itself, which has nothing physical in it."""
         return snapshot
 
     def with_shifted_ids(self, snapshot: PostgresSnapshot) -> PostgresSnapshot:
-        """Advance all sequences. PostgreSQL never promises that they have no gaps."""
+        """Advance all sequences. PostgreSQL does not guarantee that they have no gaps."""
         if not snapshot.sequences:
             return snapshot
         return replace(snapshot, sequences=dict.fromkeys(snapshot.sequences, SHIFTED_SEQUENCE))
@@ -176,8 +192,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         while self.has_connections(directory):
             if time.monotonic() > deadline:
                 raise ConfigError(
-                    "its import leaves a connection to PostgreSQL open, which the forks of Fencepost cannot share:"
-                    " close it at the end of the file, as with engine.dispose() or connection.close()"
+                    "importing the check file leaves a PostgreSQL connection open, which Fencepost's forks cannot"
+                    " share; close it at the end of the file, for example with engine.dispose() or connection.close()"
                 )
             time.sleep(POLL_INTERVAL_S)
         if read_schema(self._connection(directory)):
@@ -267,7 +283,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def crash(self) -> None:
         """Crash Fencepost's own server. It recovers by itself."""
         if self._own_server is None:
-            raise ConfigError("refusing to kill PostgreSQL: Fencepost has not started it")
+            raise ConfigError("refusing to kill a PostgreSQL server that Fencepost did not start")
         self._own_server.crash()
 
     def _url(self, directory: Path) -> ServerURL:

@@ -27,7 +27,7 @@ from fencepost.storage.resources import Resources
 
 # ruff: noqa: ARG002 - the parameters are those of `Storage`
 
-REPRODUCER_URL = "redis://127.0.0.1:6379/0"
+REPRODUCER_PORT = 29736  # no service uses it by default: on 6379, every database may hold real data
 OUT_OF_MEMORY_ERROR = "OOM command not allowed when used memory > 'maxmemory'"
 BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first write
 MAX_PAUSE_MS = 1000  # the server resumes by itself if the barrier is left with an exception
@@ -68,7 +68,7 @@ class Redis(ServerStorage[RedisSnapshot]):
     def connection_faults(self) -> Sequence[ConnectionFault]:
         return [
             ConnectionFault(ConnectionFaultKind.REQUEST_LOST, "the command is lost", self._lose_request),
-            ConnectionFault(ConnectionFaultKind.RESPONSE_LOST, "the answer is lost", self._lose_response),
+            ConnectionFault(ConnectionFaultKind.RESPONSE_LOST, "the response is lost", self._lose_response),
             ConnectionFault(ConnectionFaultKind.SESSION_ENDED, "the server closes the connection", self._end_session),
         ]
 
@@ -86,8 +86,19 @@ class Redis(ServerStorage[RedisSnapshot]):
         return self._server.url.text
 
     def dialect(self) -> Dialect:
-        """Return the dialect, in which running out of memory takes the place of a lock."""
-        return Dialect(address=REPRODUCER_URL, tools=reproducer_tools, busy_error=OUT_OF_MEMORY_ERROR)
+        """Return the dialect, in which running out of memory stands in for a lock."""
+        return Dialect(
+            tools=reproducer_tools,
+            url=f"redis://127.0.0.1:{REPRODUCER_PORT}/0",
+            server_instructions=(
+                "It needs an empty Redis server of its own. Start a new one for each run:",
+                "",
+                f"    redis-server --bind 127.0.0.1 --port {REPRODUCER_PORT} --save ''",
+            ),
+            environment_lines=("os.environ['REDIS_URL'] = {url}",),
+            busy_error=OUT_OF_MEMORY_ERROR,
+            write_lock="the server runs out of memory",
+        )
 
     # State
 
@@ -112,6 +123,10 @@ class Redis(ServerStorage[RedisSnapshot]):
         if self._forgets_scripts:
             commands.insert(0, ["SCRIPT", "FLUSH"])
         self._traffic.execute_and_reset(server.admin, commands)
+
+    def create_empty(self, directory: Path) -> None:
+        """Start a server, or borrow a database."""
+        self._acquire(directory)
 
     def logical_content(self, snapshot: RedisSnapshot) -> object:
         """Sort the keys, because the server lists them in the order of its hash table."""
@@ -153,7 +168,7 @@ class Redis(ServerStorage[RedisSnapshot]):
             self._forgets_scripts = random.random() < 0.5
 
     def remove(self, directory: Path) -> None:
-        """Give back the databases of checks that have ended. Fencepost's own servers end with their checks."""
+        """Give back the databases of checks that have finished. Fencepost's own servers stop with their checks."""
         if self._external_server is not None:
             self._external_server.give_back_unused()
 
@@ -164,7 +179,7 @@ class Redis(ServerStorage[RedisSnapshot]):
 
     @contextlib.contextmanager
     def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
-        """Simulate a writer's lock by making the server run out of memory. A reader blocks nobody."""
+        """Simulate a writer's lock by making the server run out of memory. A reader blocks no other client."""
         admin = self._server.admin
         with contextlib.ExitStack() as stack:
             if writes:
@@ -195,8 +210,8 @@ class Redis(ServerStorage[RedisSnapshot]):
         """Wait for the server's event loop. Raise ``Unsupported`` if a client has bypassed the interceptor."""
         admin = self._server.admin
         self._traffic.require_visible_client(admin)
-        # The server may answer one PING just before a dead client's last command, in the same round of its event loop.
-        # So send a second one.
+        # The server may respond to one PING just before a dead client's last command, in the same round of its event
+        # loop. So send a second one.
         admin.execute("PING")
         admin.execute("PING")
 
@@ -233,7 +248,7 @@ class Redis(ServerStorage[RedisSnapshot]):
     def crash(self) -> None:
         """Kill Fencepost's own server, and restart it."""
         if not isinstance(self._server, OwnRedisServer):
-            raise ConfigError("refusing to kill Redis: Fencepost has not started it")
+            raise ConfigError("refusing to kill a Redis server that Fencepost did not start")
         self._server.restart()
 
     @property

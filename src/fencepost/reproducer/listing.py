@@ -1,0 +1,43 @@
+"""Write the reproducer of a violation that gives its program line by line, such as a clause of a contract."""
+
+import ast
+
+from fencepost.model.base import Raised
+from fencepost.reproducer.calls import print_expected, with_comment
+from fencepost.reproducer.dependencies import Import
+from fencepost.reproducer.draft import Draft
+from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Expectation, Outcome, Printed, Thrown
+from fencepost.reproducer.imports import import_by_file_name, sorted_imports
+from fencepost.reproducer.lines import ENTER_TEMPORARY_DIRECTORY, paragraphs, parse, unparse
+from fencepost.timeline import format_result
+from fencepost.violations import Listing
+
+
+def write_listing(listing: Listing) -> Draft:
+    """Move the program into a temporary directory, and make it show the outcome of its last statement."""
+    if listing.actual is None:
+        return Draft(lines=listing.lines, obstacle="it has no outcome that could be compared with the finding")
+
+    *statements, last = parse(["import os, tempfile", *listing.lines]).body
+    for statement in statements:
+        match statement:
+            case ast.Import(names=[ast.alias(name=name, asname=None)]) if name.isidentifier():
+                statement.names = [import_by_file_name(name)]
+
+    ending = unparse([last])
+    outcome: Outcome
+    if isinstance(listing.actual, Raised):
+        outcome = Thrown(UNCAUGHT, (listing.actual.error,))
+        ending[-1] = with_comment(ending[-1], format_result(listing.actual))
+    else:
+        outcome = Printed(ACTUAL, listing.actual)
+        value = last.value if isinstance(last, ast.Expr | ast.Assign) else last
+        ending = [with_comment(f"print({ACTUAL!r}, {ast.unparse(value)})", listing.actual)]
+
+    lines = paragraphs(
+        sorted_imports(statement for statement in statements if isinstance(statement, Import)),
+        [ENTER_TEMPORARY_DIRECTORY],
+        unparse(statement for statement in statements if not isinstance(statement, Import)),
+        [*print_expected(listing.expected), *ending],
+    )
+    return Draft(lines=tuple(lines), expectation=Expectation((outcome,)))

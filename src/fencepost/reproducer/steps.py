@@ -1,0 +1,195 @@
+"""Write the steps of a timeline, and the lines that show its symptom."""
+
+from collections.abc import Sequence
+from itertools import takewhile
+
+from fencepost.model.base import WAIT, Raised, Ticket
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.program.data_files import DATABASE_NAME
+from fencepost.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display, print_expected
+from fencepost.reproducer.expectation import ACTUAL, Ending
+from fencepost.reproducer.fault_writer import FaultWriter, Sequel, Tool
+from fencepost.reproducer.faults import TaskCancelled
+from fencepost.reproducer.handles import Handles
+from fencepost.reproducer.inliner import Expression, call_expression
+from fencepost.reproducer.lines import awaits, finally_running
+from fencepost.reproducer.symptoms import Symptom, Unfinished, WrongCall, WrongCalls, WrongObservation
+from fencepost.target.async_libraries import uses_anyio
+from fencepost.text import shorten
+from fencepost.timeline import (
+    CancelledCall,
+    FaultEvent,
+    Leak,
+    PendingCancellation,
+    ProbesBegin,
+    Remark,
+    TimelineStep,
+    operations_in,
+)
+
+LEAK_DELAY_S = 0.5  # for a library to finish what its ``close`` started
+
+_LEAKED = {
+    Leak.SESSION: "other_sessions({address})",
+    Leak.TASK: "asyncio.all_tasks() - {{asyncio.current_task()}}",
+    Leak.THREAD: "other_threads()",
+}
+"""For each kind of leak, an expression for the collection of what has leaked."""
+
+Step = Operation | FaultEvent | Remark | ProbesBegin
+
+
+def program_steps(timeline: Sequence[TimelineStep]) -> list[Step]:
+    """Return the steps that a program makes. A leak is a symptom, and a pending cancellation is a fault event."""
+    steps: list[Step] = []
+    for step in timeline:
+        if isinstance(step, PendingCancellation):
+            fault = TaskCancelled(step.call.cancellation.moments, anyio_scope=uses_anyio())
+            steps.append(FaultEvent(fault, Operation(step.call.plain, INDETERMINATE)))
+        elif not isinstance(step, Leak):
+            steps.append(step)
+    return steps
+
+
+def has_uninjected_fault(steps: Sequence[Step], symptom: Symptom) -> bool:
+    """Return whether the steps only describe a fault: in a remark, or as a plain call that has no result."""
+    for index, step in enumerate(steps):
+        following = [later for later in steps[index + 1 :] if not isinstance(later, Remark)]
+        if isinstance(step, Remark) and not (following and isinstance(following[0], FaultEvent)):
+            return True
+        is_unfinished_call = isinstance(symptom, Unfinished) and not following
+        if _lacks_result(step) and not is_unfinished_call:
+            return True
+    return False
+
+
+def sleep_s(steps: Sequence[Step]) -> float:
+    """Return how long the program for these steps sleeps."""
+    waits = [operation.call for operation in operations_in(steps) if operation.call.function == WAIT]
+    return sum(float(call.arguments[0]) for call in waits)
+
+
+def _lacks_result(step: Step) -> bool:
+    return isinstance(step, Operation) and step.result is INDETERMINATE and not isinstance(step.call, CancelledCall)
+
+
+class StepWriter:
+    """Writes the body of one program. ``file_name`` is what the program calls the file that ``open`` receives."""
+
+    def __init__(self, calls: CallWriter, handles: Handles, symptom: Symptom, file_name: str) -> None:
+        self.tools: list[Tool] = []
+        self.may_block = False
+        self.depends_on_timing = False
+        self._calls = calls
+        self._handles = handles
+        self._symptom = symptom
+        self._file_name = file_name
+        self._is_past_fault = False
+
+    def steps(self, steps: Sequence[Step]) -> list[str]:
+        """Return the lines for all steps, up to the point where every handle can be closed."""
+        lines: list[str] = []
+        remarks: list[str] = []
+        for index, step in enumerate(steps):
+            is_last = index == len(steps) - 1
+            match step:
+                case Remark(text):
+                    remarks.append(self._comment(text))
+                    continue
+                case ProbesBegin():
+                    lines += ["", "# Read the final state on a new handle.", *self._handles.close_all()]
+                case FaultEvent():
+                    lines += ["", *self._expectation()] if is_last else []
+                    lines += [*self._fault(step, _sequel(steps[index + 1 :]), remarks, is_last=is_last), ""]
+                case Operation():
+                    lines += ["", *remarks] if remarks else []
+                    self._is_past_fault |= bool(remarks) or isinstance(step.call, CancelledCall)
+                    lines += self._handles.open([step.client]) if step.call.function != WAIT else []
+                    lines += self._last_operation(step) if is_last else self.operation(step)
+            remarks = []
+        lines += remarks
+        if not operations_in(steps):
+            lines[:0] = self._handles.open([0])
+        return [*lines, *self._closing(steps, lines)]
+
+    def operation(self, operation: Operation, *, is_last: bool = False) -> list[str]:
+        """Return the lines for a call without a fault, on a handle that is open."""
+        is_wrong = is_last and isinstance(self._symptom, WrongCall)
+        display = Display(prints=self._is_past_fault or is_last, is_wrong=is_wrong, propagates=is_wrong)
+        lines = self._calls.call(operation.call, operation.result, operation.client, display)
+        return [*self._expectation(), *lines] if is_last else lines
+
+    def observation(self) -> list[str]:
+        """Return the lines that call ``observe``, if that shows the symptom. They must run outside an event loop."""
+        symptom = self._symptom
+        if not isinstance(symptom, WrongObservation):
+            return []
+        observe = self._calls.check_file.function("observe")
+        call = call_expression(observe, [Expression(self._calls.address)])
+        if observe.is_coroutine:
+            call = f"asyncio.run({call.removeprefix('await ')})"
+        if isinstance(symptom.actual, Raised):
+            return [*print_expected(symptom.expected), *self._calls.fail(call, symptom.actual)]
+        return [*print_expected(symptom.expected), *self._calls.show(ACTUAL, call, symptom.actual)]
+
+    def _last_operation(self, operation: Operation) -> list[str]:
+        lines = self.operation(operation, is_last=True)
+        if isinstance(self._symptom, WrongCall) and isinstance(operation.result, Raised) and awaits(self._calls.open()):
+            return finally_running(lines, self._handles.close_all())  # or a connection may keep the program running
+        return lines
+
+    def _fault(self, event: FaultEvent, sequel: Sequel, remarks: Sequence[str], *, is_last: bool) -> list[str]:
+        is_wrong = is_last and isinstance(self._symptom, WrongCall)
+        writer = FaultWriter(self._calls, self._handles, event, sequel, is_wrong=is_wrong, remarks=remarks)
+        lines = event.fault.render(writer)
+        self.tools += writer.tools
+        self.may_block |= writer.may_block
+        self.depends_on_timing |= writer.depends_on_timing
+        self._is_past_fault = True
+        return [*(f"{ticket} = None" for ticket in writer.tickets), *lines]
+
+    def _expectation(self) -> list[str]:
+        """Return the line that precedes the last step, if the symptom is in that step."""
+        match self._symptom:
+            case WrongCall(expected) | WrongCalls(expected):
+                return print_expected(expected)
+            case Unfinished():
+                return self._calls.announce("expected: the program finishes")
+        return []
+
+    def _closing(self, steps: Sequence[Step], lines: Sequence[str]) -> list[str]:
+        """Close the handles if that matters, and show a symptom that comes with closing them."""
+        symptom = self._symptom
+        if isinstance(symptom, Leak):
+            leaked = _LEAKED[symptom].format(address=self._calls.address)
+            return [
+                *self._handles.close_all(),
+                f"await asyncio.sleep({LEAK_DELAY_S})",
+                f"print('still running:', {leaked})",
+                *print_expected("False"),
+                *self._calls.show(ACTUAL, f"bool({leaked})", "True"),
+            ]
+        if symptom == Unfinished(Ending.HANGS) and not (steps and _is_pending(steps[-1])):
+            # No call hangs, so it is what the check does after the calls: it closes the handles, and opens a new one.
+            announcement = [] if operations_in(steps[-1:]) else self._expectation()
+            return [*announcement, *self._handles.close_all(), *self._handles.open([0]), *self._handles.close_all()]
+        if isinstance(symptom, WrongObservation) or awaits(lines):
+            return self._handles.close_all()
+        return []
+
+    def _comment(self, text: str) -> str:
+        text = shorten(text.replace(DATABASE_NAME, self._file_name), MAX_COMMENT_WIDTH)
+        return f"# {text[:1].upper()}{text[1:]}."
+
+
+def _is_pending(step: Step) -> bool:
+    return any(operation.result is INDETERMINATE for operation in operations_in([step]))
+
+
+def _sequel(steps: Sequence[Step]) -> Sequel:
+    on_same_handles = takewhile(lambda step: not isinstance(step, ProbesBegin), steps)
+    arguments = [argument for operation in operations_in(steps) for argument in operation.call.arguments]
+    return Sequel(
+        clients=frozenset(operation.client for operation in operations_in(on_same_handles)),
+        tickets=frozenset(argument for argument in arguments if isinstance(argument, Ticket)),
+    )

@@ -1,0 +1,104 @@
+"""The part of a violation that a reproducer ends with: what is wrong, and what was expected instead."""
+
+from dataclasses import dataclass
+
+from fencepost.model.base import Raised
+from fencepost.problems import (
+    AcknowledgedWriteLost,
+    AfterPowerLoss,
+    CallHangs,
+    ForkBlocked,
+    NotLinearizable,
+    OpenFailed,
+    ProcessExited,
+    ResourceLeaked,
+    UnreadableState,
+    WrongResult,
+    WrongState,
+)
+from fencepost.reproducer.expectation import Ending
+from fencepost.timeline import Leak
+from fencepost.violations import Violation
+
+
+@dataclass(frozen=True)
+class WrongCall:
+    """The last call has a wrong outcome."""
+
+    expected: str
+    correct_values: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class WrongCalls:
+    """The outcomes of the last calls, which are concurrent, are wrong together."""
+
+    expected: str = "results that some sequential order of the calls gives"
+
+
+@dataclass(frozen=True)
+class WrongObservation:
+    """After the last step, the check file's ``observe`` returns a wrong value, or raises an exception."""
+
+    expected: str
+    actual: str | Raised
+    """The ``repr`` of the value, or the exception."""
+    correct_values: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Unfinished:
+    """The last step hangs, or exits the process."""
+
+    ending: Ending
+
+
+@dataclass(frozen=True)
+class FailedOpen:
+    error: Raised
+
+
+@dataclass(frozen=True)
+class Invisible:
+    """A reproducer can make the calls, but cannot show what is wrong."""
+
+    reason: str
+
+
+Symptom = WrongCall | WrongCalls | WrongObservation | Unfinished | FailedOpen | Leak | Invisible
+
+
+def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: C901 - one case for each problem
+    """``has_observe`` says whether the check file has an ``observe`` function that a reproducer can call."""
+    match violation.problem:
+        case WrongResult(expected=results):
+            texts = tuple(sorted({_expected_result(result) for result in results}))
+            return WrongCall(" or ".join(texts) or "another result", texts)
+        case NotLinearizable():
+            return WrongCalls()
+        case WrongState(path=path, expected=values) if has_observe and violation.observation:
+            expected = " or ".join(values)
+            if path:
+                return WrongObservation(f"a state in which {path} is {expected}", violation.observation)
+            return WrongObservation(expected, violation.observation, values)
+        case UnreadableState(error_type=error_type, message=message) if has_observe:
+            return WrongObservation("no exception", Raised(error_type, message))
+        case OpenFailed(error=description):
+            error_type, _, message = description.partition(": ")
+            return FailedOpen(Raised(error_type, message))
+        case ProcessExited():
+            return Unfinished(Ending.EXITS)
+        case CallHangs() | ForkBlocked(gives_up=False):
+            return Unfinished(Ending.HANGS)
+        case ForkBlocked():
+            return Invisible("it cannot tell a lock that the child process inherited from one that its parent holds")
+        case ResourceLeaked(leak=leak):
+            return leak
+        case AfterPowerLoss() | AcknowledgedWriteLost():
+            return Invisible("it cannot simulate the power loss")
+        case _:
+            return Invisible("it makes the calls, but does not inspect what they leave behind")
+
+
+def _expected_result(result: object) -> str:
+    return f"{result.error} (an exception)" if isinstance(result, Raised) else repr(result)
