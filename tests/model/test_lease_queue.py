@@ -1,12 +1,4 @@
-import pytest
-
 from fencepost import LeaseQueue, Ticket
-
-
-@pytest.mark.parametrize("option", ["order", "back_to", "ticket_ends"])
-def test_an_unknown_choice_is_rejected(option):
-    with pytest.raises(ValueError, match=f"^{option} must be one of '.+', not 'fifo'$"):
-        LeaseQueue(**{option: "fifo"})
 
 
 def test_a_subclass_can_ask_which_job_a_ticket_holds():

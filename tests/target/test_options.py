@@ -41,3 +41,12 @@ def test_an_ignored_name_that_looks_like_an_option_or_an_operation_gets_a_warnin
         "mine.py:13: PROMISE is ignored; it applies only to check files that define a worker and no open()",
         "mine.py:15: reset() is not checked because it has no parameter for the handle that open() returns",
     ]
+
+
+def test_an_unknown_choice_of_the_lease_queue_is_a_warning(tmp_path):
+    functions = "".join(f"def {name}(*arguments): pass\n" for name in ("open", "put", "claim", "ack", "nack"))
+    write_check_file(tmp_path, f"from fencepost import LeaseQueue\nMODEL = LeaseQueue(order='fifo')\n{functions}")
+    gate(tmp_path, "mine.py::replay[1-of-12]", "--effort", 0.1)
+    assert written(tmp_path)["warnings"] == [
+        "mine.py:2: LeaseQueue does not know order='fifo'; use one of 'oldest first', 'newest first', 'any'"
+    ]

@@ -107,14 +107,6 @@ class LeaseQueue(Model):
 
     empty = Queue()
 
-    def __post_init__(self) -> None:
-        # A misspelled value would silently select another behavior, and could hide a bug.
-        for option in ("ticket_ends", "order", "back_to"):
-            value = getattr(self, option)
-            if value not in VARIANT_OPTIONS[option]:
-                choices = ", ".join(map(repr, VARIANT_OPTIONS[option]))
-                raise ValueError(f"{option} must be one of {choices}, not {value!r}")
-
     def __repr__(self) -> str:
         changed = [option.name for option in fields(self) if getattr(self, option.name) != option.default]
         arguments = ", ".join(f"{name}={getattr(self, name)!r}" for name in changed)

@@ -5,6 +5,8 @@ from types import ModuleType
 from fencepost.errors import ConfigError
 from fencepost.guard.rules import guard
 from fencepost.model.base import WAIT, Model
+from fencepost.model.lease_queue import VARIANT_OPTIONS, LeaseQueue
+from fencepost.notices import Topic, post
 from fencepost.program.effects import stub_effects
 from fencepost.target.arguments import is_hashable
 from fencepost.target.environment import Environment
@@ -63,6 +65,8 @@ def load_target(source: Source, environment: Environment) -> Target:
     )
     if not is_inferred:
         _validate_model(model, location_of(module, "MODEL"))
+    if isinstance(model, LeaseQueue):
+        _warn_of_unknown_choices(model, location_of(module, "MODEL"))
     _validate(target, source.path.name)
     return target
 
@@ -77,6 +81,15 @@ def _validate_model(model: Model, location: str) -> None:
             raise ConfigError(f"{location}: {name}.empty is not hashable; use tuples and frozensets for states")
         if getattr(world.actions, "__func__", None) is Model.actions:
             raise ConfigError(f"{location}: {name} has no calls to try; define the method actions(self, state)")
+
+
+def _warn_of_unknown_choices(model: LeaseQueue, location: str) -> None:
+    """A misspelled value selects another behavior, which can hide a bug. It is no error, since files may rely on it."""
+    for option in ("ticket_ends", "order", "back_to"):
+        value = getattr(model, option)
+        if value not in VARIANT_OPTIONS[option]:
+            choices = ", ".join(map(repr, VARIANT_OPTIONS[option]))
+            post(Topic.WARNING, f"{location}: LeaseQueue does not know {option}={value!r}; use one of {choices}")
 
 
 def _validate(target: Target, file_name: str) -> None:
