@@ -262,3 +262,14 @@ def add(path):
     diagnostic = diagnose(tmp_path, source, "threads")
     assert diagnostic.actors == ["thread A", "thread B"]
     assert (0, "suspended") in rows(diagnostic)
+
+
+def test_two_reads_through_one_helper_are_blamed_on_its_caller(tmp_path):
+    source = """
+def _get(con, column): return con.execute(f"SELECT {column} FROM t").fetchone()[0]
+def move(con): con.execute("UPDATE t SET a = a - 1, b = b + 1")
+def both(con):
+    a = _get(con, "a")
+    return a, _get(con, "b")  # here
+"""
+    assert diagnose(tmp_path, ACCOUNTS + source, "interleave", "both").kind is Kind.INCONSISTENT_READ

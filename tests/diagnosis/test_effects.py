@@ -72,7 +72,7 @@ def test_only_some_writes_can_lose_an_update(access, overwrites):
     ("acquire", "release"),
     [
         (Statement("SELECT pg_advisory_lock(1)"), Statement("SELECT pg_advisory_unlock(1)")),
-        (Command(("SET", "lock", "token", "nx")), Command(("EVALSHA", "c3f8", "1", "lock", "token"))),
+        (Command(("SET", "lock", "token", "nx")), Command(("DEL", "lock"))),
         (FileOperation(FileAction.CREATE, "data.lock"), FileOperation(FileAction.DELETE, "data.lock")),
     ],
 )

@@ -17,7 +17,7 @@ START_A_THREAD = "import threading; threading.Thread(target=threading.Event().wa
 
 AT_IMPORT = [
     ("print('hello')", WARNING, r"import worker prints b'hello\n'"),
-    ("import sys; sys.exit()", FAILED, "raises SystemExit, which exits the process"),
+    ("import sys; sys.exit()", FAILED, "exits the process with SystemExit"),
     ("os._exit(0)", FAILED, "exits the process"),
     ("import time; time.sleep(1e6)", FAILED, "import worker does not return within 2 s"),
     (START_A_THREAD, WARNING, "import worker leaves a thread running"),
@@ -41,7 +41,7 @@ AT_IMPORT = [
 IN_A_CALL = [
     ("os.write(2, b'oh')", WARNING, "prints b'oh'"),
     ("import warnings; warnings.warn('slow')", WARNING, "prints b"),
-    ("import sys; sys.exit()", FAILED, "raises SystemExit, which exits the process"),
+    ("import sys; sys.exit()", FAILED, "exits the process with SystemExit"),
     ("os.kill(os.getpid(), 9)", FAILED, "exits the process"),
     ("import time; time.sleep(1e6)", FAILED, "claim('"),
     ("import collections, itertools; collections.deque(itertools.repeat(0), maxlen=0)", FAILED, " s"),

@@ -147,8 +147,7 @@ def _effect_of_command(words: tuple[str, ...]) -> Effect:
     if name in _MOVING_COMMANDS:
         return Effect(writes=frozenset(arguments[:2]))
     if name in _SCRIPT_COMMANDS and len(arguments) > 1 and arguments[1].isdecimal():
-        keys = frozenset(arguments[2 : 2 + int(arguments[1])])
-        return Effect(writes=keys, releases=keys)  # a script may do anything to its keys
+        return Effect(writes=frozenset(arguments[2 : 2 + int(arguments[1])]))  # the keys that the script declares
     if name in _OVERWRITING_COMMANDS or name in _OTHER_WRITING_COMMANDS:
         return Effect(writes=key, overwrites=name in _OVERWRITING_COMMANDS)
     return Effect()

@@ -4,12 +4,13 @@ import itertools
 import string
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fencepost.diagnosis.changed_results import ChangedResults
 from fencepost.diagnosis.traced_calls import Step, TracedCall
+from fencepost.engine.observer import PROBING_CLIENT
 from fencepost.kinds import Kind, Trigger
-from fencepost.model.base import Call
+from fencepost.model.base import Call, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import AfterPowerLoss, NotLinearizable, Problem, WrongResult
 from fencepost.program.call_sites import CallStack
@@ -124,7 +125,7 @@ class Evidence:
 
     @property
     def failing(self) -> TracedCall | None:
-        """The call whose result is wrong, unless that is a probe, or several results are only wrong together."""
+        """The one call whose result is wrong. None if that is a probe that returned, or if there is no such call."""
         problem = self.problem
         return self.call_of(problem.operation) if isinstance(problem, WrongResult) else None
 
@@ -142,7 +143,7 @@ class Evidence:
         """The headings of the columns."""
         actors = list(self._actors) or [_Actor(client=0)]
         if isinstance(self.violation.layout, AcrossVersions):
-            return ["new version" if actor.client else "old version" for actor in actors]
+            return ["new version" if actor.client > 0 else "old version" for actor in actors]
         if self._has_fault(_FORK_FAULTS):
             return ["forked child" if actor.is_guest else "parent process" for actor in actors]
         names = []
@@ -180,6 +181,7 @@ class Evidence:
         for index, step in enumerate(steps):
             if isinstance(step, ProbesBegin):
                 self.probes = [self.printable(probe) for probe in steps[index:] if isinstance(probe, Operation)]
+                self._add_failed_probe()
                 return
             if isinstance(step, Remark):
                 remarks.append(step.text)
@@ -193,6 +195,12 @@ class Evidence:
                 self.episodes.append(Episode(calls, remarks))
             previous_round = this_round
             remarks = []
+
+    def _add_failed_probe(self) -> None:
+        """Treat a probe that raised as a call of a new process, since it matters where it raised."""
+        probe = self.probes[-1]
+        if isinstance(probe.result, Raised) and probe.trace:
+            self.episodes.append(Episode([self._call(replace(probe, client=PROBING_CLIENT))]))
 
     def _overlaps_last_episode(self, call: TracedCall) -> bool:
         """Return whether this call began during an earlier one that hangs. No checker has seen such calls."""

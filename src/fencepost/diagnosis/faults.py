@@ -167,14 +167,15 @@ def _keeps_its_connection(call: TracedCall) -> bool:
 
 
 def _retried_writes(call: TracedCall) -> list[Step]:
-    """Return the writes that the call made again after the fault."""
+    """Return the writes after the fault that repeat an earlier one: same line, and same table, key or file."""
     fault_ns = call.faults[0][0].time_ns
     retries = []
     seen = set()
     for step in call.own_steps:
-        if step.effect.writes and step.access in seen and step.time_ns > fault_ns:
+        key = (step.event.stack, step.effect.writes)
+        if step.effect.writes and key in seen and step.time_ns > fault_ns:
             retries.append(step)
-        seen.add(step.access)
+        seen.add(key)
     return retries
 
 

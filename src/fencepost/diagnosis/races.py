@@ -161,10 +161,10 @@ def _within_common_function(step: Step, other: Step) -> CallStack:
     """
     functions = {(site.path, site.function) for site in other.event.stack}
     stack = step.event.stack
-    for depth, site in enumerate(stack):
-        if (site.path, site.function) in functions:
-            return stack[depth:]
-    return stack
+    common = [depth for depth, site in enumerate(stack) if (site.path, site.function) in functions]
+    # If both steps run in the same helper, continue to the function that calls it twice.
+    distinct = [depth for depth in common if stack[depth] not in other.event.stack]
+    return stack[(distinct or common or [0])[0] :]
 
 
 def _is_unfinished(writer: TracedCall, commit: Commit, read: Step) -> bool:

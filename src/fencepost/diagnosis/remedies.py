@@ -64,10 +64,15 @@ _BY_KIND = {
 
 def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
     """Return the line of help for a conclusion. It is empty for a contract, whose clauses say what to do."""
+    if conclusion.kind is Kind.WRONG_RESULT and not target.traits.may_have_mistakes:  # the model is Fencepost's own
+        return ""
     medium = _medium(conclusion, target)
-    special = _for_circumstances(evidence, conclusion, medium)
-    by_medium = _BY_MEDIUM.get(conclusion.kind, {})
-    return special or (medium and by_medium.get(medium)) or remedy_for_kind(conclusion.kind)
+    return (
+        _for_sharing(evidence, conclusion.trigger)
+        or _for_crash(evidence, conclusion, medium)
+        or (medium and _BY_MEDIUM.get(conclusion.kind, {}).get(medium))
+        or remedy_for_kind(conclusion.kind)
+    )
 
 
 def remedy_for_kind(kind: Kind) -> str:
@@ -75,9 +80,8 @@ def remedy_for_kind(kind: Kind) -> str:
     return _BY_KIND.get(kind, "")
 
 
-def _for_circumstances(evidence: Evidence, conclusion: Conclusion, medium: _Medium | None) -> str | None:
-    kind = conclusion.kind
-    trigger = conclusion.trigger
+def _for_sharing(evidence: Evidence, trigger: Trigger) -> str | None:
+    """Return the help for a handle or a storage that is shared in a way that the code does not expect."""
     if isinstance(evidence.problem, ForkBlocked):
         return "fork before any thread starts, or open the handle after the fork"
     if trigger is Trigger.FORK:
@@ -86,18 +90,25 @@ def _for_circumstances(evidence: Evidence, conclusion: Conclusion, medium: _Medi
         return "make each version read what the other one writes"
     if trigger is Trigger.CONCURRENCY and evidence.shares_handle:
         return "hold a lock for the whole call, or give each thread or task its own handle"
-    if kind is Kind.LOCK_NOT_RELEASED and trigger is Trigger.KILL:
-        return "use a lock that is released when its process dies, such as flock(), or one that expires"
-    if kind is Kind.ACKNOWLEDGED_WRITE_LOST and trigger is Trigger.POWER_LOSS:
-        if medium is _Medium.SQLITE:
-            return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
-        return "fsync the file, and after a rename also its directory, before returning"
-    if kind is Kind.PARTIAL_WRITE and trigger is Trigger.POWER_LOSS and _is_rename(conclusion):
-        return "fsync the new file before renaming it over the original"
-    is_pragma = not set(evidence.opening.steps).isdisjoint(conclusion.steps) and medium is _Medium.SQLITE
-    if isinstance(evidence.problem, CorruptDatabase) or (is_pragma and evidence.calls):
-        return "keep SQLite's journal on disk and synced: avoid journal_mode = OFF or MEMORY, and synchronous = OFF"
     return None
+
+
+def _for_crash(evidence: Evidence, conclusion: Conclusion, medium: _Medium | None) -> str | None:
+    """Return the help for a bug that no exception handler can fix, because the process is gone."""
+    blames_pragma = medium is _Medium.SQLITE and not set(evidence.opening.steps).isdisjoint(conclusion.steps)
+    match conclusion.kind, conclusion.trigger:
+        case Kind.LOCK_NOT_RELEASED, Trigger.KILL:
+            return "use a lock that is released when its process dies, such as flock(), or one that expires"
+        case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS if medium is _Medium.SQLITE:
+            return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
+        case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS:
+            return "fsync the file, and after a rename also its directory, before returning"
+        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if _is_rename(conclusion):
+            return "fsync the new file before renaming it over the original"
+        case _ if isinstance(evidence.problem, CorruptDatabase) or (blames_pragma and evidence.calls):
+            return "keep SQLite's journal on disk and synced: avoid journal_mode = OFF or MEMORY, and synchronous = OFF"
+        case _:
+            return None
 
 
 def _is_rename(conclusion: Conclusion) -> bool:

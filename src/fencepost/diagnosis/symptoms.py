@@ -41,7 +41,7 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
             return _conclusion(evidence, Kind.HANG, message, stuck[-1].stuck_stack if stuck else ())
         case ProcessExited(error, stack):
             name = last_call.name if last_call else "a call"
-            predicate = f"raises {error}, which exits the process" if error else "exits the process"
+            predicate = f"exits the process with {error}" if error else "exits the process"
             message = _with_circumstances(evidence, f"{name} {predicate}", evidence.calls[-1:])
             return _conclusion(evidence, Kind.PROCESS_EXIT, message, stack)
         case ResourceLeaked(leak):

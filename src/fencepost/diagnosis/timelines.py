@@ -6,7 +6,7 @@ The calls that matter are shown with their accesses, in the order in which those
 import math
 import re
 from collections.abc import Sequence
-from itertools import groupby
+from itertools import groupby, takewhile
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.effects import Boundary
@@ -58,7 +58,7 @@ def timeline_of(
     if writing_probes:
         shown = "; ".join(" ".join([str(probe.call), *outcome(probe.result)]) for probe in writing_probes[-MAX_PROBES:])
         ellipsis = "...; " if len(writing_probes) > MAX_PROBES else ""
-        entries.append(Entry(Role.NOTE, f"then, on a new handle: {ellipsis}{shown}"))
+        entries.append(Entry(Role.NOTE, f"earlier probes of the final state: {ellipsis}{shown}"))
     return entries
 
 
@@ -182,14 +182,16 @@ def _has_notable_result(operation: Operation) -> bool:
 
 
 def _next_request_ns(call: TracedCall, event: Event) -> int:
-    """Return the time of the step that follows an event. A driver may send an implicit BEGIN in the same request."""
+    """Return the time of the last step in the request that follows an event."""
     later = [step for step in call.steps if step.time_ns > event.time_ns]
-    if not later:
-        return event.time_ns
-    has_implicit_begin = (
-        later[0].effect.boundary is Boundary.BEGIN and later[1:2] and later[1].event.stack == event.stack
-    )
-    return later[1 if has_implicit_begin else 0].time_ns
+    request = later[:1]
+    if request and request[0].effect.boundary is Boundary.BEGIN:
+        same_line = list(takewhile(lambda step: step.event.stack == event.stack, later)) or request
+        if isinstance(request[0].access, Command):  # a pipeline, from MULTI to EXEC
+            request = [step for step in same_line if step.effect.boundary is Boundary.COMMIT][:1] or same_line
+        else:  # perhaps an implicit BEGIN, which is sent with the first statement
+            request = same_line[:2]
+    return request[-1].time_ns if request else event.time_ns
 
 
 def _is_polling(step: Step) -> bool:

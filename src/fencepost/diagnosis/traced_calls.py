@@ -159,7 +159,7 @@ class TracedCall:
 
     @property
     def held_locks(self) -> dict[str, Step]:
-        """The files and keys that the call has claimed and not released, each with the step that claimed it."""
+        """The step that claimed each file or key that the call is not known to have released."""
         held = {}
         for step in self._successful_steps:
             if step.effect.acquires:

@@ -10,6 +10,7 @@ from fencepost.engine.invoker import Invoker
 from fencepost.engine.normalization import normalize
 from fencepost.engine.reuse import HandleReuse
 from fencepost.guard.rules import guard
+from fencepost.model.history import Operation
 from fencepost.model.queries import steps
 from fencepost.storage.sqlite_files import fingerprint
 from fencepost.target.target import Target
@@ -32,6 +33,8 @@ class Observer:
         reuse: HandleReuse,
         activity: ActivityMonitor,
     ) -> None:
+        self.last_probes: list[Operation] = []
+        """The probes of the last observation, with their traces. Empty if it needed none, or came from the cache."""
         self._target = target
         self._address = address
         self._clients = clients
@@ -52,6 +55,7 @@ class Observer:
 
     def observe_now(self) -> Any:
         """Observe without closing any handle."""
+        self.last_probes = []
         key = self._cache_key()
         if key is None:
             return self._observe()
@@ -86,7 +90,8 @@ class Observer:
                 observation = self._clients.loops.resolve(target.observer(self._address()))
                 return normalize(observation) if target.is_inferred else observation
         client = PROBING_CLIENT if self._reuse.is_active else 0
-        return tuple(self._invoker.call(probe, client).result for probe in target.model.probes)
+        self.last_probes = [self._invoker.call(probe, client) for probe in target.model.probes]
+        return tuple(probe.result for probe in self.last_probes)
 
 
 def allowed_observations(target: Target, state: object) -> Sequence[Any]:

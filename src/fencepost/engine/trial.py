@@ -175,8 +175,9 @@ class Trial:
     def _wrong_probe(self, results: tuple[object, ...], allowed: Sequence[tuple[object, ...]]) -> Violation:
         """Record the probes up to the first one whose result fits none of the allowed observations."""
         self.steps.append(ProbesBegin())
+        traced = self.session.observer.last_probes
         for index, (probe, result) in enumerate(zip(self.model.probes, results, strict=True)):
-            operation = Operation(probe, result)
+            operation = Operation(probe, result, trace=traced[index].trace if traced else None)
             self.steps.append(operation)
             self._history += overlapping([operation], start=next_time(self._history))
             expected = tuple(observation[index] for observation in allowed)
