@@ -334,4 +334,7 @@ def test_a_cancelled_call_that_hangs_is_written_with_its_cancellation(write):
 )
 def test_a_fault_that_is_only_described_is_an_obstacle(steps, write):
     draft = write(LIST + "def size(shop): return 2", steps)
-    assert (draft.expectation, draft.obstacle) == (None, "it cannot inject the fault, and only marks it with a comment")
+    assert (draft.expectation, draft.obstacle) == (
+        None,
+        "it cannot repeat the fault or the timing, which a comment describes",
+    )

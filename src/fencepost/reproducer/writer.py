@@ -231,7 +231,7 @@ class _Program:
         if isinstance(symptom, Invisible):
             obstacle = symptom.reason
         elif has_uninjected_fault(steps, symptom):
-            obstacle = "it cannot inject the fault, and only marks it with a comment"
+            obstacle = "it cannot repeat the fault or the timing, which a comment describes"
         expectation = Expectation(
             tuple(self._calls.outcomes),
             symptom.ending if isinstance(symptom, Unfinished) else Ending.FINISHES,

@@ -129,7 +129,7 @@ class _ConfirmationJob(Job[_Verdict]):
         if mismatch is None:
             return _Verdict(code, Reproduction.CONFIRMED)
         if draft.depends_on_timing:
-            return _Verdict(code, Reproduction.NOT_SHOWN, "the bug depends on timing, and did not occur in this run")
+            mismatch = f"the bug depends on timing, and in this run {mismatch}"
         return _Verdict(code, Reproduction.NOT_SHOWN, mismatch)
 
     def _create_storage(self, scratch: Path) -> str:
