@@ -108,7 +108,7 @@ class CallWriter:
         return [with_comment(line, self._describe(error))]
 
     def call(self, call: Call, result: object, client: int, display: Display) -> list[str]:
-        """Make a call, or one of the special ones: a cancelled call, ``CLOSE`` or ``WAIT``."""
+        """Run a call, or one of the special ones: a cancelled call, ``CLOSE`` or ``WAIT``."""
         if isinstance(call, CancelledCall) and result is INDETERMINATE:
             return self._cancelled_call(call, client)
         if call.function == CLOSE:

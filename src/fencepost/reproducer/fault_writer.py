@@ -22,7 +22,7 @@ class Sequel:
     """What the steps after a fault need from it."""
 
     clients: frozenset[int]
-    """The clients that make a call before the handles are closed."""
+    """The clients that run a call before the handles are closed."""
     tickets: frozenset[Ticket]
     """The tickets that are passed to a call."""
 

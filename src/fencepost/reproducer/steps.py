@@ -40,7 +40,7 @@ Step = Operation | FaultEvent | Remark | ProbesBegin
 
 
 def program_steps(timeline: Sequence[TimelineStep]) -> list[Step]:
-    """Return the steps that a program makes. A leak is a symptom, and a pending cancellation is a fault event."""
+    """Return the steps that a program runs. A leak is a symptom, and a pending cancellation is a fault event."""
     steps: list[Step] = []
     for step in timeline:
         if isinstance(step, PendingCancellation):

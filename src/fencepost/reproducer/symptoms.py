@@ -60,7 +60,7 @@ class FailedOpen:
 
 @dataclass(frozen=True)
 class Invisible:
-    """A reproducer can make the calls, but cannot show what is wrong."""
+    """A reproducer can run the calls, but cannot show what is wrong."""
 
     reason: str
 
@@ -97,7 +97,7 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
         case AfterPowerLoss() | AcknowledgedWriteLost():
             return Invisible("it cannot simulate the power loss")
         case _:
-            return Invisible("it makes the calls, but does not inspect what they leave behind")
+            return Invisible("it runs the calls, but does not inspect what they leave behind")
 
 
 def _expected_result(result: object) -> str:

@@ -114,7 +114,7 @@ class _Program:
     # The layouts
 
     def in_one_process(self, steps: Sequence[Step], *, is_new_storage: bool) -> Draft:
-        """Make all calls in this process, or in its forks."""
+        """Run all calls in this process, or in its forks."""
         handles = Handles(self._calls, is_new_storage=is_new_storage)
         writer = StepWriter(self._calls, handles, self._symptom, self._file_name)
         body = []
@@ -135,7 +135,7 @@ class _Program:
         return self._draft(self._module([], [*body, last]))
 
     def racing_first_opens(self, first: Operation, second: Operation) -> Draft:
-        """Let two threads open a new storage concurrently, and make one call each. The ``first`` call raised."""
+        """Let two threads open a new storage concurrently, and run one call each. The ``first`` call raised."""
         names = [self._names.variable("process_a"), self._names.variable("process_b")]
         body = []
         for client, operation in enumerate((first, second)):
@@ -169,7 +169,7 @@ class _Program:
         return self._draft(self._module([], paragraphs(startup, calls), writer.observation()), operations)
 
     def _interpreter_setup(self, calls: Sequence[str]) -> list[str]:
-        """Return what a separate interpreter must run before it can make these calls."""
+        """Return what a separate interpreter must run before these calls."""
         setup = [self._assign_address()]
         if self._has_effects:
             setup += ["from fencepost.program.effects import stub_effects", "stub_effects(EFFECTS)"]
