@@ -38,11 +38,12 @@ for attempt in range(1, 100_000):
     if (pid := os.fork()) == 0:
         read_memories(path)
         os._exit(0)
-    while not os.listdir(path) and time.sleep(0) is None:
-        pass
+    while not os.listdir(path):
+        time.sleep(0)
     os.kill(pid, signal.SIGKILL)
     os.waitpid(pid, 0)
     try:
-        read_memories(path), read_memories(path)
+        read_memories(path)
+        read_memories(path)
     except json.JSONDecodeError as error:
         raise SystemExit(f"attempt {attempt}: after the kill, reading the table fails: {error}")

@@ -31,7 +31,7 @@ from datetime import datetime
 from apscheduler.jobstores.sqlalchemy import SQLAlchemyJobStore
 from apscheduler.schedulers.background import BackgroundScheduler
 
-WRITER = "import sqlite3, sys, time; sqlite3.connect(sys.argv[1]).execute('BEGIN IMMEDIATE'); time.sleep(6)"
+WRITER = "import sqlite3, sys, time; con = sqlite3.connect(sys.argv[1]); con.execute('BEGIN IMMEDIATE'); time.sleep(6)"
 path = os.path.join(tempfile.mkdtemp(), "jobs.db")
 
 
@@ -43,14 +43,7 @@ scheduler = BackgroundScheduler(jobstores={"default": SQLAlchemyJobStore(f"sqlit
 scheduler.start()
 scheduler.add_job(tick, "interval", seconds=1, id="tick")
 time.sleep(2.5)
-subprocess.run(
-    [
-        sys.executable,
-        "-c",
-        WRITER.replace("sqlite3.connect(sys.argv[1])", "con = sqlite3.connect(sys.argv[1]); con"),
-        path,
-    ]
-)
+subprocess.run([sys.executable, "-c", WRITER, path])
 print(datetime.now().time(), "the other process has exited")
 time.sleep(10)
 print(

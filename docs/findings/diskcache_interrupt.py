@@ -1,15 +1,16 @@
 """diskcache 5.6.3: Ctrl-C during Cache.set can leave the database locked.
 
 What happens:
-    The transaction stays open, and no other process can write until this one exits or writes again.
+    The transaction stays open, and no other process can write until this one exits. The next `set` in the interrupted
+    process can fail too, with Timeout.
 
 Cause:
     `Cache._transact` executes BEGIN IMMEDIATE before its `try` block, so a KeyboardInterrupt right after that statement
     skips the rollback.
 
 Reproduction:
-    This script interrupts `set` at random times until a transaction is left open, which takes a few hundred attempts.
-    It then tries to write from another process.
+    This script interrupts `set` at random times until a transaction is left open. It then tries to write from another
+    process, and finally from this one.
 
 Suggested fix:
     Move the BEGIN into the `try` block, so that the existing `except BaseException` handler rolls back.

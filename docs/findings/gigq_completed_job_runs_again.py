@@ -39,7 +39,7 @@ def process_one(db):
 
 
 if __name__ == "__main__":
-    logging.disable(50)
+    logging.disable(logging.CRITICAL)
     directory = tempfile.mkdtemp()
     db, log = f"{directory}/jobs.db", f"{directory}/log"
     queue = JobQueue(db)

@@ -20,7 +20,7 @@ import tempfile
 
 from gigq import Job, JobQueue, Worker
 
-logging.disable(50)
+logging.disable(logging.CRITICAL)
 path = tempfile.mkdtemp() + "/jobs.db"
 JobQueue(path).submit(Job(name="j", function=print))
 worker = Worker(path)

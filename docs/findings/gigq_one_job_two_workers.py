@@ -49,7 +49,7 @@ def process_all(db, start):
 
 
 if __name__ == "__main__":
-    logging.disable(50)
+    logging.disable(logging.CRITICAL)
     for attempt in range(1, 21):
         directory = tempfile.mkdtemp()
         db, log, kill_marker = f"{directory}/jobs.db", f"{directory}/log", f"{directory}/die"
@@ -69,8 +69,10 @@ if __name__ == "__main__":
         time.sleep(1.2)
         start = mp.Barrier(2)
         workers = [mp.Process(target=process_all, args=(db, start)) for _ in range(2)]
-        [process.start() for process in workers]
-        [process.join() for process in workers]
+        for process in workers:
+            process.start()
+        for process in workers:
+            process.join()
         running = {}
         for line in open(log):
             event, n, pid = line.split()

@@ -30,7 +30,7 @@ import time
 
 from huey import SqliteHuey
 
-logging.disable(50)
+logging.disable(logging.CRITICAL)
 signal.alarm(120)
 busy_timeout = float(sys.argv[1]) if sys.argv[1:] else 0.5  # pass 5 to use SqliteHuey's default
 path = tempfile.mkdtemp() + "/huey.db"

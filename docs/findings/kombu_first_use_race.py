@@ -26,10 +26,12 @@ from kombu import Connection
 
 
 def put_first_message(path, name, barrier, results):
-    (connection := Connection(f"sqla+sqlite:///{path}")).SimpleQueue("old")  # the tables already exist
+    connection = Connection(f"sqla+sqlite:///{path}")
+    connection.SimpleQueue("old")  # the tables already exist
     barrier.wait()
     try:
-        results.put(connection.SimpleQueue(name).put("a") or "ok")
+        connection.SimpleQueue(name).put("a")
+        results.put("ok")
     except Exception as error:
         results.put(str(error).splitlines()[0])
 
@@ -42,5 +44,8 @@ if __name__ == "__main__":
         processes = [
             spawn.Process(target=put_first_message, args=(path, f"new{number}", barrier, results)) for _ in range(4)
         ]
-        [process.start() for process in processes] and [process.join() for process in processes]
+        for process in processes:
+            process.start()
+        for process in processes:
+            process.join()
     print(collections.Counter(results.get() for _ in range(40)))

@@ -2,7 +2,7 @@
 
 What happens:
     With `sqla+sqlite://`, after a Ctrl-C or a disk error during a get or put, every later call raises
-    PendingRollbackError.
+    PendingRollbackError or its base class, InvalidRequestError.
 
 Cause:
     The session is left in a failed transaction that is never rolled back.
@@ -39,4 +39,5 @@ for attempt in range(1, 1000):
         except Exception as error:
             errors.append(type(error).__name__)
     if len(errors) == 6:
-        os._exit(print(f"after interrupt {attempt}, the next 3 puts and gets raise:", *errors) or 1)
+        print(f"after interrupt {attempt}, the next 3 puts and gets raise:", *errors, flush=True)
+        os._exit(1)

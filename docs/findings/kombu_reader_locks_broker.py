@@ -34,14 +34,21 @@ class Worker(ConsumerMixin):
 
 path = sys.argv[1] if sys.argv[1:] else os.path.join(tempfile.mkdtemp(), "broker.db")
 Worker.connection = Connection(f"sqla+sqlite:///{path}")
-Worker().run() if sys.argv[1:] else Worker.connection.SimpleQueue("queue").put("a")
+if sys.argv[1:]:  # the script runs itself with a path to start the worker
+    Worker().run()
+else:
+    Worker.connection.SimpleQueue("queue").put("a")
 worker = subprocess.Popen([sys.executable, __file__, path], stderr=subprocess.DEVNULL)
 time.sleep(2)
 reader = sqlite3.connect(path)
 rows = reader.execute("SELECT * FROM sqlite_master")
-next(rows), time.sleep(8), rows.close(), reader.close()
+next(rows)  # an unfinished query holds the read lock
+time.sleep(8)
+rows.close()
+reader.close()
 for attempt in range(5):
-    worker.kill() if attempt == 4 else None  # before the last attempt
+    if attempt == 4:
+        worker.kill()
     try:
         Connection(f"sqla+sqlite:///{path}").SimpleQueue("queue").put("b")
         print("put succeeded;", "the worker was killed" if attempt == 4 else "the worker is running")

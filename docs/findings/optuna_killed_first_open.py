@@ -35,6 +35,7 @@ for attempt in range(1, 5000):
     os.kill(pid, signal.SIGKILL)
     os.waitpid(pid, 0)
     try:
-        open_study(storage=url), open_study(storage=url)
+        open_study(storage=url)
+        open_study(storage=url)
     except optuna.exceptions.StorageInternalError as error:
         raise SystemExit(f"attempt {attempt}: after the kill, opening the study fails: {error.__cause__}")

@@ -50,9 +50,11 @@ if __name__ == "__main__":
     queue.close()
     start, results = mp.Barrier(2), mp.Queue()
     consumers = [mp.Process(target=drain, args=(path, start, results)) for _ in range(2)]
-    [process.start() for process in consumers]
+    for process in consumers:
+        process.start()
     received = results.get() + results.get()
-    [process.join() for process in consumers]
+    for process in consumers:
+        process.join()
     print(
         "2. of 300 items,",
         sum(count > 1 for count in collections.Counter(received).values()),
