@@ -9,7 +9,9 @@ Cause:
 
 Reproduction:
     This script keeps the server busy with a Lua script, calls `rpush` once with a timeout of 1 s, and prints the list.
-    Pass the URL of an empty Redis database as the argument.
+    Pass the URL of an empty Redis database as the argument. On a loaded machine, the Lua script can outlast the
+    server's `busy-reply-threshold` (5 s), and `rpush` fails with a BUSY error instead. In that case, raise the
+    threshold.
 
 Suggested fix:
     Retry only idempotent commands by default, or add a warning to the documentation of `Redis`. As a workaround, pass
