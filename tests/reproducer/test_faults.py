@@ -85,12 +85,6 @@ def test_on_a_server_a_fault_uses_the_tool_for_that_server(write, fault, tool_na
     assert f"from fencepost.program.network import {tool_name}" in draft.lines
 
 
-def test_a_fault_without_effect_on_the_storage_leaves_a_plain_call(write, output_of):
-    draft = write(CHECK_FILE, [FaultEvent(faults.ReadLockHeld(), SIZE)], dialect=REDIS)
-    assert not any("fencepost" in line for line in draft.lines)
-    assert output_of(draft.lines) == ["expected: 0", "actual: 2"]
-
-
 def test_later_steps_use_the_handle_and_the_ticket_of_the_faulted_call(write, output_of):
     claim = Operation(Call("claim", ticket=Ticket(1)), "a")
     ack = Operation(Call("ack", (Ticket(1),)), [1, 2])

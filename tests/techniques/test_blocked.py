@@ -77,3 +77,16 @@ def take(con, name, quantity):
 def test_a_call_that_retries_its_transaction_without_sleeping_does_not_hang(technique, tmp_path):
     check = Check(technique, "short", seed=1, effort=0.2, patience_s=5)
     assert_passed(check_source(tmp_path, INBOX + RETRIES_WITHOUT_SLEEPING, check))
+
+
+def test_no_lock_is_counted_for_plain_files(tmp_path):
+    source = """
+import os
+def open(path): return path
+def add(path): os.makedirs(path, exist_ok=True)
+def exists(path): return os.path.exists(path)
+"""
+    result = check_source(tmp_path, source, Check("blocked", "add", seed=1))
+    assert (result.status, result.message) == (Status.SKIPPED, "there is no SQLite database to lock")
+    assert not result.stats.tried_anything
+    assert result.disturbed == []

@@ -22,7 +22,7 @@ from fencepost.text import counted, shorten
 from fencepost.traces import Access, Command, Event, FileOperation, Statement
 
 MAX_EPISODES = 5
-MAX_DETAILED_IN_SEQUENCE = 3  # without a fault or a race, any of the last calls may be the one with the bug
+MAX_DETAILED_IN_SEQUENCE = 2  # without a fault or a race, any of the last calls may be the one with the bug
 MAX_STEPS = 10  # of one call
 MAX_PROBES = 3
 MIN_REPEATS_OF_POLLING = 10

@@ -72,10 +72,8 @@ def without_memory(call: Callable[[], object], number: int, address: str = REDIS
             set_memory_limit(size=0)  # no limit
 
 
-# Each storage has these two tools for locks, but Redis has no locks. Running out of memory makes its writes fail
-# instead, and a reader never blocks another client.
+# Each storage has this tool for a write lock, but Redis has no locks. Running out of memory makes its writes fail.
 while_written = without_memory
-while_read = None
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:

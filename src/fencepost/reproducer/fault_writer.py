@@ -105,10 +105,6 @@ class FaultWriter:
         tool: Tool = getattr(self.calls.dialect.tools, name)
         return tool
 
-    def has_storage_tool(self, name: str) -> bool:
-        """Return whether the current storage has this tool. If not, the fault has no effect on that storage."""
-        return getattr(self.calls.dialect.tools, name, None) is not None
-
     def use(self, tool: Tool) -> str:
         """Add a tool to the imports of the program, and return its name."""
         self.tools.append(tool)

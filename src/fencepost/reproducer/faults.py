@@ -136,8 +136,6 @@ class ReadLockHeld:
 
     def render(self, writer: FaultWriter) -> list[str]:
         handles = writer.new_handles()  # first, since the lock may keep a new handle from opening
-        if not writer.has_storage_tool("while_read"):  # on this storage, a reader does not block other clients
-            return [*handles, *writer.call_lines]
         writer.may_block = True
         return [
             *handles,

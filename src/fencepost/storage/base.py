@@ -137,7 +137,10 @@ class Storage(Protocol[SnapshotT]):
         """Make new connections wait this long for a lock, until the next ``restore``."""
 
     def locked(self, directory: Path, *, writes: bool) -> AbstractContextManager[None]:
-        """Hold the locks of a reader or a writer within the context. Raise ``LockUnavailable`` rather than wait."""
+        """Hold the locks of a reader or a writer within the context. Raise ``LockUnavailable`` if there are none.
+
+        Never wait for a lock: raise that error, too, if another client holds it.
+        """
 
     def barrier(self, directory: Path, count: int) -> AbstractContextManager[None]:
         """Hold back the ``count`` calls that start within the context, and release them together. Best effort."""

@@ -103,9 +103,12 @@ class FileStorage(Storage[DirectorySnapshot]):
     @contextlib.contextmanager
     def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
         """Keep a transaction open in each SQLite database within the context. Other files are not locked."""
+        databases = list(_databases_in(directory))
+        if not databases:
+            raise LockUnavailable("there is no SQLite database to lock")
         with contextlib.ExitStack() as stack:
             try:
-                for path in _databases_in(directory):
+                for path in databases:
                     stack.enter_context(_transaction(path, writes=writes))
             except sqlite3.OperationalError as error:
                 raise LockUnavailable(str(error)) from error

@@ -15,6 +15,7 @@ from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
 from fencepost.engine.tasks import statements_stay_traced
 from fencepost.engine.trial import Trial, dry_run, recovery_variants
+from fencepost.errors import Unsupported
 from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
 from fencepost.guard.addresses import ServerKind
 from fencepost.kinds import Trigger
@@ -62,11 +63,15 @@ class Blocked(ScenarioTechnique):
         with context.session:
             for scenario in context.scenarios(MAX_SCENARIOS):
                 self.run_scenario(context, scenario)
+            context.session.go_to(None)
+            if not context.stats.tried_anything and (reason := _why_no_read_lock(context.session)):
+                raise Unsupported(reason)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         session = context.session
+        session.go_to(scenario)
+        locks: list[_Lock] = [] if _why_no_read_lock(session) else [_ReadLock()]
         lockable = session.reuse.survey(scenario, partial(_lockable_failpoints, session, scenario))
-        locks: list[_Lock] = [_ReadLock()]
         locks += [_WriteLock(number) for number, is_lockable in enumerate(lockable) if is_lockable]
         for lock in locks:
             for clients in reversed(recovery_variants(context.target)):
@@ -74,6 +79,15 @@ class Blocked(ScenarioTechnique):
                 # A failpoint number means the same in another scenario only if that has the same lockable failpoints.
                 session.reuse.run_fault(trial, scenario, fault=(lock, clients, lockable))
             context.count_fault(scenario.call, READ_LOCKS if isinstance(lock, _ReadLock) else WRITE_LOCKS)
+
+
+def _why_no_read_lock(session: Session) -> str | None:
+    """Return None if another connection can take a read lock on the storage as it is now."""
+    try:
+        with session.storage.locked(session.directory, writes=False):
+            return None
+    except LockUnavailable as error:
+        return str(error)
 
 
 def _lockable_failpoints(session: Session, scenario: Scenario) -> tuple[bool, ...]:
@@ -88,6 +102,7 @@ def _lockable_failpoints(session: Session, scenario: Scenario) -> tuple[bool, ..
             lockable.append(False)
 
     dry_run(session, scenario, try_to_lock)
+    session.storage.wait_until_idle(session.directory)  # this also notices a client whose requests are not seen
     return tuple(lockable)
 
 

@@ -180,14 +180,16 @@ class Redis(ServerStorage[RedisSnapshot]):
     @contextlib.contextmanager
     def locked(self, directory: Path, *, writes: bool) -> Iterator[None]:
         """Simulate a writer's lock by making the server run out of memory. A reader blocks no other client."""
+        if not self.is_ours:
+            raise LockUnavailable("the memory limit of a server given by --database must not be changed")
+        if not writes:
+            raise LockUnavailable("a reader takes no lock in Redis")
         admin = self._server.admin
-        with contextlib.ExitStack() as stack:
-            if writes:
-                if not self.is_ours:
-                    raise LockUnavailable("the memory limit of the user's server must not be changed")
-                admin.execute("CONFIG", "SET", "maxmemory", 1)
-                stack.callback(admin.execute, "CONFIG", "SET", "maxmemory", 0)  # no limit
+        admin.execute("CONFIG", "SET", "maxmemory", 1)
+        try:
             yield
+        finally:
+            admin.execute("CONFIG", "SET", "maxmemory", 0)  # no limit
         self._traffic.require_visible_client(admin)
 
     @contextlib.contextmanager
