@@ -104,6 +104,8 @@ class CallTrace:
     ended_ns: int | None = None
     """None if the call has neither returned nor raised."""
     events: list[Event] = field(default_factory=list)
+    error: str = ""
+    """The type and the message of the exception, if the call raised one. The model sees all lock errors alike."""
     is_complete: bool = True
     """False if accesses are known to be missing. Then nothing may be concluded from the absence of one."""
 

@@ -134,6 +134,7 @@ def record_error(error: BaseException) -> None:
     """Note that the current call ends with this exception."""
     if recording := current_recording():
         recording.add(Milestone.RAISED, raising_stack(error))
+        recording.trace.error = f"{type(error).__name__}: {error}"
 
 
 def record_fault(trigger: Trigger, text: str) -> None:

@@ -12,7 +12,7 @@ After a deliberate change of behavior, record again, and read ``git diff`` befor
     FENCEPOST_RECORD_GOLDEN=1 python -m pytest tests/golden
 
 Whatever depends on timing is left out: seconds, progress, and all but the verdicts of checks that race real processes.
-So is the source of standalone programs, which contains Fencepost's own; what they print is compared instead.
+So is the source of standalone reproducers, which contains Fencepost's own; what they print is compared instead.
 """
 
 import difflib
@@ -34,11 +34,11 @@ ROOT = HERE.parents[1]
 RECORD = os.environ.get("FENCEPOST_RECORD_GOLDEN") == "1"
 RESULTS = "fencepost-results"
 FOREIGN_VARIABLES = ("FENCEPOST_", "GITHUB_", "PYTEST_", "FORCE_COLOR", "PY_COLORS")
-PROGRESS = re.compile(r"^(\d+ of \d+ checks, (about|after) .*|importing, and running the calls .*)\n", re.MULTILINE)
+PROGRESS = re.compile(r"^(\d+ of \d+ checks, |loading the check files).*\n", re.MULTILINE)
 NORMALIZED = {
     r" +\d+\.\d s\b": "  _ s",
     r"(127\.0\.0\.1|localhost):\d+": r"\1:PORT",
-    r'(SQLite finds a fault in the file: )[^"\n]*': r"\1...",  # each version of SQLite has its own words
+    r"(SQLite's integrity check reports: )[^\"\n]*": r"\1...",  # each version of SQLite has its own words
 }
 
 pytestmark = pytest.mark.timeout(600)
@@ -47,18 +47,18 @@ pytestmark = pytest.mark.timeout(600)
 class Session:
     """Runs commands in a copy of the corpus, and keeps a transcript of them."""
 
-    def __init__(self, folder):
-        self.folder = folder
+    def __init__(self, directory):
+        self.directory = directory
         self.sections = []
-        shutil.copytree(HERE / "corpus", folder, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(HERE / "corpus", directory, ignore=shutil.ignore_patterns("__pycache__"))
         for name in ("worker.py", "client.py"):
-            shutil.copy(ROOT / name, folder)
+            shutil.copy(ROOT / name, directory)
 
-    def python(self, *arguments, folder=None):
+    def python(self, *arguments, directory=None):
         environment = {name: value for name, value in os.environ.items() if not name.startswith(FOREIGN_VARIABLES)}
         return subprocess.run(  # noqa: S603 - our own command
             [sys.executable, *arguments],
-            cwd=folder or self.folder,
+            cwd=directory or self.directory,
             env=environment | {"COLUMNS": "80", "NO_COLOR": "1"},
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -73,13 +73,13 @@ class Session:
         self.note(f"fencepost {' '.join(arguments)}", f"exit status {done.returncode}\n{output}{errors}")
 
     def result(self, name):
-        return (self.folder / RESULTS / name).read_text()
+        return (self.directory / RESULTS / name).read_text()
 
     def note(self, title, text):
         self.sections.append(f"=== {title}\n{text.rstrip()}\n")
 
     def transcript(self):
-        text = "\n".join(self.sections).replace(str(self.folder), "FOLDER")
+        text = "\n".join(self.sections).replace(str(self.directory), "DIRECTORY")
         for pattern, replacement in NORMALIZED.items():
             text = re.sub(pattern, replacement, text)
         return "".join(f"{line.rstrip()}\n" for line in text.splitlines())
@@ -92,14 +92,14 @@ class Gate:
     checks: dict[str, str]
     effort: float = 0.1
     edits: dict[str, tuple[str, str]] = field(default_factory=dict)
-    run_programs: bool = False
+    run_reproducers: bool = False
     only_verdicts: bool = False
 
     def __call__(self, session):
         for name, (old, new) in self.edits.items():
-            text = (session.folder / name).read_text()
+            text = (session.directory / name).read_text()
             assert old in text, f"{name} no longer has the text that this case breaks"
-            (session.folder / name).write_text(text.replace(old, new))
+            (session.directory / name).write_text(text.replace(old, new))
         names = [
             f"{file}::{check}" if check else file for file, some in self.checks.items() for check in some.split(", ")
         ]
@@ -113,12 +113,14 @@ class Gate:
         session.note("verdict.json", as_json(without(verdict, {"seconds", "program", "script"})))
         for test in ET.fromstring(session.result("junit.xml")).iter("testcase"):  # noqa: S314 - our own file
             for outcome in test:
-                session.note(f"junit.xml: {test.get('classname')}::{test.get('name')} {outcome.tag}", told(outcome))
-        for number, failure in enumerate(verdict["failures"] if self.run_programs else []):
-            run_program(session, failure, session.folder / f"program-{number}")
+                session.note(
+                    f"junit.xml: {test.get('classname')}::{test.get('name')} {outcome.tag}", outcome_text(outcome)
+                )
+        for number, failure in enumerate(verdict["failures"] if self.run_reproducers else []):
+            run_reproducer(session, failure, session.directory / f"program-{number}")
 
 
-def told(outcome):
+def outcome_text(outcome):
     return outcome.get("message") if outcome.tag == "skipped" else outcome.text or ""
 
 
@@ -142,16 +144,16 @@ def as_json(value):
     return json.dumps(value, indent=1, ensure_ascii=False)
 
 
-def run_program(session, failure, folder):
+def run_reproducer(session, failure, directory):
     if not failure["program"]:
         return
-    folder.mkdir()
-    shutil.copy(session.folder / failure["file"], folder)
-    shutil.copy(session.folder / "settings.py", folder)
-    (folder / "program.py").write_text("\n".join(failure["program"]))
-    done = session.python("program.py", folder=folder)
+    directory.mkdir()
+    shutil.copy(session.directory / failure["file"], directory)
+    shutil.copy(session.directory / "settings.py", directory)
+    (directory / "program.py").write_text("\n".join(failure["program"]))
+    done = session.python("program.py", directory=directory)
     last_error = "".join(f"stderr: {line}" for line in done.stderr.splitlines()[-1:])
-    session.note(f"the program of {failure['test']}", f"exit status {done.returncode}\n{done.stdout}{last_error}")
+    session.note(f"the reproducer of {failure['test']}", f"exit status {done.returncode}\n{done.stdout}{last_error}")
 
 
 def cli_help(session):
@@ -190,9 +192,9 @@ def cli_explore(session):
 
 
 def cli_try(session):
-    (session.folder / "check_settings.py").unlink()
+    (session.directory / "check_settings.py").unlink()
     session.fencepost("try", "settings:Settings")
-    session.note("check_settings.py", (session.folder / "check_settings.py").read_text())
+    session.note("check_settings.py", (session.directory / "check_settings.py").read_text())
 
 
 def cli_judge(session):
@@ -210,7 +212,7 @@ CASES = {
             "lease_queue.py": "replay[1-of-12], programs[1], blocked[ack], interleave[claim], kill[nack]",
             "lease_queue_stale_ack.py": "replay[1-of-12]",
         },
-        run_programs=True,
+        run_reproducers=True,
     ),
     "sqlite-replay": Gate(
         {
@@ -218,14 +220,16 @@ CASES = {
             "inbox_exclusive.py": "programs[1]",
         },
         0.3,
-        run_programs=True,
+        run_reproducers=True,
     ),
     "sqlite-blocked": Gate({"inbox_swallows_commit.py": "blocked[short]", "inbox_busy.py": "blocked[short]"}),
     "sqlite-interrupt": Gate({"inbox_no_rollback.py": "interrupt[short]"}),
     "sqlite-interleave": Gate(
-        {"inbox_looks_first.py": "interleave[short]", "inbox_lock_by_hand.py": "interleave[take]"}, 1, run_programs=True
+        {"inbox_looks_first.py": "interleave[short]", "inbox_lock_by_hand.py": "interleave[take]"},
+        1,
+        run_reproducers=True,
     ),
-    "sqlite-kill": Gate({"inbox_two_commits.py": "kill[short], kill[take]"}, run_programs=True),
+    "sqlite-kill": Gate({"inbox_two_commits.py": "kill[short], kill[take]"}, run_reproducers=True),
     "sqlite-disk": Gate({"inbox_unsynced.py": "power_cut[1]", "inbox_swallows_errors.py": "syscalls[short]"}, 0.3),
     "sqlite-no_model": Gate(
         {"tags.py": f"answers[all], {SHORT}", "tags_changed.py": "answers[all]", "tags_versions.py": "versions[1]"}
@@ -235,15 +239,17 @@ CASES = {
             "counter_locked.py": "threads[short], threads[add]",
             "counter_unlocked.py": "threads[short]",
         },
-        run_programs=True,
+        run_reproducers=True,
     ),
     "sqlite-crowd": Gate({"inbox.py": "crowd[1]"}, only_verdicts=True),
     "files-right": Gate({"settings_atomic.py": f"answers[all], {SHORT}, power_cut[1]"}),
     "files-calls": Gate({"settings_atomic.py": "interleave[set], interrupt[set], kill[set], syscalls[set]"}),
-    "files-wrong": Gate({"check_settings.py": "interleave[short], interrupt[set], kill[set]"}, 0.3, run_programs=True),
+    "files-wrong": Gate(
+        {"check_settings.py": "interleave[short], interrupt[set], kill[set]"}, 0.3, run_reproducers=True
+    ),
     "files-disk": Gate({"check_settings.py": "power_cut[1], syscalls[set]"}, 0.3),
     "files-forks": Gate(
-        {"notes.py": "forks[add], forks[all]", "notes_closed_by_copy.py": "forks[add]"}, 0.3, run_programs=True
+        {"notes.py": "forks[add], forks[all]", "notes_closed_by_copy.py": "forks[add]"}, 0.3, run_reproducers=True
     ),
     "async-right": Gate(
         {"transfer.py": "replay[1-of-12], cancel[short], interleave[short], kill[short], blocked[tasks cancelled]"}

@@ -1,5 +1,6 @@
 """``interleave`` lets rivals run in the middle of a call: on a second handle, or in a second task."""
 
+from fencepost.diagnosis.diagnose import SHARED_HANDLE_NOTE
 from fencepost.runner import Check, Runner, Status
 from fencepost.stats import SCENARIOS, TOTAL
 from tests.check_files import write_check_file
@@ -93,7 +94,7 @@ def test_the_statements_that_a_coroutine_runs_in_a_thread_are_failpoints(tmp_pat
 
 def test_a_handle_that_does_not_keep_its_tasks_apart_is_found(tmp_path):
     result = check_source(tmp_path, TRANSFER + move(lock="asyncio.Lock()"), SHORT)
-    assert "SHARED = False" in result.finding.diagnostic.notes[0]
+    assert SHARED_HANDLE_NOTE in result.finding.diagnostic.notes
     assert "cannot start a transaction within a transaction" in run_reproducer(tmp_path, result).stdout
 
 

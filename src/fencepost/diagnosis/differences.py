@@ -87,7 +87,7 @@ def _actor_prefix(evidence: Evidence, call: TracedCall) -> str:
 
 
 def _of_result(operation: Operation, prefix: str, reference: str, expected: Sequence[object]) -> Difference:
-    verb, actual = outcome(operation.result)
+    verb, actual = outcome(operation)
     texts = [_expected_text(result) for result in expected if not same_result(operation.result, result)]
     return Difference(f"{prefix}{operation.call} {verb}", actual, reference, _most_similar_first(actual, texts))
 

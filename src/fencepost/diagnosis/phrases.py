@@ -5,9 +5,12 @@ from collections.abc import Iterable
 
 from fencepost.diagnosis.traced_calls import TracedCall
 from fencepost.drivers.file_trace import DATA
+from fencepost.engine.calling import MESSAGE_WIDTH
 from fencepost.kinds import Trigger
 from fencepost.model.base import LOCKED, Raised
+from fencepost.model.history import Operation
 from fencepost.program.data_files import DATABASE_NAME
+from fencepost.text import shorten
 
 _CONDITIONS = {
     Trigger.CONCURRENCY: "another call runs concurrently",
@@ -45,8 +48,11 @@ def joined(names: Iterable[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def outcome(result: object) -> tuple[str, str]:
+def outcome(operation: Operation) -> tuple[str, str]:
     """Return "returned" or "raised", and what follows that word."""
+    result = operation.result
+    if result == LOCKED and operation.trace and operation.trace.error:
+        return "raised", without_scratch_path(shorten(operation.trace.error, MESSAGE_WIDTH))
     return ("raised" if isinstance(result, Raised) else "returned"), value_text(result)
 
 

@@ -56,7 +56,7 @@ def timeline_of(
     # A probe that writes, such as a pop, changes what the next one returns.
     writing_probes = [probe for probe in evidence.probes[:-1] if counterfactuals.can_write(probe.call)]
     if writing_probes:
-        shown = "; ".join(" ".join([str(probe.call), *outcome(probe.result)]) for probe in writing_probes[-MAX_PROBES:])
+        shown = "; ".join(" ".join([str(probe.call), *outcome(probe)]) for probe in writing_probes[-MAX_PROBES:])
         ellipsis = "...; " if len(writing_probes) > MAX_PROBES else ""
         entries.append(Entry(Role.NOTE, f"earlier probes of the final state: {ellipsis}{shown}"))
     return entries
@@ -113,7 +113,7 @@ class _Builder:
             timed.append((math.inf, Entry(Role.RESULT, "hangs", call.actor, self._locator.locate(call.stuck_stack))))
         elif _has_notable_result(operation):
             location = self._locator.locate(call.error_stack) if isinstance(operation.result, Raised) else None
-            text = shorten(" ".join(outcome(operation.result)), TEXT_WIDTH)
+            text = shorten(" ".join(outcome(operation)), TEXT_WIDTH)
             timed.append((call.ended_ns, Entry(Role.RESULT, text, call.actor, location)))
         return sorted(timed, key=lambda pair: pair[0])
 
