@@ -34,6 +34,7 @@ MAX_RETRIES = 50  # a call may retry forever, so the other connection releases i
 
 READ_LOCKS = Stat("calls beside a reader", plural="calls under a read lock")
 WRITE_LOCKS = Stat("beside a writer", plural="calls under a write lock")
+OUT_OF_MEMORY = Stat(WRITE_LOCKS.key, plural="calls with the server out of memory")
 
 
 @dataclass(frozen=True)
@@ -73,12 +74,13 @@ class Blocked(ScenarioTechnique):
         locks: list[_Lock] = [] if _why_no_read_lock(session) else [_ReadLock()]
         lockable = session.reuse.survey(scenario, partial(_lockable_failpoints, session, scenario))
         locks += [_WriteLock(number) for number, is_lockable in enumerate(lockable) if is_lockable]
+        write_locks = OUT_OF_MEMORY if session.storage.kind is ServerKind.REDIS else WRITE_LOCKS
         for lock in locks:
             for clients in reversed(recovery_variants(context.target)):
                 trial = partial(_call_under_lock, session, scenario, lock, clients)
                 # A failpoint number means the same in another scenario only if that has the same lockable failpoints.
                 session.reuse.run_fault(trial, scenario, fault=(lock, clients, lockable))
-            context.count_fault(scenario.call, READ_LOCKS if isinstance(lock, _ReadLock) else WRITE_LOCKS)
+            context.count_fault(scenario.call, READ_LOCKS if isinstance(lock, _ReadLock) else write_locks)
 
 
 def _why_no_read_lock(session: Session) -> str | None:
