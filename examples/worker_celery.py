@@ -1,4 +1,4 @@
-"""celery's own worker on Redis, with the two settings that its documentation has for "at least once"."""
+"""Celery's worker on Redis, with the two settings that its documentation recommends for at-least-once delivery."""
 
 import os
 
@@ -14,9 +14,9 @@ app.conf.update(task_acks_late=True, task_reject_on_worker_lost=True)
 
 
 @app.task  # type: ignore[untyped-decorator]
-def letter(job: str) -> None:
-    did(job)  # here goes your own job
+def send_email(job: str) -> None:
+    did(job)  # replace this with your job
 
 
 def put(job: str) -> None:
-    letter.delay(job)
+    send_email.delay(job)

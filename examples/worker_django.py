@@ -1,4 +1,4 @@
-"""The worker of django-tasks-db. Its author says that a job whose worker was killed stays as it is."""
+"""The worker of django-tasks-db. According to its author, the job of a killed worker is not retried."""
 
 import django
 from django.conf import settings
@@ -15,12 +15,12 @@ settings.configure(
     USE_TZ=True,
 )
 django.setup()
-from django_tasks import task  # noqa: E402 - it needs the settings
+from django_tasks import task  # noqa: E402 - this import needs the settings
 
 
 @task()  # type: ignore[untyped-decorator]
-def letter(job: str) -> None:
-    did(job)  # here goes your own job
+def send_email(job: str) -> None:
+    did(job)  # replace this with your job
 
 
 def make() -> None:
@@ -28,7 +28,7 @@ def make() -> None:
 
 
 def put(job: str) -> None:
-    letter.enqueue(job)
+    send_email.enqueue(job)
 
 
 def worker() -> None:

@@ -1,4 +1,7 @@
-"""dramatiq's own worker on Redis. It looks for dead workers at one of 1,000 commands; here at each, as nobody waits."""
+"""Dramatiq's worker on Redis.
+
+By default it looks for dead workers at one in 1,000 commands. A check is too short for that, so here it does at each.
+"""
 
 import os
 
@@ -13,9 +16,9 @@ dramatiq.set_broker(RedisBroker(url=os.environ["REDIS_URL"], maintenance_chance=
 
 
 @dramatiq.actor
-def letter(job: str) -> None:
-    did(job)  # here goes your own job
+def send_email(job: str) -> None:
+    did(job)  # replace this with your job
 
 
 def put(job: str) -> None:
-    letter.send(job)
+    send_email.send(job)

@@ -1,4 +1,4 @@
-"""huey's own worker. Its documentation says that SIGINT is its orderly stop, and that a killed job is not repeated."""
+"""Huey's worker. As documented, it shuts down gracefully on SIGINT, and does not retry the job of a killed worker."""
 
 import signal
 
@@ -15,4 +15,4 @@ huey = SqliteHuey(filename="queue.db")
 
 @huey.task()  # type: ignore[untyped-decorator]
 def put(job: str) -> None:
-    did(job)  # here goes your own job
+    did(job)  # replace this with your job

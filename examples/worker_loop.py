@@ -1,4 +1,4 @@
-"""A worker for the queue of `worker.py`, to be copied: told to stop, it finishes the job at hand first."""
+"""A worker loop for the queue in `worker.py`, ready to copy. On a stop signal, it finishes its current job first."""
 
 import os
 import random
@@ -21,7 +21,7 @@ def work(path: str, send: Callable[[Any], object], queue: Any = queue) -> None:
     con = queue.open_queue(path)
     while not stop.is_set():
         if not queue.run_once(con, str(os.getpid()), now_ms, send, random.random(), LEASE_S * 1000):
-            stop.wait(0.1)  # there is no job now
+            stop.wait(0.1)  # no job is available
     con.close()
 
 
@@ -29,15 +29,15 @@ def now_ms() -> int:
     return int(time.time() * 1000)
 
 
-# From here on, for Fencepost: how a job is put in, and what it does.
+# The rest is for Fencepost: how to enqueue a job, what the job does, and how to start the worker.
 def put(job: str) -> None:
     queue.enqueue(queue.open_queue("queue.db"), {"id": job, "qty": 1}, now_ms(), ttl_ms=60_000)
 
 
-def letter(job: dict[str, Any]) -> bool:
+def send_email(job: dict[str, Any]) -> bool:
     did(job["id"])
     return True
 
 
 def worker() -> None:
-    work("queue.db", letter)
+    work("queue.db", send_email)

@@ -1,8 +1,8 @@
-"""The worker of `worker_loop.py`, for the queue of `worker_postgres.py`."""
+"""The loop of `worker_loop.py`, with the queue in `worker_postgres.py`."""
 
 import os
 
-from worker_loop import LEASE_S, letter, now_ms, work  # noqa: F401 - Fencepost reads LEASE_S
+from worker_loop import LEASE_S, now_ms, send_email, work  # noqa: F401 - Fencepost reads LEASE_S
 
 from fencepost import worker_postgres as queue
 
@@ -14,4 +14,4 @@ def put(job: str) -> None:
 
 
 def worker() -> None:
-    work(os.environ["DATABASE_URL"], letter, queue)
+    work(os.environ["DATABASE_URL"], send_email, queue)

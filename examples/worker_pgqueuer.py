@@ -1,4 +1,4 @@
-"""pgqueuer's own worker, with asyncpg."""
+"""PGQueuer's worker, with asyncpg."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -9,14 +9,14 @@ from pgqueuer import AsyncpgDriver, Job, PgQueuer, Queries, run
 from fencepost import did
 
 
-async def letter(job: Job) -> None:
-    did(job.payload.decode())  # here goes your own job
+async def send_email(job: Job) -> None:
+    did(job.payload.decode())  # replace this with your job
 
 
 @asynccontextmanager
 async def main() -> AsyncIterator[PgQueuer]:
     runner = PgQueuer(AsyncpgDriver(await asyncpg.connect()))
-    runner.entrypoint("letter")(letter)
+    runner.entrypoint("send_email")(send_email)
     yield runner
 
 
@@ -29,4 +29,4 @@ async def make() -> None:
 
 
 async def put(job: str) -> None:
-    await Queries(AsyncpgDriver(await asyncpg.connect())).enqueue("letter", job.encode())
+    await Queries(AsyncpgDriver(await asyncpg.connect())).enqueue("send_email", job.encode())

@@ -1,4 +1,4 @@
-"""procrastinate's own worker, with the task that its documentation has for jobs whose worker is gone."""
+"""Procrastinate's worker, with the periodic task that its documentation recommends for retrying stalled jobs."""
 
 import procrastinate
 
@@ -9,14 +9,14 @@ WORKER = f"procrastinate --app={__name__}.app worker"
 app = procrastinate.App(connector=procrastinate.PsycopgConnector())
 
 
-@app.task(name="letter")
-def letter(job: str) -> None:
-    did(job)  # here goes your own job
+@app.task(name="send_email")
+def send_email(job: str) -> None:
+    did(job)  # replace this with your job
 
 
 @app.periodic(cron="*/10 * * * *")
 @app.task(name="retry_stalled", pass_context=True)
-async def retry_stalled(_context: procrastinate.JobContext, timestamp: int) -> None:  # noqa: ARG001 - it is given by name
+async def retry_stalled(_context: procrastinate.JobContext, timestamp: int) -> None:  # noqa: ARG001 - passed by keyword
     for job in await app.job_manager.get_stalled_jobs():
         await app.job_manager.retry_job(job)
 
@@ -28,4 +28,4 @@ def make() -> None:
 
 def put(job: str) -> None:
     with app.open():
-        letter.defer(job=job)
+        send_email.defer(job=job)

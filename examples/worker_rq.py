@@ -1,4 +1,4 @@
-"""rq's own worker. Without ``retry``, a job whose worker was killed is not done again."""
+"""RQ's worker. Without ``retry``, the job of a killed worker does not run again."""
 
 import os
 
@@ -11,9 +11,9 @@ WORKER = f"rq worker --url {os.environ.get('REDIS_URL')}"
 PROMISE = dict.fromkeys(["killed", "unanswered", "limited"], "at most once")
 
 
-def letter(job: str) -> None:
-    did(job)  # here goes your own job
+def send_email(job: str) -> None:
+    did(job)  # replace this with your job
 
 
 def put(job: str) -> None:
-    Queue(connection=Redis.from_url(os.environ["REDIS_URL"])).enqueue(letter, job)
+    Queue(connection=Redis.from_url(os.environ["REDIS_URL"])).enqueue(send_email, job)

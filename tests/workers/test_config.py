@@ -10,9 +10,9 @@ MISTAKES = {
     "mine.py: put() is not defined": MARKING_WORKER,
     "PROMISE must be one of 'at least once'": VALID_FILE + "PROMISE = 'once'",
     "unknown technique 'togeter' in PROMISE": VALID_FILE + "PROMISE = {'togeter': 'exactly once'}",
-    "EFFECTS must be a list of functions": VALID_FILE + "EFFECTS = [print]",
-    "STOP must be a signal": VALID_FILE + "STOP = 'TERM'",
-    "LEASE_S must be a number": VALID_FILE + "LEASE_S = '60'",
+    "EFFECTS must be a list of Python functions": VALID_FILE + "EFFECTS = [print]",
+    "mine.py:26: STOP must be a signal, such as signal.SIGINT, not 'TERM'": VALID_FILE + "STOP = 'TERM'",
+    "LEASE_S must be a non-negative number": VALID_FILE + "LEASE_S = '60'",
     "WORKER must be a command string": SQLITE_QUEUE + "WORKER = ['rq', 'worker']",
     "command 'no_such_command' not found": SQLITE_QUEUE + "WORKER = 'no_such_command -v'",
     "cannot stub EFFECTS in 'sh -c true'": SQLITE_QUEUE + "WORKER = 'sh -c true'\nEFFECTS = [finish]",
@@ -28,9 +28,9 @@ def test_a_mistake_in_the_file_is_reported_in_one_line(message, tmp_path):
 
 
 def test_an_effect_is_counted_under_any_name_by_which_it_was_imported(tmp_path):
-    (tmp_path / "letters.py").write_text("def send(to, text='x'): raise RuntimeError('really sent')\n")
+    (tmp_path / "mail.py").write_text("def send(to, text='x'): raise RuntimeError('really sent')\n")
     worker = PEEKING_WORKER.replace("did(row[1])", "send('me', text=row[1])")
-    effects = "import letters\nfrom letters import send\nEFFECTS = [letters.send]\n"
+    effects = "import mail\nfrom mail import send\nEFFECTS = [mail.send]\n"
     with runner_for(tmp_path, SQLITE_QUEUE + worker + effects) as runner:
         assert "did a #1" in {check.part for check in runner.checks}
 

@@ -8,8 +8,6 @@ import sys
 import psutil
 import pytest
 
-from fencepost.storage.redis.own_server import OwnRedisServer
-from fencepost.storage.resources import Resources
 from tests.workers.check_files import (
     IGNORE_SIGTERM,
     POPPING_WORKER,
@@ -19,13 +17,6 @@ from tests.workers.check_files import (
     run_fencepost,
     write_check_file,
 )
-
-
-@pytest.fixture
-def other_redis(tmp_path):
-    """A server that stands for one of the user's."""
-    with Resources() as resources:
-        yield OwnRedisServer(tmp_path / "server", resources)
 
 
 def test_a_worker_cannot_connect_to_another_redis(other_redis, tmp_path):

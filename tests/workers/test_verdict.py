@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.results import Reproduction
 from fencepost.runner import Runner, Status
 from tests.workers.check_files import (
     IGNORE_SIGTERM,
@@ -159,10 +160,10 @@ def test_a_lost_result_raises_the_error_of_the_driver(driver, error, tmp_path):
     with runner_for(tmp_path, RETRYING_POSTGRES_WORKER.format(driver=driver, error=error)) as runner:
         checks = [check for check in runner.checks if check.technique == "unanswered"]
         assert [check.part for check in checks] == ["DELETE FROM jobs WHERE #1", "DELETE FROM jobs WHERE #2"]
-        assert (
-            runner.run(checks[1]).message
-            == "job 'b' runs twice if the connection breaks before the response to DELETE arrives"
-        )
+        result = runner.run(checks[1])
+    assert result.message == "job 'b' runs twice if the connection breaks before the response to DELETE arrives"
+    assert result.finding.diagnostic.location.source.startswith(f'await run_{driver}(f"DELETE')
+    assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
 def test_a_leftover_is_a_warning_that_is_shown_once(tmp_path):
@@ -175,9 +176,9 @@ def test_a_leftover_is_a_warning_that_is_shown_once(tmp_path):
     ("check", "status", "expected"),
     [
         ("killed[UPDATE jobs SET status #1]", 0, "1 fault injected"),  # no default check: nothing is written yet
-        ("killed[COMMIT #9]", 2, "there is no check killed[COMMIT #9], but killed["),
-        ("limited[did a #1]", 2, "not tried"),
-        ("unanswered[did a #1]", 2, "not tried"),
+        ("killed[COMMIT #9]", 2, "unknown check `killed[COMMIT #9]` (available: killed["),
+        ("limited[did a #1]", 2, "this technique does not apply to this failpoint"),
+        ("unanswered[did a #1]", 2, "this technique does not apply to this failpoint"),
     ],
 )
 def test_any_failpoint_can_be_selected_by_name(check, status, expected, tmp_path):
@@ -199,4 +200,4 @@ def test_chaos_stops_the_shipped_loop(tmp_path):
     arguments = ["chaos", "mine.py", "--minutes=0.01", "--technique=stopped"]
     outcome = run_fencepost(tmp_path, SHIPPED_LOOP.read_text(), *arguments)
     assert outcome.status == 0, outcome.output
-    assert re.search(r"stopped +right .* injected", outcome.output), outcome.output
+    assert re.search(r"stopped +passed .* injected", outcome.output), outcome.output

@@ -21,8 +21,8 @@ from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
     MAX_DATAGRAM_BYTES,
     Board,
-    FailpointReply,
     FailpointReport,
+    FailpointResponse,
     WorkerFailpointKind,
 )
 
@@ -37,7 +37,7 @@ class ReachedFailpoint(NamedTuple):
 
     report: FailpointReport
     occurrence: int  # counts the reports with this label from 1, across all threads of all workers
-    reply_address: bytes
+    sender: bytes
 
     @property
     def name(self) -> str:
@@ -145,12 +145,12 @@ class Deployment:
 
     def disconnect(self, worker: PausedWorker) -> None:
         """Resume the paused thread as if its connection had broken before the response to its statement."""
-        self.resume(worker.failpoint, FailpointReply.LOSE_RESULT)
+        self.resume(worker.failpoint, FailpointResponse.LOSE_RESULT)
 
-    def resume(self, failpoint: ReachedFailpoint, reply: FailpointReply = FailpointReply.RESUME) -> None:
+    def resume(self, failpoint: ReachedFailpoint, response: FailpointResponse = FailpointResponse.RESUME) -> None:
         """Let the thread that waits at this failpoint continue."""
         with contextlib.suppress(ConnectionError):  # it is dead, or a signal handler has raised in it
-            self._socket.sendto(reply.value, failpoint.reply_address)
+            self._socket.sendto(response.value, failpoint.sender)
 
     def settle(self) -> None:
         """Let the workers run for ``settle_s`` seconds, or until ``is_settled`` returns True."""

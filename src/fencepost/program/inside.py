@@ -12,8 +12,8 @@ from fencepost.program.worker_protocol import (
     DEPLOYMENT_VARIABLE,
     JOB_NAMES,
     MAX_DATAGRAM_BYTES,
-    FailpointReply,
     FailpointReport,
+    FailpointResponse,
     WorkerFailpointKind,
 )
 
@@ -77,18 +77,18 @@ def jobs_in_record(record: dict[str, object]) -> list[str]:
 
 def report_failpoint(
     kind: WorkerFailpointKind, label: str, *, job: str | None = None, sent_at: float | None = None
-) -> FailpointReply:
+) -> FailpointResponse:
     """Report that this thread has reached a failpoint, and wait until the deployment, if any, resumes it."""
     directory = os.environ.get(DEPLOYMENT_VARIABLE)
     if directory is None:
-        return FailpointReply.RESUME
+        return FailpointResponse.RESUME
     report = FailpointReport(kind, label, job, sent_at, os.getpid(), threading.get_native_id(), time_limit_signal())
     # Each report has its own socket, so threads and forks never receive each other's messages. It is not connected:
     # the time warp then counts the waiting thread as busy, and skips no time while a worker is paused.
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
         connection.bind("")  # Linux picks an abstract address, to which the deployment responds
         connection.sendto(report.encode(), os.path.join(directory, DEPLOYMENT_SOCKET))
-        return FailpointReply(connection.recv(MAX_DATAGRAM_BYTES))
+        return FailpointResponse(connection.recv(MAX_DATAGRAM_BYTES))
 
 
 def time_limit_signal() -> int | None:

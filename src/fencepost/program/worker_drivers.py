@@ -22,13 +22,13 @@ from fencepost.program.resp import RedisCommand, data_commands
 from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
 from fencepost.program.sqlite_patch import patch_sqlite
 from fencepost.program.statement_labels import TransactionLabels, statement_label
-from fencepost.program.worker_protocol import Board, FailpointReply, WorkerFailpointKind
+from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
 
 ASYNCPG_EXECUTING_METHODS = ("query", "bind_execute", "bind_execute_many")
 """The methods of asyncpg's ``Protocol`` that run a whole statement. The others prepare one, or serve a cursor."""
 REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
 FETCH_LABEL_PREFIX = "the answer to "  # a part of the names of checks
-READABLE_REDIS_WORD = re.compile(rb"[ -~]{1,40}")
+READABLE_REDIS_WORD = re.compile(rb"[ -~]{1,60}")
 
 
 @contextlib.contextmanager
@@ -45,8 +45,8 @@ def failpoint_after(
     if label and statement:
         THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, statement)
     if label and board.reports_statements:
-        reply = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at)
-        if reply is FailpointReply.LOSE_RESULT and lose_result:
+        response = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at)
+        if response is FailpointResponse.LOSE_RESULT and lose_result:
             lose_result()
 
 

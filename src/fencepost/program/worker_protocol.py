@@ -1,7 +1,7 @@
 """How the processes of a worker communicate with the deployment that started them.
 
 They share a directory. A worker process sends a ``FailpointReport`` to the datagram socket there, and blocks until it
-receives a ``FailpointReply``. Settings that workers read at every step are in shared memory: the ``Board``.
+receives a ``FailpointResponse``. Settings that workers read at every step are in shared memory: the ``Board``.
 """
 
 import ctypes
@@ -30,7 +30,7 @@ class WorkerFailpointKind(enum.StrEnum):
 
 
 class FailpointReport(NamedTuple):
-    """A thread of a worker has reached a failpoint, and waits for a ``FailpointReply``."""
+    """A thread of a worker has reached a failpoint, and waits for a ``FailpointResponse``."""
 
     kind: WorkerFailpointKind
     label: str  # the name of the failpoint without its number, such as "COMMIT" or "did a"
@@ -50,7 +50,7 @@ class FailpointReport(NamedTuple):
         return cls(**fields)
 
 
-class FailpointReply(enum.Enum):
+class FailpointResponse(enum.Enum):
     """How a worker continues from a failpoint. The value is the datagram."""
 
     RESUME = b"resume"

@@ -8,12 +8,14 @@ from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
+from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError, Unsupported
-from fencepost.kinds import Kind
+from fencepost.kinds import Kind, Trigger
 from fencepost.notices import post_internal_error
 from fencepost.report import endings
 from fencepost.report.findings import citations
-from fencepost.results import Check, Finding, Result, Status
+from fencepost.reproducer.standalone import standalone
+from fencepost.results import Check, Finding, Reproduction, Result, Status
 from fencepost.runner.child import Hang, Job, Workspace
 from fencepost.runner.protocol import Ready, TechniqueInfo
 from fencepost.runner.suite import Suite, reporting_failed
@@ -21,10 +23,10 @@ from fencepost.runner.supervisor import Exit, Killed, Limits, Supervisor
 from fencepost.stats import Stat, Stats
 from fencepost.workers import messages
 from fencepost.workers.baseline import Baseline, observe_baseline
+from fencepost.workers.confirmation import Confirmation, confirm
 from fencepost.workers.diagnosis import diagnose
 from fencepost.workers.events import TOGETHER, Event
-from fencepost.workers.evidence import Evidence
-from fencepost.workers.script import standalone_script
+from fencepost.workers.script import Reproducer, write_reproducer
 from fencepost.workers.target import WorkerTarget
 from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_together
 
@@ -36,7 +38,7 @@ TOGETHER_PART = "1"
 """The name of the only part of the technique ``TOGETHER``."""
 
 INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
-CONCURRENT_JOBS_DONE = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
+CONCURRENT_JOBS_RUN = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
 
 
 @dataclass(frozen=True)
@@ -59,6 +61,17 @@ class _WorkerJob(Job[OutcomeT | Result]):
             return Result(Status.ERROR, endings.describe_error(error))
 
 
+@dataclass(frozen=True)
+class _Failure:
+    """What a check that has found a problem sends to the runner."""
+
+    diagnostic: Diagnostic
+    reproducer: Reproducer
+    script: list[str]
+    """The standalone form of the reproducer."""
+    stats: Stats
+
+
 class WorkerSuite(Suite):
     """Runs the worker once without faults to find its failpoints, and then offers checks at those failpoints."""
 
@@ -66,6 +79,7 @@ class WorkerSuite(Suite):
         self._target = target
         self._supervisor = supervisor
         self._baseline = self._observe_baseline()
+        self._first_check_by_bug: dict[tuple[Kind, Trigger], str] = {}
 
     def describe(self) -> Ready:
         parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: [TOGETHER_PART]}
@@ -82,8 +96,8 @@ class WorkerSuite(Suite):
 
     def run(self, check: Check) -> Result:
         started = time.monotonic()
-        function = self._check_together if check.technique == TOGETHER else partial(self._check_event, check)
-        result = self._supervise(function, check)
+        outcome = self._supervise(partial(self._check, check), check)
+        result = self._result_of(outcome, check) if isinstance(outcome, _Failure) else outcome
         return replace(result, seconds=time.monotonic() - started)
 
     def _observe_baseline(self) -> Baseline:
@@ -97,15 +111,45 @@ class WorkerSuite(Suite):
             return second
         raise ConfigError(first.message)
 
-    def _check_event(self, check: Check, scratch: Path) -> Result:
-        evidence = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
-        result = _result_of(self._target, evidence) if evidence else Result(Status.PASSED)
-        return replace(result, stats=Stats({INJECTED_FAULTS: 1}))
+    def _check(self, check: Check, scratch: Path) -> Result | _Failure:
+        if check.technique == TOGETHER:
+            evidence = check_together(self._target, self._baseline, scratch)
+            stats = Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(CONCURRENT_JOBS)})
+        else:
+            evidence = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
+            stats = Stats({INJECTED_FAULTS: 1})
+        if evidence is None:
+            return Result(Status.PASSED, stats=stats)
+        diagnostic = diagnose(evidence)
+        reproducer = write_reproducer(self._target, self._baseline.traits, evidence, diagnostic.message)
+        return _Failure(diagnostic, reproducer, standalone(reproducer.lines), stats)
 
-    def _check_together(self, scratch: Path) -> Result:
-        if evidence := check_together(self._target, self._baseline, scratch):
-            return _result_of(self._target, evidence)
-        return Result(Status.PASSED, stats=Stats({CONCURRENT_JOBS_DONE: len(CONCURRENT_JOBS)}))
+    def _result_of(self, failure: _Failure, check: Check) -> Result:
+        diagnostic = failure.diagnostic
+        is_warning = diagnostic.kind is Kind.LEFTOVER_DATA
+        confirmation = self._confirm(failure, check)
+        finding = Finding(
+            diagnostic=diagnostic,
+            reproduction=confirmation.reproduction,
+            reproduction_detail=confirmation.detail,
+            clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
+            script=failure.script,
+        )
+        status = Status.WARNING if is_warning else Status.FAILED
+        return Result(status, diagnostic.message, failure.reproducer.lines, finding, stats=failure.stats)
+
+    def _confirm(self, failure: _Failure, check: Check) -> Confirmation:
+        """Run the reproducer, unless a similar one has run: each takes seconds, and one bug fails many checks."""
+        if failure.reproducer.obstacle:
+            return Confirmation(Reproduction.NOT_RUN, failure.reproducer.obstacle)
+        key = (failure.diagnostic.kind, failure.diagnostic.trigger)
+        first_check = self._first_check_by_bug.setdefault(key, check.name)
+        if first_check != check.name:
+            return Confirmation(Reproduction.NOT_RUN, f"the similar reproducer of {first_check} was run instead")
+        outcome = self._supervise(partial(confirm, self._target, failure.reproducer, failure.script), check)
+        if isinstance(outcome, Result):  # a finding must not be lost over its reproducer
+            return Confirmation(Reproduction.NOT_RUN, outcome.message)
+        return outcome
 
     def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
         # There is no soft limit, because a run that is stopped early proves nothing.
@@ -119,14 +163,3 @@ class WorkerSuite(Suite):
         if isinstance(ending, Exit | Hang):
             return endings.fatal_call(endings.unexplained_exit(), target=None, check=check)
         return ending
-
-
-def _result_of(target: WorkerTarget, evidence: Evidence) -> Result:
-    diagnostic = diagnose(evidence)
-    is_warning = diagnostic.kind is Kind.LEFTOVER_DATA
-    finding = Finding(
-        diagnostic=diagnostic,
-        clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
-        script=standalone_script(target, evidence),
-    )
-    return Result(Status.WARNING if is_warning else Status.FAILED, diagnostic.message, finding=finding)

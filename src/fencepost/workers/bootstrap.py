@@ -10,6 +10,7 @@ the deployment: the drivers report failpoints, and follow the settings that the 
 import contextlib
 import os
 import signal
+import sys
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -95,6 +96,13 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
         os.kill(os.getpid(), signal.SIGSTOP)
         # ``WorkerTarget.reset_storage`` has since deleted and recreated the working directory, so enter the new one.
         os.chdir(settings.working_directory)
+
+
+def guard_reproducer(settings: BootstrapSettings) -> None:
+    """Keep a process of a reproducer away from the user's servers, and let it import the user's modules."""
+    with abort_worker_on_error():
+        guard.install_in_worker(settings.storage_url, owns_server=settings.owns_server)
+    sys.path.extend(settings.import_path)
 
 
 @contextlib.contextmanager

@@ -14,6 +14,7 @@ from types import ModuleType
 from fencepost.errors import ConfigError
 from fencepost.program.launcher import prepend_path
 from fencepost.target.options import OptionReader
+from fencepost.target.syntax import location_of
 from fencepost.workers.events import TOGETHER, Event
 
 DEFAULT_LEASE_S = 3600
@@ -61,16 +62,17 @@ def read_config(module: ModuleType) -> WorkerConfig:
     has_effects = bool(options.effects())
     lease_s = options.seconds("LEASE_S", DEFAULT_LEASE_S) or 0
     if not hasattr(module, "put"):
-        raise _invalid(module, "put() is not defined; define put(job), which enqueues a job")
+        raise _invalid(module, "put", "put() is not defined; define put(job), which enqueues a job")
     guarantees = _read_guarantees(module)
     if lease_s >= MAX_LEASE_S:
-        raise _invalid(module, "LEASE_S must be a number of seconds less than 1e9")
+        options.reject("LEASE_S", "a number of seconds less than 1e9")
     stop_signal = _read_stop_signal(module)
     command_text = _read_command_text(module)
     command = _resolve_command(command_text, module) if command_text else ()
     if command and has_effects and not _imports_sitecustomize(command):
         raise _invalid(
             module,
+            "WORKER",
             f"cannot stub EFFECTS in {command_text!r}, so the real functions would run;"
             " set WORKER to a Python script or a command of this Python environment, without -E, -I or -S",
         )
@@ -89,7 +91,8 @@ def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
         given = dict.fromkeys(techniques, given)
     for technique in given:
         if technique not in techniques:
-            raise _invalid(module, f"unknown technique {technique!r} in PROMISE (available: {', '.join(techniques)})")
+            available = ", ".join(techniques)
+            raise _invalid(module, "PROMISE", f"unknown technique {technique!r} in PROMISE (available: {available})")
 
     guarantees = dict.fromkeys(techniques, Guarantee.AT_LEAST_ONCE)
     for technique, value in given.items():
@@ -97,7 +100,7 @@ def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
             guarantees[technique] = Guarantee(str(value))
         except ValueError:
             choices = ", ".join(repr(guarantee.value) for guarantee in Guarantee)
-            raise _invalid(module, f"PROMISE must be one of {choices}, not {value!r}") from None
+            raise _invalid(module, "PROMISE", f"PROMISE must be one of {choices}, not {value!r}") from None
     return guarantees
 
 
@@ -105,7 +108,7 @@ def _read_stop_signal(module: ModuleType) -> signal.Signals:
     try:
         return signal.Signals(getattr(module, "STOP", signal.SIGTERM))
     except ValueError:
-        raise _invalid(module, "STOP must be a signal, such as signal.SIGINT") from None
+        OptionReader(module).reject("STOP", "a signal, such as signal.SIGINT")
 
 
 def _read_command_text(module: ModuleType) -> str | None:
@@ -113,7 +116,7 @@ def _read_command_text(module: ModuleType) -> str | None:
         return None
     text = module.WORKER
     if not isinstance(text, str) or not text.strip():
-        raise _invalid(module, "WORKER must be a command string, such as 'rq worker'")
+        OptionReader(module).reject("WORKER", "a command string, such as 'rq worker'")
     return text
 
 
@@ -131,7 +134,7 @@ def _resolve_command(text: str, module: ModuleType) -> tuple[str, ...]:
     environment = os.environ.copy()
     prefer_this_python(environment)
     if not shutil.which(program, path=environment["PATH"]):
-        raise _invalid(module, f"WORKER: command {program!r} not found; install it or give its path")
+        raise _invalid(module, "WORKER", f"WORKER: command {program!r} not found; install it or give its path")
     return (program, *arguments)
 
 
@@ -154,8 +157,8 @@ def _imports_sitecustomize(command: tuple[str, ...]) -> bool:
     return bool(entry_points(name=program))
 
 
-def _invalid(module: ModuleType, message: str) -> ConfigError:
-    return ConfigError(f"{_path_of(module).name}: {message}")
+def _invalid(module: ModuleType, name: str, message: str) -> ConfigError:
+    return ConfigError(f"{location_of(module, name)}: {message}")
 
 
 def _path_of(module: ModuleType) -> Path:

@@ -70,7 +70,8 @@ def _consequence(problem: Problem) -> str:
         case JobLost(job):
             return f"job {job!r} is lost"
         case JobDuplicated(job, count):
-            return f"job {job!r} runs " + {2: "twice"}.get(count, f"{count} times")
+            how_often = "twice" if count == 2 else f"{count} times"
+            return f"job {job!r} runs {how_often}"
         case JobNotReleased(job):
             return f"job {job!r} is delayed"
         case JobForgotten(job):
@@ -119,12 +120,12 @@ def _verb(report: FailpointReport) -> str:
 
 
 def _location_without_fault(problem: Problem, history: History) -> Location | None:
-    """Return where a worker crashed, or the last statement before the second start of a duplicated job."""
+    """Return where a worker crashed, or the last query before the second start of a duplicated job."""
     if isinstance(problem, WorkerCrashed):
         return history.location_of_crash(problem.worker)
     if isinstance(problem, JobDuplicated) and (restarts := history.starts_of(problem.job)[1:]):
-        positions = history.statements_before(restarts[0]) or restarts[:1]
-        return history.location_at(positions[-1])
+        statements = [other for other in history.statements_before(restarts[0]) if not history.steps[other].is_commit]
+        return history.location_at(statements[-1] if statements else restarts[0])
     return None
 
 

@@ -1,4 +1,4 @@
-"""Answers questions about what happened in a run."""
+"""Queries on the records of a run: which step a fault struck, what preceded a job, and where in the code."""
 
 import itertools
 import signal
@@ -21,8 +21,8 @@ class History:
         """In the order in which they started. The producer is not among them."""
         self.records = [record for record in records if record.worker in self.workers]
         self.steps = {position: record for position, record in enumerate(self.records) if isinstance(record, Step)}
-        statements = [(step.subject, step.stack) for step in self.steps.values() if step.is_statement]
-        self._locator = Locator(None, statements)
+        statements = [step for step in self.steps.values() if step.is_statement and not step.is_commit]
+        self._locator = Locator(None, [(step.subject, step.stack) for step in statements])
         self._sites_of_jobs = {site for step in self.steps.values() if not step.is_statement for site in step.stack}
 
     def name_of(self, worker: int) -> str:
@@ -55,6 +55,13 @@ class History:
         """Return the positions at which this job started."""
         start = (WorkerFailpointKind.JOB_START, job)
         return [position for position, step in self.steps.items() if (step.kind, step.subject) == start]
+
+    def completed_jobs(self, workers: int) -> set[str]:
+        """Return the jobs that completed while no more than this many workers had been started."""
+        starts = [position for position, record in enumerate(self.records) if isinstance(record, Started)]
+        end = starts[workers] if workers < len(starts) else len(self.records)
+        steps = [step for position, step in self.steps.items() if position < end]
+        return {step.subject for step in steps if step.kind is WorkerFailpointKind.JOB_DONE}
 
     def statements_before(self, position: int) -> list[int]:
         """Return the positions of the last statements before a step, back to the previous job of its worker.

@@ -18,6 +18,7 @@ class RecordingDeployment(Deployment):
         super().__init__(launcher, **options)
         self.history = HistoryFile(launcher.directory)
         self._running: list[psutil.Popen] = []
+        self._has_signaled = False
 
     def start_worker(self, delay_s: float = 0) -> psutil.Popen:
         self._record_exits()
@@ -54,7 +55,9 @@ class RecordingDeployment(Deployment):
 
     def _record_signal(self, worker: psutil.Popen, number: int) -> None:
         self._record_exits()
-        if worker in self._running:
+        # The first signal is the fault, even if only children of the worker are left. A later one is then just cleanup.
+        if worker in self._running or not self._has_signaled:
+            self._has_signaled = True
             self.history.append(Signaled(self.index_of(worker), signal.Signals(number)))
 
     def _record_exits(self) -> None:

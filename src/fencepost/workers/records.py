@@ -16,10 +16,10 @@ from types import TracebackType
 
 from fencepost.program.call_sites import CallStack, call_stack, raising_stack
 from fencepost.program.inside import THIS_WORKER_PROCESS
-from fencepost.program.worker_protocol import PROCESS_INDEX_VARIABLE, WorkerFailpointKind
+from fencepost.program.worker_protocol import PROCESS_INDEX_VARIABLE, Board, WorkerFailpointKind
 
 MAX_STATEMENTS_BETWEEN_JOBS = 1000  # for each process: a worker that polls without sleeping would fill the disk
-MAX_STATEMENT_LENGTH = 500
+MAX_STATEMENT_LENGTH = 2000
 
 
 @dataclass(frozen=True)
@@ -45,6 +45,10 @@ class Step(Record):
     @property
     def is_statement(self) -> bool:
         return self.kind is WorkerFailpointKind.STATEMENT
+
+    @property
+    def is_commit(self) -> bool:
+        return self.is_statement and self.subject.upper().startswith("COMMIT")
 
 
 @dataclass(frozen=True)
@@ -112,7 +116,7 @@ def record_this_process(directory: Path) -> None:
     """Record the steps and the uncaught exception of this worker process, and of its forks."""
     history = HistoryFile(directory)
     worker = int(os.environ[PROCESS_INDEX_VARIABLE])
-    THIS_WORKER_PROCESS.on_step = _StepRecorder(history, worker).record
+    THIS_WORKER_PROCESS.on_step = StepRecorder(history, Board.open(directory), worker).record
     print_exception = sys.excepthook
 
     def excepthook(error_type: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
@@ -122,9 +126,12 @@ def record_this_process(directory: Path) -> None:
     sys.excepthook = excepthook
 
 
-class _StepRecorder:
-    def __init__(self, history: HistoryFile, worker: int) -> None:
+class StepRecorder:
+    """Records the steps of one process of a worker."""
+
+    def __init__(self, history: HistoryFile, board: Board, worker: int) -> None:
         self._history = history
+        self._board = board
         self._worker = worker
         self._statements_since_job = 0
 
@@ -135,7 +142,7 @@ class _StepRecorder:
             self._statements_since_job = 0
         elif is_over_limit:
             return
-        else:
+        elif not self._board.reports_statements:  # up to the fault, any statement may be the one that it strikes
             self._statements_since_job += 1
         subject = " ".join(subject.split())[:MAX_STATEMENT_LENGTH]
         self._history.append(Step(self._worker, threading.get_native_id(), kind, subject, call_stack(), is_over_limit))

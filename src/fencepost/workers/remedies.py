@@ -72,8 +72,10 @@ def _for_duplicated_job(evidence: Evidence) -> str:
 def _graceful_shutdown(evidence: Evidence) -> str:
     history = evidence.history
     stop = history.first_signal()
-    if evidence.exceeded_grace_period:
+    if isinstance(evidence.problem, SlowShutdown):
         return f"on {stop.name}, stop polling, interrupt any wait, and exit within {STOP_GRACE_S} s"
+    if evidence.exceeded_grace_period:
+        return f"on {stop.name}, finish or release every claimed job, and exit within {STOP_GRACE_S} s"
     if history.exit_status(history.workers[0]) == -stop:
         return f"handle {stop.name}: finish and acknowledge the current job, or release it, before exiting"
     return f"on {stop.name}, finish or release every claimed job before exiting, even one that was only just claimed"

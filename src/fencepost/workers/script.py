@@ -1,115 +1,222 @@
-"""Writes a program that shows a finding without Fencepost.
+"""Writes the reproducer of a finding.
 
-The program is one file with two roles. Run as a script, it is the deployment. It also copies itself into the directory
-of the deployment as ``sitecustomize.py``, and under that name it prepares each process of the worker.
+The reproducer is one file with two roles. Run as a script, it is the deployment. It also copies itself into the
+directory of the deployment as ``sitecustomize.py``, and under that name it prepares each process of the worker.
 """
 
+import math
 import os
 import textwrap
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from importlib.util import decode_source
 from pathlib import Path
+from typing import assert_never
 
+from fencepost.guard.addresses import ServerKind
 from fencepost.guard.environment import URL_VARIABLES
-from fencepost.program import deployment, worker_drivers, worker_events, worker_startup
-from fencepost.reproducer.standalone import runtime_source
+from fencepost.program import worker_events, worker_script
+from fencepost.reproducer.draft import Draft
+from fencepost.reproducer.formatting import docstring, formatted
+from fencepost.workers import symptoms
 from fencepost.workers.bootstrap import DRIVERS
 from fencepost.workers.config import WorkerConfig
 from fencepost.workers.events import Event
-from fencepost.workers.evidence import Evidence
-from fencepost.workers.findings import JobNotReleased
+from fencepost.workers.evidence import Evidence, Fault
+from fencepost.workers.findings import (
+    JobDuplicated,
+    JobForgotten,
+    JobLost,
+    JobNotReleased,
+    Leftover,
+    SlowShutdown,
+    WorkerCrashed,
+)
+from fencepost.workers.run import QUIET_S, WorkerTraits
 from fencepost.workers.target import WorkerTarget
 
-MAIN = """\
-if __name__ == 'sitecustomize':  # as each process of the worker starts
-    join_deployment(str(Path(__file__).with_name({file_name!r})), [{drivers}])
-else:
-    directory = Path(tempfile.mkdtemp())
-    (directory / 'sitecustomize.py').write_text(Path(__file__).read_text())
-    (directory / {file_name!r}).write_text(FILE)
-    command = [os.path.expandvars(word) for word in {command!r}]
-    jobs = {jobs!r}
-    with Deployment(Launcher(directory, {module!r}, command)) as deployment:
-        assert deployment.put(jobs).returncode == 0, f'see the log in {{directory}}'
+TEMPLATE = """\
+{import_signal}from pathlib import Path
+
+from fencepost.program.inside import did
+{imports}
+from fencepost.program.worker_startup import join_deployment, put_jobs, run_worker
+
+JOBS = {jobs}
+CHECK_FILE = {file_name!r}
+SOURCE = {source}
+
+
+def main():
+    with scratch_deployment(__file__, CHECK_FILE, SOURCE, {options}) as deployment:
+        enqueue_or_exit(deployment, JOBS)
 {steps}
-        print('done:', ', '.join(f'{{job}} {{deployment.completions[job]}} x' for job in jobs))"""
+
+
+if __name__ == "__main__":
+    main()
+elif __name__ == "sitecustomize":
+    # A worker process is starting. It imports did, put_jobs and run_worker from here.
+    join_deployment(str(Path(__file__).with_name(CHECK_FILE)), [{drivers}]{package})"""
 STEP_INDENT = " " * 8
-SITECUSTOMIZE_EXPORTS = "did, put_jobs, run_worker"
-"""The names that other processes import from the script. They must be pasted in although ``MAIN`` does not use them."""
+
+INJECTORS: dict[Event, Callable[..., object]] = {
+    Event.KILLED: worker_events.kill_worker,
+    Event.STOPPED: worker_events.stop_worker,
+    Event.LIMITED: worker_events.exceed_time_limit,
+    Event.HELD_UP: worker_events.pause_worker,
+    Event.UNANSWERED: worker_events.lose_statement_result,
+}
+SERVER_SETUPS = {ServerKind.POSTGRES: worker_script.use_empty_postgres, ServerKind.REDIS: worker_script.use_empty_redis}
+
+# The stages of a run with a fault, by the number of workers that have started
+FIRST_SUCCESSOR = 2
+SECOND_SUCCESSOR = 3
+AFTER_FINAL_KILL = 4
 
 
-def standalone_script(target: WorkerTarget, evidence: Evidence) -> list[str]:
-    """Return the lines of a program that repeats the run, and prints how often each job completed."""
-    jobs = evidence.jobs
+@dataclass(frozen=True)
+class Reproducer:
+    """A program that repeats a run and prints its outcome. It imports its tools from Fencepost."""
+
+    lines: list[str]
+    symptom: symptoms.Symptom
+    obstacle: str
+    """Why running it cannot show the problem, as a clause that starts with "it". Usually empty."""
+    depends_on_timing: bool
+    advances_clock: bool
+
+
+def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evidence, message: str) -> Reproducer:
+    """Return the reproducer of the finding with this message."""
+    settings = target.bootstrap_settings
+    drivers = [DRIVERS[name] for name in settings.drivers]
+    tools: set[Callable[..., object]] = {worker_script.scratch_deployment, worker_script.enqueue_or_exit, *drivers}
+    options = [f"settle_s={math.ceil(traits.usual_s + QUIET_S)}"]
+    if target.config.command:
+        options.append(f"command={[_with_url_variables(word) for word in target.config.command]!r}")
+    if evidence.server:
+        tools.add(SERVER_SETUPS[evidence.server])
+        options.append(f"use_server={SERVER_SETUPS[evidence.server].__name__}")
+
+    workers = _workers_needed(evidence)
     if fault := evidence.fault:
-        steps = event_steps(
-            target.config,
-            fault.event,
-            fault.failpoint.name,
-            ignores_stop=evidence.exceeded_grace_period,
-            needs_second_lease=len(evidence.history.workers) > 2 and not isinstance(evidence.problem, JobNotReleased),
-        )
+        tools.add(INJECTORS[fault.event])
+        if workers == AFTER_FINAL_KILL:
+            tools.add(worker_events.kill_worker)
+        steps = _steps_with_fault(target.config, fault, workers)
     else:
-        steps = together_steps(len(evidence.history.workers))
-    main = MAIN.format(
+        steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
+    symptom = _symptom(evidence, workers)
+
+    code = TEMPLATE.format(
+        import_signal="import signal\n" if evidence.event is Event.STOPPED else "",
+        imports="\n".join(_imports(tools)),
+        jobs=repr(list(evidence.jobs)) if fault else f"list({''.join(evidence.jobs)!r})",
         file_name=f"{target.name}.py",
-        module=target.name,
-        drivers=", ".join(DRIVERS[name].__name__ for name in target.bootstrap_settings.drivers),
-        command=[_with_url_variables(word) for word in target.config.command],
-        jobs=list(jobs),
-        steps=textwrap.indent("\n".join(steps), STEP_INDENT),
-    ).splitlines()
-    modules = [worker_startup, worker_drivers, deployment, worker_events]
-    runtime = runtime_source(modules, [*main, SITECUSTOMIZE_EXPORTS])
-    check_file = f"FILE = {_check_file_literal(target.path)}".splitlines()
-    return [_instructions(target), "import tempfile", *runtime, *check_file, *main]
+        source=_check_file_literal(target.path),
+        options=", ".join(options),
+        steps=textwrap.indent("\n".join([*steps, *symptom.steps()]), STEP_INDENT),
+        drivers=", ".join(driver.__name__ for driver in drivers),
+        package=f", package={settings.package!r}" if settings.package else "",
+    )
+    draft = Draft(
+        lines=tuple(code.split("\n")),
+        obstacle=_obstacle(evidence, traits),
+        server_instructions=_instructions(evidence.server),
+        has_fault=fault is not None,
+        depends_on_timing=fault is None,
+    )
+    return Reproducer(
+        lines=[*docstring(draft, message, python_path=()), "", *formatted(draft.lines)],
+        symptom=symptom,
+        obstacle=draft.obstacle,
+        depends_on_timing=draft.depends_on_timing,
+        advances_clock=fault is not None and (fault.event is not Event.STOPPED or workers > FIRST_SUCCESSOR),
+    )
 
 
-def event_steps(
-    config: WorkerConfig, event: Event, failpoint: str, *, ignores_stop: bool, needs_second_lease: bool
-) -> list[str]:
-    """Return the steps of a script in which the event happens at this failpoint."""
-    calls = {
-        Event.KILLED: f"kill_worker(deployment, worker, lease_s={config.lease_s})",
-        Event.STOPPED: f"stop_worker(deployment, worker, signal.{config.stop_signal.name})",
-        Event.LIMITED: f"exceed_time_limit(deployment, worker, lease_s={config.lease_s})",
-        Event.HELD_UP: f"pause_worker(deployment, worker, lease_s={config.lease_s})",
-        Event.UNANSWERED: f"lose_statement_result(deployment, worker, lease_s={config.lease_s})",
-    }
-    steps = [f"worker = deployment.start_paused({failpoint!r})", "assert worker"]
-    if ignores_stop:
-        steps.append(f"exits_in_time = {calls[event]}")
-        steps.append("print('it ends in time:', exits_in_time)")
+def _workers_needed(evidence: Evidence) -> int:
+    """Return how many workers the reproducer starts. A delay shows only until a later worker recovers the job."""
+    if isinstance(evidence.problem, JobNotReleased | SlowShutdown):
+        return FIRST_SUCCESSOR
+    if isinstance(evidence.problem, JobForgotten):
+        return SECOND_SUCCESSOR
+    return len(evidence.history.workers)
+
+
+def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[str]:
+    lease = repr(config.lease_s).removesuffix(".0")
+    if fault.event is Event.STOPPED:
+        injection = f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"
     else:
-        steps.append(calls[event])
-    if needs_second_lease:
-        steps.append(f"deployment.start_successor(delay_s={config.lease_s})")
+        injection = f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"
+    steps = [
+        f"worker = deployment.start_paused({fault.failpoint.name!r})",
+        "assert worker, 'the worker did not reach the failpoint'",
+        "# This also starts the next worker.",
+        injection,
+    ]
+    if workers >= SECOND_SUCCESSOR:
+        steps.append(f"deployment.start_successor(delay_s={lease})")
+    if workers == AFTER_FINAL_KILL:
+        steps.append(f"kill_worker(deployment, worker, lease_s={lease})")
     return steps
 
 
-def together_steps(workers: int) -> list[str]:
-    """Return the steps of a script in which this many workers run concurrently."""
-    return [
-        f"workers = [deployment.start_worker() for _ in range({workers})]",
-        "deployment.settle()",
-        "print(workers)",
+def _symptom(evidence: Evidence, workers: int) -> symptoms.Symptom:
+    job = evidence.job if evidence.fault else None  # a race may hit any job
+    match evidence.problem:
+        case JobLost() | JobNotReleased() | JobForgotten():
+            completed = len(evidence.history.completed_jobs(workers)) if evidence.fault else 1
+            return symptoms.MissingJob(job, max_missing=len(evidence.jobs) - completed)
+        case JobDuplicated():
+            return symptoms.DuplicatedJob(job)
+        case SlowShutdown():
+            return symptoms.StillRunning()
+        case WorkerCrashed(status=status):
+            return symptoms.Crash(status)
+        case Leftover():  # the output only tells the reader that all jobs have completed; see ``_obstacle``
+            return symptoms.MissingJob(None, max_missing=0)
+        case _:
+            assert_never(evidence.problem)
+
+
+def _obstacle(evidence: Evidence, traits: WorkerTraits) -> str:
+    if traits.import_sets_up:
+        return "it imports the check file in each worker, which fails unless the storage is empty; use make()"
+    if isinstance(evidence.problem, Leftover):
+        return "it leaves the data in the storage, but does not inspect it"
+    return ""
+
+
+def _instructions(server: ServerKind | None) -> tuple[str, ...]:
+    lines = [
+        "It needs the packages psutil and time-machine. Add the directories of your own",
+        "modules to PYTHONPATH. The workers run in a new temporary directory.",
     ]
+    if server:
+        lines.append(f"Pass the URL of an empty {server} database as the only argument.")
+    return tuple(lines)
 
 
-def _instructions(target: WorkerTarget) -> str:
-    kind = target.storage.kind
-    server = f", and {URL_VARIABLES[kind]} of an empty database" if kind else ""
-    return f"# Save this as a file. It needs the packages psutil and time-machine{server}."
+def _imports(tools: Iterable[Callable[..., object]]) -> list[str]:
+    names_by_module = defaultdict(list)
+    for tool in tools:
+        names_by_module[tool.__module__].append(tool.__name__)
+    return [f"from {module} import {', '.join(sorted(names))}" for module, names in sorted(names_by_module.items())]
 
 
 def _check_file_literal(path: Path) -> str:
     """Return the source of the check file as a string literal, readable if possible."""
     source = decode_source(path.read_bytes())
     source = source.replace("from fencepost import did", "from sitecustomize import did")
-    return repr(source) if "'''" in source else f"r'''{source}'''"
+    return repr(source) if "'''" in source else f"r'''{source.rstrip()}\n'''"
 
 
 def _with_url_variables(word: str) -> str:
-    """Replace the URL of this run's server, which will be gone, with the variable that the reader must set."""
+    """Replace the URL of this run's server, which will be gone, with the variable that the reproducer sets."""
     for variable in URL_VARIABLES.values():
         if url := os.environ.get(variable):
             word = word.replace(url, f"${variable}")

@@ -4,9 +4,11 @@ A history has hundreds of records, most of them from idle workers that poll. The
 and the statements around the fault and before each start of the affected job.
 """
 
+import re
 import signal
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import replace
+from typing import NamedTuple
 
 from fencepost.diagnostics import Entry, Location, Role
 from fencepost.program.worker_protocol import WorkerFailpointKind
@@ -16,14 +18,15 @@ from fencepost.workers.messages import describe_exit
 from fencepost.workers.records import Disconnected, Exited, Record, Signaled, Started
 
 STATEMENT_WIDTH = 120
+LONG_COLUMN_LIST = re.compile(r"(?<=^SELECT )(?:(?! FROM ).){40,}(?= FROM )", re.IGNORECASE)
+"""ORMs list every column, which would leave no room for the table and the condition."""
 
 
-@dataclass
-class Timeline:
-    """The columns and the rows of a timeline. A worker gets a column with its first entry."""
+class Timeline(NamedTuple):
+    """The columns and the rows of a timeline. A worker without any entry has no column."""
 
-    actors: list[str] = field(default_factory=list)
-    entries: list[Entry] = field(default_factory=list)
+    actors: list[str]
+    entries: list[Entry]
 
 
 def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, struck: int | None) -> Timeline:
@@ -51,7 +54,7 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
             writer.add_action(record)
         elif position < fault and history.steps[position].is_statement:
             omitted += 1
-    return writer.timeline
+    return writer.timeline()
 
 
 def timeline_without_fault(history: History, jobs: Sequence[str], job: str | None, crashed: int | None) -> Timeline:
@@ -67,33 +70,40 @@ def timeline_without_fault(history: History, jobs: Sequence[str], job: str | Non
             writer.add_step(position)
         elif isinstance(record, Exited):
             writer.add_action(record)
-    return writer.timeline
+    return writer.timeline()
 
 
 class _Writer:
     """Turns records into entries."""
 
     def __init__(self, history: History, jobs: Sequence[str]) -> None:
-        self.timeline = Timeline()
+        self._entries: list[Entry] = []  # until the columns are known, an actor is a ``Record.worker``
         self._history = history
         self._started_jobs: set[tuple[int, str]] = set()  # the starts that are shown, by worker and job
         first, *between, last = jobs
         self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued")
 
+    def timeline(self) -> Timeline:
+        actors = {entry.actor for entry in self._entries}
+        workers = [worker for worker in self._history.workers if worker in actors]
+        entries = [
+            entry if entry.actor is None else replace(entry, actor=workers.index(entry.actor))
+            for entry in self._entries
+        ]
+        return Timeline([self._history.name_of(worker) for worker in workers], entries)
+
     def add(self, role: Role, text: str, worker: int, location: Location | None = None) -> None:
-        name = self._history.name_of(worker)
-        if name not in self.timeline.actors:
-            self.timeline.actors.append(name)
-        self.timeline.entries.append(Entry(role, text, self.timeline.actors.index(name), location))
+        self._entries.append(Entry(role, text, worker, location))
 
     def add_remark(self, text: str) -> None:
-        self.timeline.entries.append(Entry(Role.NOTE, text))
+        self._entries.append(Entry(Role.NOTE, text))
 
     def add_step(self, position: int) -> None:
         step = self._history.steps[position]
         location = self._history.location_at(position)
         if step.is_statement:
-            self.add(Role.ACCESS, shorten(step.subject, STATEMENT_WIDTH), step.worker, location)
+            text = shorten(LONG_COLUMN_LIST.sub("...", step.subject), STATEMENT_WIDTH)
+            self.add(Role.ACCESS, text, step.worker, location)
         elif step.kind is WorkerFailpointKind.JOB_START:
             self._started_jobs.add((step.worker, step.subject))
             self.add(Role.CALL, f"starts job {step.subject!r}", step.worker, location)
