@@ -7,7 +7,7 @@ from typing import Any
 
 from fencepost.diagnosis.traced_calls import TracedCall
 from fencepost.engine.observer import allowed_observations
-from fencepost.model.base import LOCKED, Call
+from fencepost.model.base import LOCKED
 from fencepost.model.comparison import same_result
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence
 from fencepost.model.linearizability import ANYTHING, final_states
@@ -79,13 +79,18 @@ class Counterfactuals:
         states = final_states(self._model, strict) - {ANYTHING}
         return [result for state in sorted(states, key=repr) for _, result in steps(self._model, state, last.call)]
 
-    def can_write(self, call: Call) -> bool:
-        """Return whether the call changes any state that the history passes through."""
-        for length in range(len(self._history)):
-            for state in final_states(self._model, self._history[:length]) - {ANYTHING}:
-                if any(after != state for after, _ in steps(self._model, state, call)):
-                    return True
-        return False
+    def writing_probes(self, count: int) -> list[Operation]:
+        """Return the probes that changed the state. The history ends with ``count`` probes, and the last one failed."""
+        if count < 2 or not self._history:
+            return []
+        writers = []
+        states = final_states(self._model, self._history[:-count])
+        for probe in self._history[-count:-1]:
+            states_after = final_states(self._model, [probe], states)
+            if not states_after <= states:
+                writers.append(probe)
+            states = states_after
+        return writers
 
     def _explains(self, history: Sequence[Operation]) -> bool:
         states = final_states(self._model, history) - {ANYTHING}

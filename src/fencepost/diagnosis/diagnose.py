@@ -1,10 +1,13 @@
 """Assembles the diagnostic of a violation."""
 
+import contextlib
 import inspect
 import os
+from dataclasses import replace
 
+from fencepost.diagnosis.changed_results import ChangedResults
 from fencepost.diagnosis.counterfactuals import Counterfactuals
-from fencepost.diagnosis.differences import difference_of, notes_on
+from fencepost.diagnosis.differences import difference_of, notes_on, sequential_results
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.faults import explain_lock, explain_power_loss, explain_write
 from fencepost.diagnosis.locations import Locator, location_of
@@ -13,7 +16,7 @@ from fencepost.diagnosis.remedies import remedy
 from fencepost.diagnosis.symptoms import explain_generally, explain_symptom
 from fencepost.diagnosis.timelines import access_text, timeline_of
 from fencepost.diagnostics import Diagnostic, Location
-from fencepost.problems import CallHangs
+from fencepost.problems import CallHangs, WrongResult
 from fencepost.program.call_sites import CallSite
 from fencepost.target.target import Target
 from fencepost.violations import Violation
@@ -29,6 +32,17 @@ def diagnose(violation: Violation, target: Target) -> Diagnostic:
         return _diagnose(evidence, Counterfactuals(violation, target), target)
     except Exception:  # noqa: BLE001 - a model need not cope with a history that never happened, so do without those
         return _diagnose(evidence, Counterfactuals(Violation(violation.problem), target), target)
+
+
+def as_reported(violation: Violation, target: Target) -> Violation:
+    """Return the violation with the actual and expected results that its diagnostic shows, for its reproducer."""
+    changed_results = ChangedResults(violation.recorded_results)
+    reported = replace(violation, steps=[changed_results.restore_step(step) for step in violation.steps])
+    with contextlib.suppress(Exception):  # as in ``diagnose``
+        expected = sequential_results(Evidence(violation), Counterfactuals(violation, target))
+        if expected and isinstance(violation.problem, WrongResult):
+            reported.problem = replace(violation.problem, expected=tuple(expected))
+    return reported
 
 
 def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:

@@ -33,7 +33,7 @@ def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Diffe
     match evidence.problem:
         case WrongResult(operation, expected):
             reference = EXPECTED
-            if evidence.races and not evidence.faulted and (sequential := counterfactuals.sequential_results()):
+            if sequential := sequential_results(evidence, counterfactuals):
                 expected = tuple(sequential)
                 is_unique = len({repr(result) for result in sequential}) == 1
                 reference = "every sequential order gives" if is_unique else "a sequential order gives"
@@ -45,6 +45,12 @@ def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Diffe
             return Difference(subject, actual, EXPECTED, _most_similar_first(actual, expected_texts))
         case _:
             return None
+
+
+def sequential_results(evidence: Evidence, counterfactuals: Counterfactuals) -> list[object]:
+    """If a result is wrong after a race without faults, return what the sequential orders of the race give instead."""
+    is_after_race = isinstance(evidence.problem, WrongResult) and evidence.races and not evidence.faulted
+    return counterfactuals.sequential_results() if is_after_race else []
 
 
 def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:

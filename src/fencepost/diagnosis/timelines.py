@@ -54,7 +54,7 @@ def timeline_of(
         entries += builder.entries_of(episode)
 
     # A probe that writes, such as a pop, changes what the next one returns.
-    writing_probes = [probe for probe in evidence.probes[:-1] if counterfactuals.can_write(probe.call)]
+    writing_probes = [evidence.printable(probe) for probe in counterfactuals.writing_probes(len(evidence.probes))]
     if writing_probes:
         shown = "; ".join(" ".join([str(probe.call), *outcome(probe)]) for probe in writing_probes[-MAX_PROBES:])
         ellipsis = "...; " if len(writing_probes) > MAX_PROBES else ""

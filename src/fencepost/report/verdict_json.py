@@ -128,7 +128,7 @@ def _encode_failure(outcome: Outcome) -> JsonObject:
         "verdict": _STATUS_VALUES[result.status],
         "headline": result.message,
         **(_encode_finding(result.finding, outcome.check.technique) if result.finding else _NO_FINDING),
-        "program": standalone(result.reproducer),
+        "program": (result.finding and result.finding.script) or standalone(result.reproducer),
         "did": result.stats.by_key(),
         "seconds": result.seconds,
         "timed_out": "",  # a check that timed out is not a failure, but readers may rely on the key

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from types import ModuleType
 
 from fencepost import public_tools
-from fencepost.reproducer.dependencies import Import, defined_names, is_main_guard, needed, select
+from fencepost.reproducer.dependencies import Import, defined_names, is_main_guard, select
 from fencepost.reproducer.formatting import formatted
 from fencepost.reproducer.imports import sorted_imports
 from fencepost.reproducer.lines import paragraphs, parse, unparse
@@ -53,14 +53,6 @@ def _standalone(lines: tuple[str, ...]) -> Sequence[str]:
     else:  # the tools are used right away, so they must come first
         body = paragraphs(definitions, lines[end:])
     return formatted([*lines[:start], *imports, "", *body])
-
-
-def runtime_source(modules: Iterable[ModuleType], lines: Iterable[str]) -> list[str]:
-    """Return the source that the lines need from these runtime modules, and from the runtime modules that they import.
-
-    Each module comes after the modules that it imports. If two modules define the same name, the later one wins.
-    """
-    return needed(_runtime_statements(modules), lines)
 
 
 def _remove_tools(imports: Iterable[Import]) -> dict[str, ModuleType]:

@@ -5,8 +5,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import TypeGuard
 
-from fencepost.diagnosis.changed_results import ChangedResults
-from fencepost.diagnosis.diagnose import diagnose
+from fencepost.diagnosis.diagnose import as_reported, diagnose
 from fencepost.diagnostics import Diagnostic
 from fencepost.engine.activity import Activity
 from fencepost.engine.context import CheckContext, Coverage
@@ -153,9 +152,8 @@ class CheckJob(Job[Report]):
         return Report(result, self._draft(violation))
 
     def _draft(self, violation: Violation) -> Draft:
-        changed_results = ChangedResults(violation.recorded_results)
-        as_recorded = replace(violation, steps=[changed_results.restore_step(step) for step in violation.steps])
-        return write_reproducer(as_recorded, self.exploration.target, is_new_storage=self.check.part == FIRST_OPEN)
+        target = self.exploration.target
+        return write_reproducer(as_reported(violation, target), target, is_new_storage=self.check.part == FIRST_OPEN)
 
 
 def _result_of_return(context: CheckContext) -> Result:
