@@ -91,6 +91,12 @@ def test_the_shipped_solutions_are_checked_against_their_contracts(tmp_path):
     assert (process.returncode, process.stderr) == (0, ""), process.stdout
 
 
+def test_the_explanations_are_shipped(tmp_path):
+    process = run_module(tmp_path, "fencepost", "explain", "lost-update", "--storage", "sqlite")
+    assert (process.returncode, process.stderr) == (0, "")
+    assert "BEGIN IMMEDIATE" in process.stdout
+
+
 def test_the_tests_of_another_project_are_not_affected(tmp_path):
     for name in ("model", "chaos", "stateful_tests"):
         (tmp_path / name).mkdir()
@@ -111,6 +117,7 @@ def test_the_gate_writes_nothing_to_site_packages(return_value, status, tmp_path
     before = files_in_site_packages()
     process = run_module(tmp_path, "fencepost", "gate", "mine.py", "--effort", "0.2")
     assert (process.returncode, process.stderr) == (status, "")
+    assert ("error[wrong-result]: take() returns a wrong result" in process.stdout) == (status == 1)
     assert "tox" not in process.stdout
     assert files_in_site_packages() == before
     assert sorted(path.name for path in tmp_path.iterdir()) == ["fencepost-results", "mine.py"]
