@@ -19,6 +19,8 @@ CODE_BLOCK = re.compile(
 TRAILING_FILE_NAME = re.compile(r"`([\w.]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 PROGRESS_LINE = re.compile(r"^(\d+ of \d+ checks, |loading the check files).*\n", re.MULTILINE)
+OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])")
+COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
 RELATIVE_LINK = re.compile(r"\]\(([^)#:]+)\)")
 
 HOME = "/home/me"
@@ -72,14 +74,15 @@ def transcript(command, directory):
         check=False,
     )
     output = PROGRESS_LINE.sub("", process.stdout + process.stderr)
-    return f"$ {command}\n{output.strip()}\n".replace(str(directory), HOME)
+    return f"$ {command}\n{output.strip()}".strip().replace(str(directory), HOME) + "\n"
 
 
 def normalized_lines(page):
-    """Remove what differs from run to run: numbers, the widths of columns, and counters that are sometimes zero."""
+    """Remove what differs from run to run: numbers, plurals, column widths, and counters that are sometimes zero."""
     text = re.sub(r"[\d,.]*\d", "0", page)
     text = re.sub(r" +", " ", text)
-    text = re.sub(", 0 (killed meanwhile|also by another way)", "", text)
+    text = OPTIONAL_COUNTER.sub("", text)
+    text = COUNTED_PHRASE.sub(lambda phrase: re.sub(r"s\b", "", phrase[0]), text)
     return text.splitlines()
 
 
