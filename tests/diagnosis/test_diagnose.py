@@ -273,3 +273,20 @@ def both(con):
     return a, _get(con, "b")  # here
 """
     assert diagnose(tmp_path, ACCOUNTS + source, "interleave", "both").kind is Kind.INCONSISTENT_READ
+
+
+def test_two_writers_that_mix_their_content_are_blamed_instead_of_the_reader(tmp_path):
+    source = """
+import builtins, json, pathlib
+def open(path): return pathlib.Path(path)
+def get(file): return json.loads(file.exists() and file.read_text() or "0")
+def _set(file, value):
+    with builtins.open(file, "w") as stream:  # here
+        builtins.open(f"{file}.log", "a").close()
+        json.dump(value, stream)
+def set_short(file): _set(file, [])
+def set_long(file): _set(file, [1, 2])
+"""
+    diagnostic = diagnose(tmp_path, source, "interleave")
+    assert diagnostic.kind is Kind.PARTIAL_WRITE
+    assert diagnostic.message == "concurrent calls of set_short() and set_long() each write a part of the same file"

@@ -36,7 +36,43 @@ def explain_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclu
         conclusion = rules.partial_write() or rules.inconsistent_read() or rules.lost_update() or rules.check_then_act()
         if conclusion:
             return conclusion
-    return None
+    return _explain_unreadable_file(evidence, counterfactuals)
+
+
+def _explain_unreadable_file(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
+    """Only calls that raised after reading a file are wrong, and its last write in place was not exclusive."""
+    last_calls = evidence.episodes[-1].calls if evidence.episodes else []
+    readers = [call for call in last_calls if call.error_stack and call.only_reads and call.own_steps]
+    if not readers or not counterfactuals.explained_without(readers):
+        return None
+    reader = readers[0]
+    read = reader.own_steps[-1]
+    writes = [
+        (call, step)
+        for call in evidence.calls
+        for step in call.own_steps
+        if step.effect.writes & read.effect.reads and step.time_ns < reader.ended_ns
+    ]
+    if not writes:
+        return None
+    writer, write = max(writes, key=lambda pair: pair[1].time_ns)
+    overlapping = [call for call, step in writes if step.writes_in_place and call.ended_ns > write.time_ns]
+    if not write.writes_in_place or any(call.faults for call in overlapping):
+        return None
+    if writer.ended_ns > read.time_ns:
+        message = f"a concurrent call of {reader.name} sees a partial write of {writer.name}"
+    elif len({call.actor for call in overlapping}) > 1:
+        message = f"concurrent calls of {joined(call.name for call in overlapping)} each write a part of the same file"
+    else:
+        return None
+    return Conclusion(
+        kind=Kind.PARTIAL_WRITE,
+        trigger=Trigger.CONCURRENCY,
+        message=message,
+        stack=write.event.stack,
+        calls=[*overlapping, reader],
+        steps=[read, write],
+    )
 
 
 class _Rules:

@@ -76,7 +76,8 @@ class Row:
     def description(self) -> str:
         """What the checks covered, and what they left out."""
         phrases = []
-        if counts := _describe_stats(self.stats):
+        is_all_skipped = self.status is Status.SKIPPED and bool(self.skipped)  # then the reason says it all
+        if not is_all_skipped and (counts := _describe_stats(self.stats)):
             phrases.append(", ".join(counts))
         if self.failures:
             share = f"{self.failures:,} of " if self.failures < self.checks else ""

@@ -42,6 +42,8 @@ def docstring(draft: Draft, message: str, python_path: Sequence[str]) -> list[st
         notes.append(f"Run it with PYTHONPATH={':'.join(python_path)} from the directory in which the check was run.")
 
     lines = paragraphs(_wrapped(f"Reproduces a bug: {message}."), _wrapped(" ".join(notes)), draft.server_instructions)
+    if len(lines) == 1:
+        return [f'"""{lines[0]}"""']
     return [f'"""{lines[0]}', *lines[1:], '"""']
 
 
