@@ -290,3 +290,23 @@ def set_long(file): _set(file, [1, 2])
     diagnostic = diagnose(tmp_path, source, "interleave")
     assert diagnostic.kind is Kind.PARTIAL_WRITE
     assert diagnostic.message == "concurrent calls of set_short() and set_long() each write a part of the same file"
+
+
+def test_a_lock_that_an_early_return_keeps_needs_no_fault_and_no_race(tmp_path):
+    source = """
+import builtins, fcntl, os
+def open(path): return path, builtins.open(path + ".lock", "a")
+def close(handle): handle[1].close()
+def register(handle):
+    path, mutex = handle
+    fcntl.flock(mutex, fcntl.LOCK_EX)  # here
+    with builtins.open(path, "a") as file:
+        if file.tell():
+            return False
+        file.write("taken")
+    fcntl.flock(mutex, fcntl.LOCK_UN)
+    return True
+"""
+    diagnostic = diagnose(tmp_path, source, "interleave", "register", patience_s=1)
+    assert diagnostic.message == "register() does not release its lock when it returns False"
+    assert diagnostic.trigger is Trigger.NONE

@@ -63,7 +63,10 @@ ANSWERS = quick("answers", "all")
 def test_two_clients_that_take_the_same_job_are_found(tmp_path):
     result = run_check(write_check_file(tmp_path, OPEN + ADD + RACY_TAKE), quick("interleave", "take"))
     assert result.status is Status.FAILED
-    assert result.message == "take() checks 'jobs' and then writes, but a concurrent take() changes it in between"
+    assert (
+        result.message
+        == "take() checks the table 'jobs' and then writes, but a concurrent take() changes it in between"
+    )
 
 
 def test_a_correct_queue_passes_although_its_results_hold_timestamps(tmp_path):

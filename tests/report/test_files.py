@@ -65,7 +65,7 @@ def test_each_bug_gets_its_own_evidence(tmp_path):
     write_results(run)
     directories = [tmp_path / "disk-check_settings-power_cut", tmp_path / "disk-check_settings-power_cut-2"]
     assert [(directory / "data").read_text() for directory in directories] == ["first", "second"]
-    assert group_notes(run, run.groups[1]) == [f"the files as `power_cut` left them are in {directories[1]}"]
+    assert group_notes(run, run.groups[1]) == [f"the damaged files from the `power_cut` check are in {directories[1]}"]
 
 
 def test_the_summary_shows_a_bug_once():

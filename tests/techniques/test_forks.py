@@ -114,7 +114,7 @@ def test_a_fork_that_closes_the_session_of_its_parent_is_found(tmp_path):
 def test_a_finalizer_that_closes_the_session_of_the_parent_is_found(tmp_path):
     result = check_notes(tmp_path, "FinalizedNotes", "add")
     assert result.status is Status.FAILED
-    assert difference(result).endswith("raised RuntimeError: closed; expected None")
+    assert difference(result).endswith("raised RuntimeError: closed; expected no exception")
 
 
 @pytest.mark.parametrize("part", ["add", "all", "at the same time"])

@@ -6,7 +6,6 @@ from difflib import SequenceMatcher
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.evidence import Evidence
 from fencepost.diagnosis.phrases import outcome, value_text, without_scratch_path
-from fencepost.diagnosis.traced_calls import TracedCall
 from fencepost.diagnostics import Difference
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.comparison import same_result
@@ -37,7 +36,7 @@ def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Diffe
                 expected = tuple(sequential)
                 is_unique = len({repr(result) for result in sequential}) == 1
                 reference = "every sequential order gives" if is_unique else "a sequential order gives"
-            return _of_result(evidence.printable(operation), "", reference, expected)
+            return _of_result(evidence.printable(operation), _subject(evidence, operation), reference, expected)
         case NotLinearizable():
             return _of_race(evidence, counterfactuals)
         case WrongState(path, actual, expected_texts):
@@ -82,20 +81,27 @@ def _of_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Difference
     suspects = [call for call in race if call.operation.result not in (INDETERMINATE, LOCKED)]
     for call in sorted(suspects, key=lambda call: (call.has_succeeded, -call.ended_ns)):
         if expected := counterfactuals.correct_results(race, call):
-            return _of_result(call.operation, _actor_prefix(evidence, call), EXPECTED, expected)
+            return _of_result(call.operation, _subject(evidence, call.operation), EXPECTED, expected)
     return None
 
 
-def _actor_prefix(evidence: Evidence, call: TracedCall) -> str:
-    race = evidence.episodes[-1].calls
-    is_ambiguous = sum(str(other.operation.call) == str(call.operation.call) for other in race) > 1
-    return f"in {evidence.actors[call.actor]}, " if is_ambiguous else ""
+def _subject(evidence: Evidence, operation: Operation) -> str:
+    """Name the call with the wrong result, so that it cannot be mistaken for an equal call in the timeline."""
+    call = evidence.call_of(operation)
+    text = "open()" if call and call.stopped_in_open else str(operation.call)
+    equal = [other for other in evidence.calls if other is not call and str(other.operation.call) == text]
+    if call is None:
+        return f"afterwards, {text}" if equal else text
+    is_concurrent = any(call in race and other in race for other in equal for race in evidence.races)
+    return f"in {evidence.actors[call.actor]}, {text}" if is_concurrent else text
 
 
-def _of_result(operation: Operation, prefix: str, reference: str, expected: Sequence[object]) -> Difference:
+def _of_result(operation: Operation, subject: str, reference: str, expected: Sequence[object]) -> Difference:
     verb, actual = outcome(operation)
+    if isinstance(operation.result, Raised) and not any(isinstance(result, Raised) for result in expected):
+        return Difference(f"{subject} {verb}", actual, EXPECTED, ("no exception",))
     texts = [_expected_text(result) for result in expected if not same_result(operation.result, result)]
-    return Difference(f"{prefix}{operation.call} {verb}", actual, reference, _most_similar_first(actual, texts))
+    return Difference(f"{subject} {verb}", actual, reference, _most_similar_first(actual, texts))
 
 
 def _expected_text(result: object) -> str:

@@ -10,7 +10,7 @@ from fencepost.diagnosis.changed_results import ChangedResults
 from fencepost.diagnosis.traced_calls import Step, TracedCall
 from fencepost.engine.observer import PROBING_CLIENT
 from fencepost.kinds import Kind, Trigger
-from fencepost.model.base import Call, Raised
+from fencepost.model.base import LOCKED, Call, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import AfterPowerLoss, NotLinearizable, Problem, WrongResult
 from fencepost.program.call_sites import CallStack
@@ -130,6 +130,19 @@ class Evidence:
         return self.call_of(problem.operation) if isinstance(problem, WrongResult) else None
 
     @property
+    def stuck(self) -> TracedCall | None:
+        """The last call that hangs."""
+        stuck = [call for call in self.calls if call.stuck_stack]
+        return stuck[-1] if stuck else None
+
+    @property
+    def fails_to_open_concurrently(self) -> bool:
+        """Whether the results of a race are wrong, and one of them is an error from ``open`` that is no lock error."""
+        race = self.suspect_race
+        errors = [call for call in race if call.error_stack and call.operation.result != LOCKED]
+        return self.has_wrong_results(race) and any(call.stopped_in_open for call in errors)
+
+    @property
     def shares_handle_between_tasks(self) -> bool:
         return bool(self.races) and self._has_fault(_TASK_FAULTS)
 
@@ -203,9 +216,10 @@ class Evidence:
             self.episodes.append(Episode([self._call(replace(probe, client=PROBING_CLIENT))]))
 
     def _overlaps_last_episode(self, call: TracedCall) -> bool:
-        """Return whether this call began during an earlier one that hangs. No checker has seen such calls."""
+        """Return whether this call began during an earlier one. After a hang, no checker has seen the two together."""
         earlier = self.episodes[-1].calls if self.episodes else []
-        return bool(call.trace.started_ns) and any(_is_pending(other) for other in earlier)
+        traced = [other for other in earlier if other.trace.started_ns and not other.faults]
+        return any(0 < call.trace.started_ns < other.ended_ns for other in traced)
 
     def _calls_in(self, step: TimelineStep) -> list[TracedCall]:
         match step:
@@ -227,7 +241,3 @@ class Evidence:
         if not is_guest and not self._rounds and any(fault.trigger is Trigger.KILL for _, fault in call.faults):
             self._kills[operation.client] += 1
         return call
-
-
-def _is_pending(call: TracedCall) -> bool:
-    return bool(call.trace.started_ns) and call.trace.ended_ns is None and not call.faults

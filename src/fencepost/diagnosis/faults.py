@@ -11,12 +11,14 @@ from fencepost.diagnosis.traced_calls import Step, TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE
-from fencepost.problems import AcknowledgedWriteLost, CallHangs, OpenFailed, StateProblem, WrongResult
+from fencepost.problems import AcknowledgedWriteLost, OpenFailed, StateProblem, WrongResult
+from fencepost.text import shorten
 from fencepost.traces import Statement
 
 _CLOSES_CONNECTION = {Trigger.KILL, Trigger.CONNECTION_LOSS, Trigger.POWER_LOSS}
 """After these, the database itself rolls back an open transaction."""
 
+RESULT_WIDTH = 30
 MAX_ATTEMPTS = 100  # each one is a step of the model, which is a real call if the model is inferred
 
 _UNSAFE_PRAGMA = re.compile(r"PRAGMA\s+(synchronous\W+(OFF|0)|journal_mode\W+(OFF|MEMORY))\b", re.IGNORECASE)
@@ -25,16 +27,15 @@ _UNSYNCED_PRAGMA = re.compile(r"PRAGMA\s+synchronous\W+(OFF|0|NORMAL|1)\b", re.I
 
 def explain_lock(evidence: Evidence) -> Conclusion | None:
     """A call is blocked by, or continues within, something that an earlier call has left open."""
-    victim = evidence.failing
-    if isinstance(evidence.problem, CallHangs) and evidence.episodes:
-        victim = evidence.calls[-1]
+    victim = evidence.stuck or evidence.failing
     for episode_number in reversed(range(len(evidence.episodes))):
         later = [call for episode in evidence.episodes[episode_number + 1 :] for call in episode.calls]
         for call in evidence.episodes[episode_number].calls:
-            if victim in later and (step := _awaited_lock(call, victim)):
-                return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "does not release its lock", step)
+            outlives_call = victim in later or (victim is evidence.stuck and call.trace.ended_ns is not None)
+            if outlives_call and (step := _awaited_lock(call, victim)):
+                return _unreleased(evidence, call, "does not release its lock", step)
             if step := _lingering_transaction(evidence, call, later):
-                conclusion = _conclusion(evidence, Kind.LOCK_NOT_RELEASED, call, "leaves its transaction open", step)
+                conclusion = _unreleased(evidence, call, "leaves its transaction open", step)
                 return replace(conclusion, calls=[call, *_on_same_handle(call, later)[:1]])
 
     # No trace shows the lock. But only an earlier call can hold it, since the failing one ran alone.
@@ -47,6 +48,15 @@ def explain_lock(evidence: Evidence) -> Conclusion | None:
         predicate = "raises a lock error although no other call is running"
         return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, victim, predicate, victim.failed_step)
     return None
+
+
+def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: Step) -> Conclusion:
+    """If the holder had no fault and did not raise, whatever else happened in the trial is not needed for the bug."""
+    conclusion = _conclusion(evidence, Kind.LOCK_NOT_RELEASED, holder, predicate, step)
+    if holder.faults or not holder.has_succeeded:
+        return conclusion
+    message = f"{holder.name} {predicate} when it returns {shorten(repr(holder.operation.result), RESULT_WIDTH)}"
+    return replace(conclusion, trigger=Trigger.NONE, message=message)
 
 
 def _awaited_lock(holder: TracedCall, victim: TracedCall | None) -> Step | None:
@@ -151,7 +161,8 @@ def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Concl
         return None  # the write is complete, and only the result misreports it
     fault_ns = call.faults[0][0].time_ns
     before_fault = [commit for commit in call.commits if commit.step.time_ns < fault_ns]
-    commit = before_fault[-1] if before_fault else call.commits[0]
+    failed = [commit for commit in call.commits if commit.step is call.failed_step]  # a file that was left incomplete
+    commit = (failed or before_fault[-1:] or call.commits)[0]
     if _only_its_own_handle_fails(evidence, call) and not commit.step.writes_in_place:
         return None  # the storage may be fine, and the handle confused, as by a response that it has not read
     return _conclusion(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", commit.step)

@@ -4,6 +4,7 @@ import linecache
 import os
 from collections import defaultdict
 from collections.abc import Iterable
+from itertools import dropwhile
 
 from fencepost.diagnostics import Location
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallSite, CallStack
@@ -39,7 +40,7 @@ class Locator:
     def _relevant_sites(self, stack: CallStack) -> list[CallSite]:
         nearest = min(map(self._distance, stack), default=0)
         candidates = [site for site in stack if self._distance(site) == nearest]
-        return [site for site in candidates if site not in self._helper_sites] or candidates
+        return list(dropwhile(self._helper_sites.__contains__, candidates)) or candidates
 
     def _distance(self, site: CallSite) -> int:
         """Rank the user's own modules before installed libraries, and those before the check file."""

@@ -12,6 +12,7 @@ from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED
 from fencepost.program.call_sites import CallStack
+from fencepost.traces import Command, FileOperation, Statement
 
 
 @dataclass(frozen=True)
@@ -138,7 +139,7 @@ class _Rules:
                 continue
             reader = "open()" if write.in_open else stale.reader.name
             writer = "open()" if stale.commit.step.in_open else stale.writer.name
-            objects = joined(name if name == SCHEMA else repr(name) for name in sorted(stale.objects))
+            objects = joined(_object_text(stale.read, name) for name in sorted(stale.objects))
             message = f"{reader} checks {objects} and then writes, but a concurrent {writer} changes it in between"
             return self._conclusion(Kind.CHECK_THEN_ACT, message, [stale.read, stale.commit.step, write])
         return None
@@ -148,8 +149,7 @@ class _Rules:
             for commit in writer.all_commits:
                 earlier = [step for step in reader.steps if step.time_ns < commit.step.time_ns]
                 reads = [step for step in earlier if step.effect.reads & commit.writes]
-                if reads:
-                    read = ([step for step in reads if not step.is_stat] or reads)[-1]
+                for read in sorted(reads, key=lambda step: (step.is_stat, -step.time_ns)):
                     yield _StaleRead(reader, read, writer, commit, reader.steps[len(earlier) :])
 
     def _stale_writes(self) -> Iterator[tuple[_StaleRead, Step]]:
@@ -182,6 +182,11 @@ class _Rules:
             calls=self._race,
             steps=steps,
         )
+
+
+def _object_text(step: Step, name: str) -> str:
+    noun = {Statement: "table", Command: "key", FileOperation: "file"}[type(step.access)]
+    return name if name == SCHEMA else f"the {noun} {name!r}"
 
 
 def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, bool]:

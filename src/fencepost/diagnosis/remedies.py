@@ -22,12 +22,15 @@ _ATOMIC_REPLACE = "write a temporary file, fsync it, and rename it over the orig
 _STALE_READ = {
     _Medium.FILES: "hold a lock from the read to the write",
     _Medium.SQLITE: "read and write in one transaction that starts with BEGIN IMMEDIATE, or in a single statement",
-    _Medium.POSTGRESQL: "lock the rows with SELECT ... FOR UPDATE, use a single statement, or add a unique constraint",
-    _Medium.REDIS: "use a single command or a Lua script, or WATCH the key before reading it",
+    _Medium.POSTGRESQL: "lock the rows with SELECT ... FOR UPDATE, or use a single conditional statement",
+    _Medium.REDIS: "use a single command or a Lua script, or WATCH every key that the call reads before reading it",
 }
 _BY_MEDIUM = {
     Kind.LOST_UPDATE: _STALE_READ,
-    Kind.CHECK_THEN_ACT: _STALE_READ,
+    Kind.CHECK_THEN_ACT: {
+        **_STALE_READ,
+        _Medium.POSTGRESQL: "lock the rows with SELECT ... FOR UPDATE; for a new row, rely on a unique constraint",
+    },
     Kind.INCONSISTENT_READ: {
         _Medium.FILES: "hold a lock across all reads, or read everything from one open file",
         _Medium.SQLITE: "run all reads in one transaction, or in a single statement",
@@ -50,7 +53,7 @@ _BY_KIND = {
     Kind.INCONSISTENT_READ: "read everything from one snapshot",
     Kind.RACE_CONDITION: "make each call atomic, with one transaction or a lock around all of its steps",
     Kind.PARTIAL_WRITE: "make all writes of the call take effect in one atomic step",
-    Kind.ACKNOWLEDGED_WRITE_LOST: "return only after the write has been committed, and let its errors propagate",
+    Kind.ACKNOWLEDGED_WRITE_LOST: "look for an except clause that swallows the write's error, or a missing commit",
     Kind.DUPLICATE_WRITE: "do not retry a write whose outcome is unknown, unless it is idempotent",
     Kind.LOCK_NOT_RELEASED: "release the lock or roll back on every path, including BaseException and a failed COMMIT",
     Kind.FAILED_RECOVERY: "leave both the handle and the storage usable wherever the call can stop",
@@ -84,6 +87,8 @@ def _for_sharing(evidence: Evidence, trigger: Trigger) -> str | None:
     """Return the help for a handle or a storage that is shared in a way that the code does not expect."""
     if isinstance(evidence.problem, ForkBlocked):
         return "fork before any thread starts, or open the handle after the fork"
+    if evidence.fails_to_open_concurrently:
+        return "create the schema or the files once, before the processes start, or under a lock that all of them take"
     if trigger is Trigger.FORK:
         return "open a new handle in each process, and never use or close an inherited one"
     if trigger is Trigger.MIXED_VERSIONS:

@@ -1,6 +1,7 @@
 """Describes a violation by its symptom and its circumstances alone. This applies whenever no rule finds the cause."""
 
 import math
+from dataclasses import replace
 
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.phrases import condition, joined, subject
@@ -36,9 +37,11 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
     last_call = evidence.calls[-1] if evidence.calls else None
     match problem:
         case CallHangs():
-            stuck = [call for call in evidence.calls if call.stuck_stack]
-            message = _with_circumstances(evidence, hang_message(problem), stuck)
-            return _conclusion(evidence, Kind.HANG, message, stuck[-1].stuck_stack if stuck else ())
+            stuck = evidence.stuck
+            if stuck is None:
+                return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, hang_message(problem), []), ())
+            symptom = hang_message(replace(problem, call=subject(stuck)))
+            return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, symptom, [stuck]), stuck.stuck_stack)
         case ProcessExited(error, stack):
             name = last_call.name if last_call else "a call"
             predicate = f"exits the process with {error}" if error else "exits the process"
@@ -91,7 +94,9 @@ def explain_generally(evidence: Evidence) -> Conclusion:
         race = evidence.suspect_race
         names = joined(call.name for call in race)
         faults = [trigger for trigger in evidence.triggers if trigger is not Trigger.CONCURRENCY]
-        if faulted:
+        if evidence.fails_to_open_concurrently:
+            message = "open() fails if another process opens the storage at the same time"
+        elif faulted:
             message = f"{subject(faulted)} is not safe{condition(faults)} while other calls run concurrently"
         else:
             message = f"concurrent calls of {names} have an outcome that no sequential order gives{condition(faults)}"

@@ -77,10 +77,11 @@ class _Builder:
     def __init__(self, evidence: Evidence, conclusion: Conclusion, locator: Locator) -> None:
         self._locator = locator
         self._key_steps = set(conclusion.steps)
+        self._opens_race = evidence.fails_to_open_concurrently
         self._stack = conclusion.stack
         self._shows_remarks = evidence.trigger is Trigger.NONE  # otherwise they only repeat what the traces show
         self._arguments = [argument for call in evidence.calls for argument in call.operation.call.arguments]
-        self._detailed = {*conclusion.calls, evidence.failing, *(call for call in evidence.calls if call.stuck_stack)}
+        self._detailed = {*conclusion.calls, evidence.failing, evidence.stuck}
         if evidence.trigger is not Trigger.POWER_LOSS:  # that one hits the disk rather than the last call
             self._detailed.add(evidence.faulted)
         if evidence.trigger is Trigger.NONE:
@@ -155,7 +156,7 @@ class _Builder:
 
     def _informative_steps(self, call: TracedCall) -> list[Step]:
         """Leave out ``open`` unless it matters, and a ``stat`` that only precedes the opening of the same file."""
-        open_matters = any(step.in_open and step in self._key_steps for step in call.steps)
+        open_matters = self._opens_race or any(step.in_open and step in self._key_steps for step in call.steps)
         steps = call.steps if open_matters else call.own_steps
         informative = []
         for step, following in zip(steps, [*steps[1:], None], strict=False):

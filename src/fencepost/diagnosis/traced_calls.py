@@ -3,6 +3,7 @@
 import math
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import pairwise
 
 from fencepost.diagnosis.effects import Boundary, Effect, effect_of
 from fencepost.model.base import Raised
@@ -30,6 +31,10 @@ class Step:
     @property
     def is_stat(self) -> bool:
         return isinstance(self.access, FileOperation) and self.access.action is FileAction.STAT
+
+    @property
+    def is_flock(self) -> bool:
+        return isinstance(self.access, FileOperation) and self.access.action in (FileAction.LOCK, FileAction.TRY_LOCK)
 
     @property
     def writes_in_place(self) -> bool:
@@ -128,8 +133,10 @@ class TracedCall:
 
     @cached_property
     def commits(self) -> list[Commit]:
-        """The commits among ``own_steps``."""
-        return [commit for commit in self.all_commits if commit.step in self.own_steps]
+        """The commits among ``own_steps``, without the opening of a lock file, unless there are no others."""
+        commits = [commit for commit in self.all_commits if commit.step in self.own_steps]
+        lock_files = {step for step, following in pairwise(self.steps) if step.writes_in_place and following.is_flock}
+        return [commit for commit in commits if commit.step not in lock_files] or commits
 
     @cached_property
     def all_commits(self) -> list[Commit]:

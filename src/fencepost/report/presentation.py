@@ -72,7 +72,9 @@ def group_notes(run: Run, group: Group) -> list[str]:
     if group.status is Status.WARNING and run.strict:
         notes.append("--strict treats this warning as an error")
     if evidence := run.evidence.get(group):
-        notes.append(f"the files as `{evidence.technique}` left them are in {relative_path(evidence.directory)}")
+        notes.append(
+            f"the damaged files from the `{evidence.technique}` check are in {relative_path(evidence.directory)}"
+        )
     if finders := _other_finders(group):
         notes.append(f"also found by {listed(finders)}")
     return notes

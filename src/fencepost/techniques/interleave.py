@@ -240,8 +240,10 @@ def _race_on_two_handles(
     try:
         with at_failpoint(number, switch_to_rivals), on_blocked(second_client.resume):
             operation = trial.call(scenario.call)
+        trial.record_unchecked(operation)  # only for the report of a hang, in case the rivals never finish
     finally:  # even if the deadline interrupts the call
         second_client.finish()
+    trial.steps.pop()
     if not rival_operations:
         return []
 
