@@ -159,7 +159,7 @@ def test_x_stops_the_run_at_the_first_failure(tmp_path, broken_inbox):
     ("source", "message"),
     [
         ("x =", "error: mine.py:1: SyntaxError: invalid syntax"),
-        ("x = 1", "defines no open(path)"),
+        ("x = 1", "open() is missing"),
         ("import nothing_of_this_name\nMODEL = 1", "mine.py:1: cannot import mine.py: ModuleNotFoundError"),
         (
             "import os\nos._exit(0)\nMODEL = 1",
