@@ -60,7 +60,7 @@ class FileOperation:
 
 
 Access = Statement | Command | FileOperation
-"""One use of the storage. It is recorded just before it happens, so it may have failed."""
+"""One use of the storage. Except for a file lock, it is recorded just before it happens, so it may have failed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """Records the trace of each running call. The engine starts recordings, and interceptors and techniques add to them.
 
-Like ``program.call_sites``, this module calls no Python function of the standard library while a call runs.
+Like ``program.call_sites``, this module avoids Python functions of the standard library while a call runs.
 """
 
 import sys

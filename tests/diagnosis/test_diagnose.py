@@ -310,3 +310,39 @@ def register(handle):
     diagnostic = diagnose(tmp_path, source, "interleave", "register", patience_s=1)
     assert diagnostic.message == "register() does not release its lock when it returns False"
     assert diagnostic.trigger is Trigger.NONE
+
+
+def test_a_lock_that_closing_the_file_releases_is_not_blamed(tmp_path):
+    source = """
+import builtins, fcntl, json, pathlib
+def open(path):
+    if not pathlib.Path(path).exists():
+        pathlib.Path(path).write_text("0")
+    return path
+def add(path):
+    with builtins.open(path, "r+") as file:  # here
+        fcntl.flock(file, fcntl.LOCK_EX)
+        count = json.load(file)
+        file.truncate(0)
+        file.seek(0)
+        json.dump(count + 1, file)
+    return count
+"""
+    assert diagnose(tmp_path, source, "interrupt").kind is Kind.PARTIAL_WRITE
+
+
+def test_a_pipeline_of_psycopg_is_no_transaction(tmp_path):
+    source = """
+import psycopg
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute("CREATE TABLE IF NOT EXISTS t (n int)")
+    return con
+def count(con): return con.execute("SELECT count(*) FROM t").fetchone()[0]
+def add(con):
+    con.cursor().executemany("INSERT INTO t VALUES (%s)", [(1,)])  # here
+    con.execute("INSERT INTO t VALUES (2)")
+"""
+    diagnostic = diagnose(tmp_path, source, "interleave")
+    accesses = [entry.text for entry in diagnostic.timeline if entry.role is Role.ACCESS and entry.actor == 0]
+    assert accesses == ["INSERT INTO t VALUES (%s)", "INSERT INTO t VALUES (2)"]

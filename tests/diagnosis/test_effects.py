@@ -44,6 +44,8 @@ def test_the_tables_of_a_statement(sql, reads, writes):
         ("ROLLBACK", Boundary.ROLLBACK),
         ("ROLLBACK TO SAVEPOINT a", None),
         ("BEGIN; UPDATE t SET n = 1; COMMIT", None),
+        ("BEGIN; UPDATE t SET n = 1", Boundary.BEGIN),
+        ("UPDATE t SET n = 1; COMMIT;", Boundary.COMMIT),
     ],
 )
 def test_the_boundaries_of_a_transaction(sql, boundary):
@@ -80,8 +82,12 @@ def test_a_lock_is_acquired_and_released(acquire, release):
     assert effect_of(acquire).acquires in effect_of(release).releases
 
 
-def test_an_unknown_command_has_no_effect():
-    assert effect_of(Command(("BF.ADD", "filter", "a"))) == Effect()
+@pytest.mark.parametrize(
+    "access",
+    [Command(("BF.ADD", "filter", "a")), Statement("SELECT next_id()"), Statement("COPY t FROM STDIN")],
+)
+def test_an_access_that_is_not_understood_is_marked_as_unknown(access):
+    assert effect_of(access) == Effect(is_unknown=True)
 
 
 @given(st.text())

@@ -16,22 +16,28 @@ from fencepost.diagnosis.remedies import remedy
 from fencepost.diagnosis.symptoms import explain_generally, explain_symptom
 from fencepost.diagnosis.timelines import access_text, timeline_of
 from fencepost.diagnostics import Diagnostic, Location
+from fencepost.kinds import Kind, Trigger
+from fencepost.notices import post_internal_error
 from fencepost.problems import CallHangs, WrongResult
 from fencepost.program.call_sites import CallSite
 from fencepost.target.target import Target
 from fencepost.violations import Violation
 
 SHARED_HANDLE_NOTE = "the two tasks share one handle; if that is not supported, set SHARED = False in the check file"
+UNEXPLAINED = "the check failed, but an internal error kept Fencepost from explaining why; see the reproducer"
 UNTRACED_NOTE = "the timeline omits the statements of SQLite connections with check_same_thread=False"
 
 
 def diagnose(violation: Violation, target: Target) -> Diagnostic:
     """Explain a violation. Run this in the process of the check, which has the model and the code under test."""
-    evidence = Evidence(violation)
+    # A model need not cope with a history that never happened. If it raises, do without the counterfactuals.
+    with contextlib.suppress(Exception):
+        return _diagnose(Evidence(violation), Counterfactuals(violation, target), target)
     try:
-        return _diagnose(evidence, Counterfactuals(violation, target), target)
-    except Exception:  # noqa: BLE001 - a model need not cope with a history that never happened, so do without those
-        return _diagnose(evidence, Counterfactuals(Violation(violation.problem), target), target)
+        return _diagnose(Evidence(violation), Counterfactuals(Violation(violation.problem), target), target)
+    except Exception as error:  # noqa: BLE001 - a finding must not be lost because it cannot be explained
+        post_internal_error(error, "while diagnosing a finding")
+        return Diagnostic(kind=Kind.WRONG_RESULT, trigger=Trigger.NONE, message=UNEXPLAINED)
 
 
 def as_reported(violation: Violation, target: Target) -> Violation:

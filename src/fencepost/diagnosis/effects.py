@@ -1,6 +1,6 @@
 """Tells what an access reads and writes, by table, key or file.
 
-SQL is only scanned for keywords. What is not recognized has no effect, so that it cannot serve as evidence.
+SQL is only scanned for keywords. What is not recognized is marked as unknown, so that it cannot serve as evidence.
 """
 
 import re
@@ -35,6 +35,11 @@ class Effect:
     awaits: str | None = None
     """The file or lock that it is known to claim in vain."""
     releases: frozenset[str] = frozenset()
+    savepoint: str | None = None
+    """The savepoint that it creates. In SQLite, that begins a transaction if none is open."""
+    released_savepoint: str | None = None
+    is_unknown: bool = False
+    """Whether it may do more than the other fields say, as a stored procedure may."""
 
 
 def effect_of(access: Access) -> Effect:
@@ -74,28 +79,48 @@ _BOUNDARIES = {
 
 def _effect_of_sql(sql: str) -> Effect:
     code = re.sub(r'["`]', "", _COMMENT_OR_STRING.sub(" ", sql))
-    code = " ".join(code.split())
-    words = code.upper().replace(";", " ").split()
-    if not words:
-        return Effect()
+    statements = [" ".join(part.split()) for part in code.split(";") if part.strip()]
+    effects = [_effect_of_statement(statement) for statement in statements]
+    if len(effects) == 1:
+        return effects[0]
+    # A script. What counts is whether it leaves a transaction open, or ends one that was open before.
+    boundaries = [effect.boundary for effect in effects if effect.boundary]
+    is_self_contained = boundaries[:1] == [Boundary.BEGIN] and boundaries[-1] is not Boundary.BEGIN
+    writes = frozenset(name for effect in effects for name in effect.writes)
+    return Effect(
+        reads=frozenset(name for effect in effects for name in effect.reads) - writes,
+        writes=writes,
+        boundary=boundaries[-1] if boundaries and not is_self_contained else None,
+        is_unknown=any(effect.is_unknown for effect in effects),
+    )
+
+
+def _effect_of_statement(code: str) -> Effect:
+    words = code.upper().split()
     verb = words[0]
-    is_script = ";" in code.rstrip("; ")
-    if verb in _BOUNDARIES and not is_script:
-        is_savepoint = "TO" in words
-        return Effect(boundary=None if is_savepoint else _BOUNDARIES[verb])
+    if verb in _BOUNDARIES:
+        is_to_savepoint = "TO" in words
+        return Effect(boundary=None if is_to_savepoint else _BOUNDARIES[verb])
+    if verb == "SAVEPOINT":
+        return Effect(savepoint=words[-1])
+    if verb == "RELEASE":
+        return Effect(released_savepoint=words[-1])
     if verb in ("CREATE", "ALTER", "DROP"):
         # With IF NOT EXISTS, the statement usually changes nothing.
         return Effect() if _NO_OP_DEFINITION.search(code) else Effect(writes=frozenset({SCHEMA}))
-    if verb == "PRAGMA":
-        if not _SCHEMA_PRAGMA.match(code):
-            return Effect()
+    if _SCHEMA_PRAGMA.match(code):
         return Effect(writes=frozenset({SCHEMA})) if "=" in code else Effect(reads=frozenset({SCHEMA}))
-
+    if verb in ("LOCK", "PRAGMA", "SET", "SHOW"):
+        return Effect()
     if lock := _ADVISORY_LOCK.search(code):
         return Effect(releases=frozenset({_ADVISORY})) if lock["releases"] else Effect(acquires=_ADVISORY)
 
     writes = _tables(_WRITTEN_TABLE, code)
-    return Effect(reads=_tables(_READ_TABLE, code) - writes, writes=writes, overwrites=bool(_OVERWRITE.search(code)))
+    reads = _tables(_READ_TABLE, code) - writes
+    is_query = verb in ("SELECT", "WITH") and bool(reads)  # without a table, it may be calling a function
+    if not writes and not is_query:
+        return Effect(is_unknown=True)
+    return Effect(reads=reads, writes=writes, overwrites=bool(_OVERWRITE.search(code)))
 
 
 def _tables(pattern: re.Pattern[str], code: str) -> frozenset[str]:
@@ -150,7 +175,7 @@ def _effect_of_command(words: tuple[str, ...]) -> Effect:
         return Effect(writes=frozenset(arguments[2 : 2 + int(arguments[1])]))  # the keys that the script declares
     if name in _OVERWRITING_COMMANDS or name in _OTHER_WRITING_COMMANDS:
         return Effect(writes=key, overwrites=name in _OVERWRITING_COMMANDS)
-    return Effect()
+    return Effect(is_unknown=name not in ("PING", "TIME", "UNWATCH", "WATCH"))
 
 
 # Files

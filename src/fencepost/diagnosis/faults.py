@@ -13,7 +13,7 @@ from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE
 from fencepost.problems import AcknowledgedWriteLost, OpenFailed, StateProblem, WrongResult
 from fencepost.text import shorten
-from fencepost.traces import Statement
+from fencepost.traces import FileOperation, Statement
 
 _CLOSES_CONNECTION = {Trigger.KILL, Trigger.CONNECTION_LOSS, Trigger.POWER_LOSS}
 """After these, the database itself rolls back an open transaction."""
@@ -32,7 +32,7 @@ def explain_lock(evidence: Evidence) -> Conclusion | None:
         later = [call for episode in evidence.episodes[episode_number + 1 :] for call in episode.calls]
         for call in evidence.episodes[episode_number].calls:
             outlives_call = victim in later or (victim is evidence.stuck and call.trace.ended_ns is not None)
-            if outlives_call and (step := _awaited_lock(call, victim)):
+            if outlives_call and (step := _awaited_lock(evidence, call, victim)):
                 return _unreleased(evidence, call, "does not release its lock", step)
             if step := _lingering_transaction(evidence, call, later):
                 conclusion = _unreleased(evidence, call, "leaves its transaction open", step)
@@ -59,17 +59,26 @@ def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: St
     return replace(conclusion, trigger=Trigger.NONE, message=message)
 
 
-def _awaited_lock(holder: TracedCall, victim: TracedCall | None) -> Step | None:
+def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | None) -> Step | None:
     """Return the step at which the holder claimed what the victim tried last, before it raised or hung."""
     if victim is None or victim.has_succeeded or not victim.steps:
         return None
-    effect = victim.steps[-1].effect
+    attempt = victim.steps[-1]
+    wanted = {attempt.effect.awaits}
+    if not isinstance(attempt.access, FileOperation):  # only for a file does the trace say whether the claim failed
+        wanted.add(attempt.effect.acquires)
+    if victim.operation.result is INDETERMINATE:  # it may be polling for the lock to disappear
+        wanted |= attempt.effect.reads
     for name, step in holder.held_locks.items():
-        if name in (effect.acquires, effect.awaits) or (
-            victim.operation.result is INDETERMINATE and name in effect.reads
-        ):
+        if name in wanted and not _was_locked_again(evidence, step):
             return step
     return None
+
+
+def _was_locked_again(evidence: Evidence, lock: Step) -> bool:
+    """Closing a file releases its lock without a trace, but then a later call can take the lock."""
+    later = (step for call in evidence.calls for step in call.steps if step.time_ns > lock.time_ns)
+    return lock.is_flock and any(step.effect.acquires == lock.effect.acquires for step in later)
 
 
 def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[TracedCall]) -> Step | None:
@@ -107,7 +116,7 @@ def explain_power_loss(evidence: Evidence) -> Conclusion | None:
         return None
     problem = evidence.problem
     if isinstance(problem, AcknowledgedWriteLost):
-        call = evidence.call_of(problem.operation) or evidence.calls[-1]
+        call = evidence.call_of(problem.operation) or evidence.opening
         last_commit = call.commits[-1].step if call.commits else None
         step = _pragma(evidence, _UNSYNCED_PRAGMA) or last_commit
         return _conclusion(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)

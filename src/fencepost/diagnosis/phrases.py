@@ -10,7 +10,7 @@ from fencepost.kinds import Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import Operation
 from fencepost.program.data_files import DATABASE_NAME
-from fencepost.text import shorten
+from fencepost.text import listed, shorten
 
 _CONDITIONS = {
     Trigger.CONCURRENCY: "another call runs concurrently",
@@ -44,8 +44,7 @@ def subject(call: TracedCall) -> str:
 
 def joined(names: Iterable[str]) -> str:
     """Return "a", "a and b" or "a, b and c", without duplicates."""
-    *others, last = dict.fromkeys(names)
-    return f"{', '.join(others)} and {last}" if others else last
+    return listed(list(dict.fromkeys(names)))
 
 
 def outcome(operation: Operation) -> tuple[str, str]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from itertools import combinations, permutations
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
-from fencepost.diagnosis.effects import SCHEMA
+from fencepost.diagnosis.effects import SCHEMA, Boundary
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.phrases import joined
 from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
@@ -158,9 +158,9 @@ class _Rules:
             if not stale.reader.trace.is_complete:
                 continue
             for step in stale.later_steps:
-                if step.effect.writes:
+                if step.effect.writes and not _is_abandoned(stale, step):
                     yield stale, step
-                elif step.effect.reads & stale.objects:
+                elif not step.effect.writes and step.effect.reads & stale.objects:
                     break
 
     def _is_only_wrong_reader(self, call: TracedCall) -> bool:
@@ -182,6 +182,18 @@ class _Rules:
             calls=self._race,
             steps=steps,
         )
+
+
+def _is_abandoned(stale: _StaleRead, write: Step) -> bool:
+    """Return whether the call took a write back, or started over, as after a failed WATCH or compare-and-set."""
+    if write is stale.reader.failed_step:
+        return False
+    following = stale.later_steps[stale.later_steps.index(write) + 1 :]
+    boundaries = [step.effect.boundary for step in following if step.effect.boundary]
+    is_retried = any(
+        step.event.stack == stale.read.event.stack and step.access == stale.read.access for step in following
+    )
+    return is_retried or boundaries[:1] == [Boundary.ROLLBACK]
 
 
 def _object_text(step: Step, name: str) -> str:

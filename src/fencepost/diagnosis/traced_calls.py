@@ -1,7 +1,7 @@
 """One call of a failed trial, with the conclusions that its trace allows."""
 
 import math
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import pairwise
 
@@ -77,11 +77,23 @@ class TracedCall:
 
     @cached_property
     def steps(self) -> list[Step]:
-        return [
-            Step(event, event.what, effect_of(event.what), self.is_in_open(event))
-            for event in self.trace.events
-            if isinstance(event.what, Access)
-        ]
+        steps = []
+        in_transaction = False
+        outermost_savepoint = None  # the savepoint that stands in for BEGIN, if one does
+        for event in self.trace.events:
+            if not isinstance(event.what, Access):
+                continue
+            effect = effect_of(event.what)
+            if effect.savepoint and not in_transaction:
+                outermost_savepoint = effect.savepoint
+                effect = replace(effect, boundary=Boundary.BEGIN)
+            elif outermost_savepoint and effect.released_savepoint == outermost_savepoint:
+                outermost_savepoint = None
+                effect = replace(effect, boundary=Boundary.COMMIT)
+            if effect.boundary:
+                in_transaction = effect.boundary is Boundary.BEGIN
+            steps.append(Step(event, event.what, effect, self.is_in_open(event)))
+        return steps
 
     @cached_property
     def own_steps(self) -> list[Step]:
@@ -129,7 +141,9 @@ class TracedCall:
 
     @property
     def only_reads(self) -> bool:
-        return self.trace.is_complete and not any(step.effect.writes for step in self.own_steps)
+        return self.trace.is_complete and not any(
+            step.effect.writes or step.effect.is_unknown for step in self.own_steps
+        )
 
     @cached_property
     def commits(self) -> list[Commit]:
@@ -145,10 +159,11 @@ class TracedCall:
         for step in self._successful_steps:
             effect = step.effect
             if effect.boundary is Boundary.BEGIN:
-                pending = frozenset()
+                pending = effect.writes
             elif effect.boundary is not None:
-                if pending and effect.boundary is Boundary.COMMIT:
-                    commits.append(Commit(step, pending))
+                writes = effect.writes | (pending or frozenset())
+                if writes and effect.boundary is Boundary.COMMIT:
+                    commits.append(Commit(step, writes))
                 pending = None
             elif pending is not None and not isinstance(step.access, FileOperation):
                 pending |= effect.writes

@@ -95,13 +95,21 @@ def _data_file_name(path: object) -> str | None:
     before, database_name, rest = text.partition(DATABASE_NAME)
     if database_name:
         return before.rpartition("/")[2] + DATA + rest
-    is_in_scratch = not text.startswith(("/", "<")) or text.startswith(os.getcwd())  # a check runs in that directory
+    is_in_scratch = not text.startswith(("/", "<")) or _is_in_working_directory(text)
     if not is_in_scratch or text.endswith((".py", ".pyc")) or _is_directory(text):
         return None
     name = text.rpartition("/")[2]
     if name.startswith(_STEM):  # derived with `Path.with_suffix`
         return f"{DATA}.{name.removeprefix(_STEM)}"
     return name or None
+
+
+def _is_in_working_directory(path: str) -> bool:
+    """A check runs in its scratch directory."""
+    try:
+        return path.startswith(os.getcwd())
+    except OSError:  # the code under test has deleted its working directory
+        return False
 
 
 def _is_directory(path: Any) -> bool:

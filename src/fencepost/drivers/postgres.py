@@ -68,13 +68,16 @@ class StatementMonitor:
         self._server_clock = server_clock
         self._check_pid: int | None = None  # the process that runs the check; any other is one of its forks
 
-    def announce(self, session: Session, statement: str, *, begins_transaction: bool = False) -> None:
+    def announce(self, session: Session, statement: str | None, *, begins_transaction: bool = False) -> None:
         """Announce the failpoint before a statement. Raise ``ConfigError`` if it needs a clock that cannot be set.
 
-        ``begins_transaction`` says that the driver sends an implicit BEGIN along with the statement.
+        ``statement`` is None for a request without SQL. ``begins_transaction`` says that the driver sends an implicit
+        BEGIN along with the statement.
         """
         self.last_session = session
-        announce(Failpoint(FailpointKind.REQUEST, statement))
+        announce(Failpoint(FailpointKind.REQUEST, statement or "a request without SQL"))
+        if statement is None:
+            return
         if begins_transaction:
             record(Statement("BEGIN"))
         record(Statement(statement))

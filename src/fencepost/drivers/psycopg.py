@@ -54,22 +54,23 @@ def _query_text(request: PsycopgRequest) -> str:
     return str(query)
 
 
-def _transaction_command(request: PsycopgRequest, *, is_idle: bool) -> str:
-    """Return the SQL of a request for which psycopg has no query text. Only the name of its generator tells."""
+def _transaction_command(request: PsycopgRequest, *, is_idle: bool) -> str | None:
+    """Return the SQL of a request for which psycopg has no query text, if it has any. Only its generator tells."""
     generator: Any = request.steps
-    match getattr(generator, "__name__", ""):
+    variables = generator.gi_frame.f_locals
+    owner = variables.get("self")
+    is_transaction_block = hasattr(owner, "savepoint_name")  # a pipeline has generators of the same names
+    match generator.__name__:
         case "_commit_gen":
             return "COMMIT"
         case "_rollback_gen":
             return "ROLLBACK"
-        case "_enter_gen":
+        case "_enter_gen" if is_transaction_block:
             return "BEGIN" if is_idle else "SAVEPOINT"
-        case "_exit_gen":  # the end of a ``transaction()`` block
-            variables = generator.gi_frame.f_locals
-            transaction = variables.get("self")
-            is_nested = not getattr(transaction, "_outer_transaction", True)
-            if variables.get("exc_val") is not None or getattr(transaction, "force_rollback", False):
+        case "_exit_gen" if is_transaction_block:
+            is_nested = not getattr(owner, "_outer_transaction", True)
+            if variables.get("exc_val") is not None or getattr(owner, "force_rollback", False):
                 return "ROLLBACK TO SAVEPOINT" if is_nested else "ROLLBACK"
             return "RELEASE SAVEPOINT" if is_nested else "COMMIT"
         case _:
-            return "(a request without SQL)"
+            return None

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import cache
+from types import CoroutineType
 from typing import Protocol
 
 from fencepost.engine.activity import ActivityMonitor
@@ -113,7 +114,7 @@ class LocalHandles:
             longest_sleep_s = (target.instruments.lock_timeout_ms or 0) / 1000
             with self._running(str(call)), target.instruments.clock.skipping_sleeps(longest_sleep_s):
                 returned = start_call(target, call, handle, tickets)
-                if recording := current_recording():
+                if isinstance(returned, CoroutineType) and (recording := current_recording()):
                     recording.coroutine = returned
                 returned = self._loops.resolve(returned)
         except (KeyboardInterrupt, SystemExit, DeadlineExceeded):

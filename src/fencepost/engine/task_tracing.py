@@ -30,9 +30,9 @@ def traced(coroutine: Awaitable[object], recording: Recording, *, is_cancelled: 
             future = steps.send(None) if error is None else steps.throw(error)
         except StopIteration as stop:
             return stop.value
+        finally:
+            error = None  # its traceback refers to this frame, and that cycle would keep the call's connections open
         try:
             yield future
         except BaseException as thrown:  # noqa: BLE001 - whatever the loop throws in is meant for the coroutine
             error = thrown
-        else:
-            error = None

@@ -243,7 +243,7 @@ def _race_on_two_handles(
         trial.record_unchecked(operation)  # only for the report of a hang, in case the rivals never finish
     finally:  # even if the deadline interrupts the call
         second_client.finish()
-    trial.steps.pop()
+    trial.steps.pop()  # they have finished, so the call is recorded together with them below
     if not rival_operations:
         return []
 

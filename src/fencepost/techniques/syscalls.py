@@ -193,7 +193,7 @@ class _TracedCaller(contextlib.ExitStack):
 def _note_fault(trace: CallTrace, injection: Injection | None) -> None:
     if injection is None:
         return
-    if injection.kills and trace.ended_ns is None:
+    if injection.kills and trace.ended_ns is None:  # a call that has ended was missed by the kill
         append_fault(trace, Trigger.KILL, injection.description)
     elif not injection.kills:  # only strace knows when that happened
         prepend_fault(trace, Trigger.IO_ERROR, f"during this call, {injection.description}")

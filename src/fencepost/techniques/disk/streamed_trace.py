@@ -8,6 +8,7 @@ from fencepost.traces import CallTrace, Event
 
 MAX_PACKET_BYTES = 2**16
 CALL_ENDED = b"."
+EVENT_OMITTED = b"-"
 
 
 @dataclass(slots=True, eq=False)
@@ -19,8 +20,8 @@ class StreamedTrace(CallTrace):
     def add(self, event: Event) -> None:
         CallTrace.add(self, event)
         packet = pickle.dumps(event)
-        if self.sender is not None and len(packet) <= MAX_PACKET_BYTES:
-            self.sender.send(packet)
+        if self.sender is not None:
+            self.sender.send(packet if len(packet) <= MAX_PACKET_BYTES else EVENT_OMITTED)
 
     def finish(self) -> None:
         """Tell the receiver that the call has ended, and drop the socket, so that the trace can be pickled."""
@@ -34,6 +35,9 @@ def receive_event(receiver: socket.socket, trace: CallTrace) -> bool:
     packet = receiver.recv(MAX_PACKET_BYTES)
     if packet == CALL_ENDED:
         return False
+    if packet == EVENT_OMITTED:
+        trace.is_complete = False
+        return True
     event: Event = pickle.loads(packet)  # noqa: S301 - from our own fork
     trace.started_ns = trace.started_ns or event.time_ns
     trace.add(event)
