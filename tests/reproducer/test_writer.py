@@ -215,6 +215,49 @@ def size(shop): return approx(2)
     assert contains_block(draft, "string.note = 1", "repr('configure')", "from pytest import approx", "def main():")
 
 
+@pytest.mark.parametrize(
+    "setup",
+    [
+        "_ = os.environ.pop('SHOP_MODE')",
+        "del os.environ['SHOP_MODE']",
+        "os.environ['SHOP_MODE']: str = 'sandbox'",
+        "import shop_sandbox",
+        "from shop_sandbox import os as unused",
+        "try:\n    import shop_sandbox\nexcept ImportError:\n    pass",
+    ],
+)
+def test_setup_precedes_the_import_that_it_configures(setup, write, output_of, tmp_path, monkeypatch):
+    (tmp_path / "shop_sandbox.py").write_text("import os\nos.environ['SHOP_MODE'] = 'sandbox'\n")
+    (tmp_path / "shop_app.py").write_text("import os\nIS_LIVE = os.environ.get('SHOP_MODE') == 'live'\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("SHOP_MODE", "live")
+    source = f"import os\n{setup}\nimport shop_app\n{LIST}def size(shop): return shop_app.IS_LIVE\n"
+    draft = write(source, [FaultEvent(Killed(1), Operation(Call("size"), INDETERMINATE)), SIZE])
+    monkeypatch.setenv("SHOP_MODE", "live")
+    assert output_of(draft.lines)[-1] == "actual: False"
+
+
+def test_every_definition_of_a_name_is_kept(write, output_of):
+    source = LIST + "DB = [1]\nif not DB:\n    DB = [2]\ndef size(shop): return DB\n"
+    assert output_of(write(source, [SIZE]).lines)[-1] == "actual: [1]"
+
+
+def test_statements_that_serve_only_the_model_are_not_setup(write, tmp_path, monkeypatch):
+    (tmp_path / "shop_model.py").write_text("from fencepost import Model\nclass Shop(Model): pass\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    source = """
+from fencepost import Call
+from shop_model import Shop
+CALLS = [Call("size")]
+_model = Shop()
+MODEL = _model
+THREADS = bool(1)
+del CALLS
+"""
+    size = LIST + "def size(shop): return 2\n"
+    assert write(source + size, [SIZE]).lines == write(size, [SIZE]).lines
+
+
 def test_the_location_of_the_check_file_is_kept(write, output_of, tmp_path):
     draft = write(LIST + "HERE = [__file__]\ndef size(shop): return HERE[0]\n", [SIZE])
     assert output_of(draft.lines)[-1] == f"actual: {tmp_path / 'check_shop.py'}"

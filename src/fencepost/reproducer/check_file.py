@@ -17,11 +17,15 @@ from fencepost.reproducer.imports import import_by_file_name, packages_of
 from fencepost.reproducer.inliner import can_inline
 from fencepost.reproducer.lines import parse, unparse
 from fencepost.reproducer.renaming import imported_name, rename, unused_name
+from fencepost.reproducer.setup import has_side_effect, may_have_side_effect, setup_in
 from fencepost.target.functions import CheckFunction, function_of
 from fencepost.target.syntax import contains, module_level, names_in, syntax_tree
 
 WRITER_MODULES = frozenset({"anyio", "asyncio", "contextlib", "os", "signal", "tempfile", "time", "urllib"})
 """The modules that generated lines may use, whether or not the check file imports them."""
+
+INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "psycopg", "redis"}
+"""Importing these neither configures other code, nor reads the address of a database from the environment."""
 
 FILE_NAME_PREFIXES = ("check_", "test_")
 MEANINGLESS_NAMES = {"self", "cls", "first"}  # ``signature_of`` makes up the last one
@@ -55,6 +59,7 @@ class CheckFile:
         reserved = {*vars(builtins), *WRITER_MODULES, *tool_names}
         self._new_names = self._choose_new_names(reserved)
         rename(self._statements, self._new_names)
+        self._setup = setup_in(self._statements)
         self.taken_names = {*reserved, *keyword.kwlist, *vars(module), *self._new_names.values()}
         """The names that a reproducer must not give to a variable of its own."""
         for function in functions:
@@ -65,7 +70,7 @@ class CheckFile:
     @property
     def has_setup(self) -> bool:
         """Whether the file does more on import than to define names."""
-        return any(map(_is_setup, self._statements))
+        return bool(self._setup)
 
     def defines(self, name: str) -> bool:
         return hasattr(self.module, name)
@@ -87,18 +92,26 @@ class CheckFile:
         """Return what these lines need from the check file, from ``WRITER_MODULES`` and from ``extra_imports``."""
         defined = {name for statement in self._statements for name in defined_names(statement)}
         modules = [f"import {name}" for name in sorted(WRITER_MODULES - defined - {"urllib"})]
-        statements = [*parse([*modules, "import urllib.parse", *extra_imports]).body, *self._statements]
-        setup = [statement for statement in self._statements if _is_setup(statement)]
+        statements = [
+            *parse(
+                [
+                    *modules,
+                    "import urllib.parse",
+                ]
+            ).body,
+            *self._statements,
+        ]
+        imported = set(unparse(statement for statement in statements if isinstance(statement, Import)))
+        statements += parse(line for line in extra_imports if line not in imported).body  # these may need the setup
         names = names_in(parse(lines))
-        selected = select(statements, names, setup)
+        selected = select(statements, names, self._setup)
         if any(contains(statement, ast.AnnAssign) for statement in selected):
-            selected = select(statements, {*names, "annotations"}, setup)  # from ``__future__``, if the file has that
+            selected = select(statements, {*names, "annotations"}, self._setup)  # from ``__future__``
 
         imports: list[Import] = []
         others: list[ast.stmt] = []
         for statement in selected:
-            # An import may depend on the setup before it, as the models of Django do on ``django.setup()``.
-            if isinstance(statement, Import) and (_is_standard(statement) or not any(map(_is_setup, others))):
+            if isinstance(statement, Import) and _can_be_sorted(statement, imports, others):
                 imports.append(statement)
             else:
                 others.append(statement)
@@ -170,21 +183,14 @@ def _resolve_location(tree: ast.AST, module: ModuleType) -> None:
     Resolver().visit(tree)
 
 
-def _is_setup(statement: ast.stmt) -> bool:
-    """Return whether a statement may affect any call, although it defines no name.
+def _can_be_sorted(statement: Import, imports: Sequence[Import], others: Sequence[ast.stmt]) -> bool:
+    """Return whether an import can join the earlier ``imports``, ahead of the ``others``.
 
-    Examples are ``django.setup()``, ``library.OPTION = 1`` and ``os.environ["MODE"] = "test"``. Without them, a
-    reproducer could behave differently from the check, and even use the user's real configuration.
+    It may depend on what precedes it, as the models of Django do on ``django.setup()`` or on an import that calls that.
     """
-    match statement:
-        case ast.Expr(value=ast.Call()) | ast.AugAssign():
-            return True
-        case ast.Assign(targets=targets):
-            return any(isinstance(target, ast.Attribute | ast.Subscript) for target in targets)
-        case ast.If() | ast.Try() | ast.With() | ast.For():
-            return any(map(_is_setup, module_level(statement)))
-    return False
-
-
-def _is_standard(statement: Import) -> bool:
-    return packages_of(statement) <= sys.stdlib_module_names
+    packages = packages_of(statement)
+    if packages <= {*sys.stdlib_module_names, "fencepost"}:
+        return True
+    if any(has_side_effect(other) or may_have_side_effect(other) for other in others):
+        return False
+    return packages <= INERT_PACKAGES or all(packages_of(each) <= INERT_PACKAGES for each in imports)

@@ -2,6 +2,7 @@
 
 import ast
 import copy
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from fencepost.reproducer.inliner import WithoutHooks
@@ -23,11 +24,15 @@ def needed(statements: Sequence[ast.stmt], lines: Iterable[str]) -> list[str]:
 def select(statements: Sequence[ast.stmt], names: Iterable[str], required: Collection[ast.stmt] = ()) -> list[ast.stmt]:
     """Return copies of the ``required`` statements, and of those that they or the names need, in their order.
 
-    Imports are reduced to the names that are used. If several other statements define a name, the last one counts.
+    Imports that are not required are reduced to the names that are used. Every definition of a name is kept, since a
+    later one may be conditional, or use an earlier one.
     """
-    definitions = {name: statement for statement in statements for name in defined_names(statement)}
+    definitions: defaultdict[str, list[ast.stmt]] = defaultdict(list)
+    for statement in statements:
+        for name in defined_names(statement):
+            definitions[name].append(statement)
     used_names = set(names)
-    pending = [*required, *(definitions[name] for name in used_names if name in definitions)]
+    pending = [*required, *(definition for name in used_names for definition in definitions[name])]
     copies: dict[ast.stmt, ast.stmt] = {}
     while pending:
         statement = pending.pop()
@@ -35,11 +40,11 @@ def select(statements: Sequence[ast.stmt], names: Iterable[str], required: Colle
             copies[statement] = _Untyped().visit(copy.deepcopy(statement))
             new_names = names_in(copies[statement])
             used_names |= new_names
-            pending += [definitions[name] for name in new_names if name in definitions]
+            pending += [definition for name in new_names for definition in definitions[name]]
 
     selected: list[ast.stmt] = []
     for statement in statements:
-        if isinstance(statement, Import):
+        if isinstance(statement, Import) and statement not in required:
             reduced = copy.deepcopy(statement)
             # Any name may come from an ``import *``, so that is always kept.
             reduced.names = [alias for alias in reduced.names if imported_name(alias) in {*used_names, "*"}]

@@ -4,14 +4,13 @@ import ast
 import functools
 import importlib
 import inspect
-import itertools
 from collections.abc import Iterable, Sequence
 from types import ModuleType
 
 from fencepost import public_tools
 from fencepost.reproducer.dependencies import Import, defined_names, is_main_guard, select
 from fencepost.reproducer.formatting import formatted
-from fencepost.reproducer.imports import sorted_imports
+from fencepost.reproducer.imports import packages_of, sorted_imports
 from fencepost.reproducer.lines import paragraphs, parse, unparse
 from fencepost.reproducer.renaming import imported_name, rename, unused_name
 
@@ -35,7 +34,7 @@ def _standalone(lines: tuple[str, ...]) -> Sequence[str]:
     except (SyntaxError, ValueError):
         return lines
     statements = tree.body if ast.get_docstring(tree) is None else tree.body[1:]
-    header = [each for each in itertools.takewhile(_is_import, statements) if isinstance(each, Import)]
+    header = _sortable_imports(statements)
     tools = _remove_tools(header)
     if not tools:
         return lines
@@ -53,6 +52,20 @@ def _standalone(lines: tuple[str, ...]) -> Sequence[str]:
     else:  # the tools are used right away, so they must come first
         body = paragraphs(definitions, lines[end:])
     return formatted([*lines[:start], *imports, "", *body])
+
+
+def _sortable_imports(statements: Iterable[ast.stmt]) -> list[Import]:
+    """Return the leading imports, up to the end of the block with Fencepost's. Later ones must keep their order."""
+    imports: list[Import] = []
+    for statement in statements:
+        if not isinstance(statement, Import):
+            break
+        has_tools = any("fencepost" in packages_of(each) for each in imports)
+        starts_block = has_tools and statement.lineno - 1 != imports[-1].end_lineno
+        if starts_block and "fencepost" not in packages_of(statement):
+            break
+        imports.append(statement)
+    return imports
 
 
 def _remove_tools(imports: Iterable[Import]) -> dict[str, ModuleType]:
@@ -117,7 +130,3 @@ def _module_of_tool(imported_from: str, name: str) -> ModuleType | None:
     if imported_from == "fencepost" and name in public_tools.__all__:
         return inspect.getmodule(getattr(public_tools, name))
     return None
-
-
-def _is_import(statement: ast.stmt) -> bool:
-    return isinstance(statement, Import)

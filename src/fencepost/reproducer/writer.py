@@ -18,7 +18,7 @@ from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once, other_threads
 from fencepost.program.versions import python
 from fencepost.reproducer.calls import CallWriter, Display
-from fencepost.reproducer.check_file import CheckFile
+from fencepost.reproducer.check_file import INERT_PACKAGES, CheckFile
 from fencepost.reproducer.draft import Draft
 from fencepost.reproducer.expectation import UNCAUGHT, Ending, Expectation, Thrown
 from fencepost.reproducer.fault_writer import Tool, in_own_loop_if_needed, with_own_handle
@@ -52,9 +52,6 @@ from fencepost.violations import AcrossVersions, FirstOpens, Listing, OpenOnly, 
 
 VERSION_NAMES = ("old", "new")
 """For clients 0 and 1, the variable that holds the interpreter with that client's version of the library."""
-
-INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "psycopg", "redis"}
-"""These do not read the address of a database from the environment when they are imported."""
 
 _COMMON_TOOLS = (stub_effects, in_own_loop, awaited, cancelled, cancelled_unanswered, at_once, other_threads, python)
 """The tools that are not specific to a storage, and that a program may use without ``FaultWriter.use``."""
