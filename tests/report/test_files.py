@@ -1,12 +1,14 @@
 """The results directory: reproducers, ``verdict.json`` and ``summary.md``."""
 
+import io
 import json
 from dataclasses import replace
 
 import pytest
 
 from fencepost.kinds import Kind, Trigger
-from fencepost.report import summary, verdict_json
+from fencepost.report import summary, terminal, verdict_json
+from fencepost.report.display import Display
 from fencepost.report.files import write_results
 from fencepost.report.presentation import group_notes
 from fencepost.results import Result, Status
@@ -46,6 +48,30 @@ def test_a_run_removes_only_the_reproducers_that_fencepost_wrote(tmp_path):
     (tmp_path / "reproduce_mine.py").write_text("mine()")
     write_results(run_of(directory=tmp_path))
     assert set(reproducers_in(tmp_path)) == {"reproduce_kept.py", "reproduce_mine.py"}
+
+
+def test_a_file_of_the_user_with_the_name_of_a_reproducer_is_kept(tmp_path):
+    (tmp_path / "reproduce_settings_lost_update.py").write_text("edited()")
+    for _ in range(2):
+        write_results(run_of(found(reproducer=["new()"]), directory=tmp_path))
+    assert reproducers_in(tmp_path) == {
+        "reproduce_settings_lost_update.py": "edited()",
+        "reproduce_settings_lost_update_2.py": "new()",
+    }
+
+
+def test_a_file_that_cannot_be_written_does_not_hide_the_verdict(tmp_path, monkeypatch):
+    def fail(*_):
+        raise OSError("the disk is full")
+
+    monkeypatch.setattr("fencepost.report.files.replace_reproducers", fail)
+    (tmp_path / "verdict.json").write_text("of the previous run")
+    run = run_of(found(), directory=tmp_path)
+    output = io.StringIO()
+    terminal.report(run, Display(output))
+    assert (tmp_path / "verdict.json").read_text() == verdict_json.render(run)
+    assert "error: cannot write the reproducers: the disk is full\n" in output.getvalue()
+    assert output.getvalue().endswith("verdict: invalid\n")
 
 
 def test_an_existing_gitignore_is_kept(tmp_path):

@@ -1,6 +1,7 @@
 """Names the reproducers of a run, and writes them to the results directory."""
 
 import itertools
+import os
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -20,7 +21,7 @@ class ReproducerFile:
 
 
 def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, ReproducerFile]:
-    """Return a file with a distinct name for each bug that has a reproducer."""
+    """Return a file with a distinct name for each bug that has a reproducer. No file of the user's has that name."""
     files: dict[Group, ReproducerFile] = {}
     for group in groups:
         code = group.best.standalone_reproducer
@@ -28,18 +29,26 @@ def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, Re
             continue
         diagnostic = group.finding.diagnostic
         taken = {file.path.name for file in files.values()}
-        name = next(name for name in _candidate_names(group.best, diagnostic) if name not in taken)
-        files[group] = ReproducerFile(directory / name, code)
+        paths = (directory / name for name in _candidate_names(group.best, diagnostic) if name not in taken)
+        path = next(path for path in paths if not os.path.lexists(path) or _is_ours(path))
+        files[group] = ReproducerFile(path, code)
     return files
 
 
 def replace_reproducers(directory: Path, files: Iterable[ReproducerFile]) -> None:
     """Delete the reproducers of earlier runs, and write these."""
     for path in directory.glob(f"{PREFIX}*.py"):
-        if path.is_file() and path.read_bytes().startswith(_marker(path).encode()):
+        if _is_ours(path):
             path.unlink()
     for file in files:
         file.path.write_text("\n".join([_marker(file.path), *file.code]) + "\n", encoding="utf-8")
+
+
+def _is_ours(path: Path) -> bool:
+    try:
+        return path.is_file() and path.read_bytes().startswith(_marker(path).encode())
+    except OSError:
+        return False
 
 
 def _marker(path: Path) -> str:

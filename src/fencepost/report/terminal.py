@@ -33,14 +33,14 @@ _VERDICT_STYLES = {Verdict.VALID: styles.GOOD, Verdict.INVALID: styles.BAD, Verd
 def report(run: Run, display: Display, *, verbose: bool = False) -> None:
     """Write the results directory, and print the findings, the summary table and the verdict."""
     try:
-        write_results(run)  # first, because printing fails if the reader of a pipe is gone
+        write_failures = write_results(run)  # first, because printing fails if the reader of a pipe is gone
     finally:  # a full disk must not hide the findings
         for group in run.groups:
             display.write("", *group_lines(run, group, width=display.width, verbose=verbose))
     display.write_commands(annotations(run))
     display.write(*table_lines(run.rows, display.width))
     display.write(*_output_lines(run))
-    for error in run.errors:
+    for error in [*run.errors, *write_failures]:
         display.write("", *error_lines(error, display.width))
     display.write("", *_closing_lines(run))
 
