@@ -4,13 +4,15 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 
 import psutil
 import pytest
 
 from fencepost.kinds import Kind
+from fencepost.notices import Topic
 from fencepost.results import Reproduction
-from fencepost.runner import Check, Runner, RunSettings, Status
+from fencepost.runner import Check, Runner, RunnerContext, RunSettings, Status
 from fencepost.storage.postgres.own_server import OwnPostgresServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.resources import Resources
@@ -130,6 +132,17 @@ def test_the_guard_refuses_a_connection_of_the_reproducer_without_losing_the_fin
     assert "blocked a connection" in detail
 
 
+def test_the_guard_warns_about_a_connection_of_the_reproducer(tmp_path):
+    notices = []
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        host, port = listener.getsockname()
+        connect = f"__import__('socket').create_connection({(host, port)})"
+        source = f"{IN_REPRODUCER}{ONE_CALL}def add(shop):\n    if _in_reproducer(): {connect}\n    return 2\n"
+        with Runner(write_check_file(tmp_path, source), None, RunnerContext(on_notice=notices.append)) as runner:
+            assert verdict_of(runner.run(REPLAY)) == (Reproduction.CONFIRMED, "")
+    assert [notice.topic for notice in notices if f":{port}" in notice.text] == [Topic.WARNING]
+
+
 def test_the_same_reproducer_runs_once_and_not_at_all_for_another_solution(tmp_path):
     runs = tmp_path / "runs"
     runs.mkdir()
@@ -158,6 +171,28 @@ def open(url): return redis.Redis.from_url(url)
 def total(client): return int(client.get("n") or 0)
 def add(client): client.set("n", total(client) + 1)
 """
+
+
+@pytest.mark.parametrize(
+    ("source", "variables"),
+    [
+        (RACY, {"DATABASE_URL": "postgresql://real.invalid/shop", "REDIS_URL": "redis://real.invalid/0"}),
+        (REDIS_COUNTER, {"DATABASE_URL": "sqlite:///real.db", "PGHOST": "real.invalid"}),
+        (POSTGRES_COUNTER, {"REDIS_URL": "redis://real.invalid/0", "PGSERVICE": "real"}),
+    ],
+    ids=["files", "redis", "postgresql"],
+)
+def test_a_reproducer_replaces_the_variables_that_the_guard_replaced(source, variables, tmp_path, monkeypatch):
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    result = check_source(tmp_path, source, INTERLEAVE)
+    assert verdict_of(result) == (Reproduction.CONFIRMED, "")
+
+    redirection = [line for line in result.reproducer if line.startswith(("URL = ", "os.environ"))]
+    program = ["import os, tempfile, urllib.parse", *redirection, "print(*os.environ.values())"]
+    environment = variables | {"TMPDIR": str(tmp_path)}
+    values = subprocess.check_output([sys.executable, "-c", "\n".join(program)], env=environment, text=True)  # noqa: S603 - our own program
+    assert set(values.split()).isdisjoint(variables.values())
 
 
 def test_a_borrowed_postgresql_server_is_left_as_it_was(tmp_path):

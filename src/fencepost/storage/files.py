@@ -18,6 +18,7 @@ from fencepost.program.data_files import DATABASE_NAME
 from fencepost.storage import sqlite_files
 from fencepost.storage.base import Dialect, LockUnavailable, Storage
 from fencepost.storage.directory import DirectorySnapshot, Entry, restore_directory, snapshot_directory
+from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.resources import Resources
 
 # ruff: noqa: ARG002 - files need only a part of what the protocol passes
@@ -45,12 +46,7 @@ class FileStorage(Storage[DirectorySnapshot]):
         return f"{directory}/{DATABASE_NAME}"
 
     def dialect(self) -> Dialect:
-        """Return the dialect. If ``DATABASE_URL`` names an SQLite file, a reproducer replaces it, as the guard does."""
-        scheme, _, _ = os.environ.get("DATABASE_URL", "").partition("://")
-        if not scheme.startswith("sqlite"):
-            return Dialect(tools=sqlite_tools)
-        redirection = f"os.environ['DATABASE_URL'] = {scheme + ':///'!r} + tempfile.mkdtemp() + '/other.db'"
-        return Dialect(tools=sqlite_tools, environment_lines=(redirection,))
+        return Dialect(tools=sqlite_tools, environment_lines=hiding_other_servers(self.kind))
 
     # State
 

@@ -39,6 +39,7 @@ from fencepost.storage.postgres.snapshots import (
     read_snapshot,
     write_snapshot,
 )
+from fencepost.storage.redirection import FORGET_OVERRIDES_OF_HOST, hiding_other_servers
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import scratch_directory
 
@@ -118,6 +119,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             environment_lines=(
                 "os.environ['DATABASE_URL'] = {url}",
                 "os.environ['PGDATABASE'] = urllib.parse.urlsplit({url}).path.lstrip('/')",
+                *FORGET_OVERRIDES_OF_HOST,
+                *hiding_other_servers(self.kind),
             ),
             before_waits=reproducer_tools.limit_lock_waits,
             after_open=reproducer_tools.plan_for_small_tables if self._expects_one_row else None,

@@ -17,6 +17,7 @@ from fencepost.guard.rules import guard
 from fencepost.program import network as reproducer_tools
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.redis.confinement import Confinement, reject_all
 from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
@@ -95,7 +96,7 @@ class Redis(ServerStorage[RedisSnapshot]):
                 "",
                 f"    redis-server --bind 127.0.0.1 --port {REPRODUCER_PORT} --save ''",
             ),
-            environment_lines=("os.environ['REDIS_URL'] = {url}",),
+            environment_lines=("os.environ['REDIS_URL'] = {url}", *hiding_other_servers(self.kind)),
             busy_error=OUT_OF_MEMORY_ERROR,
             write_lock="the server runs out of memory",
         )
