@@ -2,15 +2,18 @@
 
 import os
 import re
+import signal
 import sys
 import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import NoReturn
 
 from fencepost.program.deployment import Deployment
 from fencepost.program.launcher import Launcher, prepend_path
 
 UNUSED_HOST = "unused.invalid"  # RFC 2606: this name never resolves
+TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 
 
 def scratch_deployment(
@@ -25,10 +28,11 @@ def scratch_deployment(
     """Return a deployment in a new temporary directory, with ``source`` saved as ``check_file``.
 
     The file ``script`` becomes the ``sitecustomize.py`` of the workers. ``use_server`` is called with the URL on the
-    command line. This changes ``os.environ``.
+    command line. This changes ``os.environ``, and installs signal handlers.
     """
     if use_server and len(sys.argv) != 2:
         sys.exit(f"usage: python {sys.argv[0]} URL_OF_AN_EMPTY_DATABASE")
+    exit_on_termination()
     directory = Path(tempfile.mkdtemp())
     hide_real_databases(directory)
     if use_server:
@@ -46,6 +50,19 @@ def scratch_deployment(
         environment=script_environment,
     )
     return Deployment(launcher, settle_s=settle_s)
+
+
+def exit_on_termination() -> None:
+    """Turn SIGTERM and SIGHUP into an exception, so that the deployment kills its workers. They get neither signal."""
+
+    def exit_once(number: int, _frame: object) -> NoReturn:
+        for each in TERMINATION_SIGNALS:  # `timeout` sends its signal twice, which must not interrupt the cleanup
+            signal.signal(each, lambda *_: None)
+        sys.exit(128 + number)
+
+    for number in TERMINATION_SIGNALS:
+        if signal.getsignal(number) is not signal.SIG_IGN:  # as under `nohup`
+            signal.signal(number, exit_once)
 
 
 def script_environment() -> dict[str, str]:

@@ -26,6 +26,7 @@ from fencepost.workers.baseline import Baseline, observe_baseline
 from fencepost.workers.confirmation import Confirmation, confirm
 from fencepost.workers.diagnosis import diagnose
 from fencepost.workers.events import TOGETHER, Event
+from fencepost.workers.evidence import Evidence
 from fencepost.workers.script import Reproducer, write_reproducer
 from fencepost.workers.target import WorkerTarget
 from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_together
@@ -66,9 +67,7 @@ class _Failure:
     """What a check that has found a problem sends to the runner."""
 
     diagnostic: Diagnostic
-    reproducer: Reproducer
-    script: list[str]
-    """The standalone form of the reproducer."""
+    evidence: Evidence
     stats: Stats
 
 
@@ -79,7 +78,7 @@ class WorkerSuite(Suite):
         self._target = target
         self._supervisor = supervisor
         self._baseline = self._observe_baseline()
-        self._first_check_by_bug: dict[tuple[Kind, Trigger], str] = {}
+        self._confirmations_by_bug: dict[tuple[Kind, Trigger], Confirmation] = {}
 
     def describe(self) -> Ready:
         parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: [TOGETHER_PART]}
@@ -120,36 +119,48 @@ class WorkerSuite(Suite):
             stats = Stats({INJECTED_FAULTS: 1})
         if evidence is None:
             return Result(Status.PASSED, stats=stats)
-        diagnostic = diagnose(evidence)
-        reproducer = write_reproducer(self._target, self._baseline.traits, evidence, diagnostic.message)
-        return _Failure(diagnostic, reproducer, standalone(reproducer.lines), stats)
+        return _Failure(diagnose(evidence), evidence, stats)
 
     def _result_of(self, failure: _Failure, check: Check) -> Result:
         diagnostic = failure.diagnostic
         is_warning = diagnostic.kind is Kind.LEFTOVER_DATA
-        confirmation = self._confirm(failure, check)
+        lines, script, confirmation = self._reproduce(failure, check)
         finding = Finding(
             diagnostic=diagnostic,
             reproduction=confirmation.reproduction,
             reproduction_detail=confirmation.detail,
             clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
-            script=failure.script,
+            script=script,
         )
         status = Status.WARNING if is_warning else Status.FAILED
-        return Result(status, diagnostic.message, failure.reproducer.lines, finding, stats=failure.stats)
+        return Result(status, diagnostic.message, lines, finding, stats=failure.stats)
 
-    def _confirm(self, failure: _Failure, check: Check) -> Confirmation:
-        """Run the reproducer, unless a similar one has run: each takes seconds, and one bug fails many checks."""
-        if failure.reproducer.obstacle:
-            return Confirmation(Reproduction.NOT_RUN, failure.reproducer.obstacle)
-        key = (failure.diagnostic.kind, failure.diagnostic.trigger)
-        first_check = self._first_check_by_bug.setdefault(key, check.name)
-        if first_check != check.name:
-            return Confirmation(Reproduction.NOT_RUN, f"the similar reproducer of {first_check} was run instead")
-        outcome = self._supervise(partial(confirm, self._target, failure.reproducer, failure.script), check)
-        if isinstance(outcome, Result):  # a finding must not be lost over its reproducer
-            return Confirmation(Reproduction.NOT_RUN, outcome.message)
-        return outcome
+    def _reproduce(self, failure: _Failure, check: Check) -> tuple[list[str], list[str], Confirmation]:
+        """Return the reproducer, its standalone form, and what happened when that was run.
+
+        Writing and running are jobs with their own time limits, because a finding must not be lost over its reproducer.
+        """
+        written = self._supervise(lambda _scratch: self._write(failure), check)
+        if isinstance(written, Result):
+            return [], [], Confirmation(Reproduction.NOT_RUN, f"it could not be written: {written.message}")
+        reproducer, script = written
+        return reproducer.lines, script, self._confirm(failure.diagnostic, reproducer, script, check)
+
+    def _write(self, failure: _Failure) -> tuple[Reproducer, list[str]]:
+        reproducer = write_reproducer(self._target, self._baseline.traits, failure.evidence, failure.diagnostic.message)
+        return reproducer, standalone(reproducer.lines)
+
+    def _confirm(self, diagnostic: Diagnostic, reproducer: Reproducer, script: list[str], check: Check) -> Confirmation:
+        """Run the reproducer, unless a similar one was tried: each takes seconds, and one bug fails many checks."""
+        if reproducer.obstacle:
+            return Confirmation(Reproduction.NOT_RUN, reproducer.obstacle)
+        bug = (diagnostic.kind, diagnostic.trigger)
+        if bug in self._confirmations_by_bug:
+            return self._confirmations_by_bug[bug]
+        outcome = self._supervise(partial(confirm, self._target, reproducer, script), check)
+        confirmation = Confirmation(Reproduction.NOT_RUN, outcome.message) if isinstance(outcome, Result) else outcome
+        self._confirmations_by_bug[bug] = confirmation.for_similar_findings(check.name)
+        return confirmation
 
     def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
         # There is no soft limit, because a run that is stopped early proves nothing.

@@ -29,6 +29,20 @@ class Confirmation(NamedTuple):
     reproduction: Reproduction
     detail: str = ""
 
+    def for_similar_findings(self, check_name: str) -> "Confirmation":
+        """Return what this outcome of the named check says about similar reproducers, which are not run.
+
+        A failure carries over. Otherwise, the report would prefer a similar finding, and so hide the failure.
+        """
+        similar = f"the similar reproducer of {check_name}"
+        match self.reproduction:
+            case Reproduction.CONFIRMED:
+                return Confirmation(Reproduction.NOT_RUN, f"{similar} was run instead")
+            case Reproduction.NOT_SHOWN:
+                return self._replace(detail=f"that run used {similar} in place of this one; {self.detail}")
+            case Reproduction.NOT_RUN:
+                return self._replace(detail=f"the attempt to run {similar} failed: {self.detail}")
+
 
 def confirm(target: WorkerTarget, reproducer: Reproducer, script: Sequence[str], directory: Path) -> Confirmation:
     """Run ``script``, the standalone form of the reproducer, on an empty storage. It takes real time.

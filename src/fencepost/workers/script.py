@@ -10,8 +10,6 @@ import textwrap
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from importlib.util import decode_source
-from pathlib import Path
 from typing import assert_never
 
 from fencepost.guard.addresses import ServerKind
@@ -61,6 +59,10 @@ elif __name__ == "sitecustomize":
     join_deployment(str(Path(__file__).with_name(CHECK_FILE)), [{drivers}]{package})"""
 STEP_INDENT = " " * 8
 
+CLOCK_OBSTACLE = (
+    "unlike the check, it does not advance the database's clock, so it cannot tell this bug from an unexpired lease"
+)
+
 INJECTORS: dict[Event, Callable[..., object]] = {
     Event.KILLED: worker_events.kill_worker,
     Event.STOPPED: worker_events.stop_worker,
@@ -83,7 +85,7 @@ class Reproducer:
     lines: list[str]
     symptom: symptoms.Symptom
     obstacle: str
-    """Why running it cannot show the problem, as a clause that starts with "it". Usually empty."""
+    """Why running it cannot confirm the problem, as a clause that starts with "it". Usually empty."""
     depends_on_timing: bool
     advances_clock: bool
 
@@ -109,13 +111,15 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
     else:
         steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
     symptom = _symptom(evidence, workers)
+    advances_clock = fault is not None and (fault.event is not Event.STOPPED or workers > FIRST_SUCCESSOR)
+    is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
 
     code = TEMPLATE.format(
         import_signal="import signal\n" if evidence.event is Event.STOPPED else "",
         imports="\n".join(_imports(tools)),
         jobs=repr(list(evidence.jobs)) if fault else f"list({''.join(evidence.jobs)!r})",
         file_name=f"{target.name}.py",
-        source=_check_file_literal(target.path),
+        source=_check_file_literal(target.source),
         options=", ".join(options),
         steps=textwrap.indent("\n".join([*steps, *symptom.steps()]), STEP_INDENT),
         drivers=", ".join(driver.__name__ for driver in drivers),
@@ -124,16 +128,16 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
     draft = Draft(
         lines=tuple(code.split("\n")),
         obstacle=_obstacle(evidence, traits),
-        server_instructions=_instructions(evidence.server),
+        server_instructions=_instructions(evidence.server, advances_clock=advances_clock),
         has_fault=fault is not None,
         depends_on_timing=fault is None,
     )
     return Reproducer(
         lines=[*docstring(draft, message, python_path=()), "", *formatted(draft.lines)],
         symptom=symptom,
-        obstacle=draft.obstacle,
+        obstacle=draft.obstacle or (CLOCK_OBSTACLE if is_inconclusive else ""),
         depends_on_timing=draft.depends_on_timing,
-        advances_clock=fault is not None and (fault.event is not Event.STOPPED or workers > FIRST_SUCCESSOR),
+        advances_clock=advances_clock,
     )
 
 
@@ -191,13 +195,15 @@ def _obstacle(evidence: Evidence, traits: WorkerTraits) -> str:
     return ""
 
 
-def _instructions(server: ServerKind | None) -> tuple[str, ...]:
+def _instructions(server: ServerKind | None, *, advances_clock: bool) -> tuple[str, ...]:
     lines = [
         "It needs the packages psutil and time-machine. Add the directories of your own",
         "modules to PYTHONPATH. The workers run in a new temporary directory.",
     ]
     if server:
         lines.append(f"Pass the URL of an empty {server} database as the only argument.")
+    if advances_clock:
+        lines.append("It advances only Python's clock, so a lease by the database's clock does not expire.")
     return tuple(lines)
 
 
@@ -208,9 +214,8 @@ def _imports(tools: Iterable[Callable[..., object]]) -> list[str]:
     return [f"from {module} import {', '.join(sorted(names))}" for module, names in sorted(names_by_module.items())]
 
 
-def _check_file_literal(path: Path) -> str:
+def _check_file_literal(source: str) -> str:
     """Return the source of the check file as a string literal, readable if possible."""
-    source = decode_source(path.read_bytes())
     source = source.replace("from fencepost import did", "from sitecustomize import did")
     return repr(source) if "'''" in source else f"r'''{source.rstrip()}\n'''"
 

@@ -2,6 +2,7 @@
 
 import os
 import sys
+from importlib.util import decode_source
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -30,6 +31,7 @@ class WorkerTarget:
     def __init__(self, module: ModuleType, home: Path, storage: Storage[Any], resources: Resources) -> None:
         self.path = Path(module.__file__ or "")
         self.name = self.path.stem
+        self.source = decode_source(self.path.read_bytes())  # read now, since the file may change during the run
         self.config = read_config(module)
         self.home = home
         self.storage = storage
