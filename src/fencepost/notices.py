@@ -10,6 +10,7 @@ import json
 import os
 import tempfile
 import traceback
+from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -107,3 +108,16 @@ class Inbox:
     def texts(self, topic: Topic) -> list[str]:
         """Return the texts of all notices on a topic that ``receive`` has returned so far."""
         return [notice.text for notice in self._received if notice.topic is topic]
+
+
+@contextlib.contextmanager
+def forwarding_warnings() -> Iterator[Inbox]:
+    """Provide an inbox for a reproducer, and pass on only the notices that are meant for the user.
+
+    A connection that the guard refuses must fail the reproducer, but not end the run and lose the finding.
+    """
+    with contextlib.closing(Inbox()) as inbox:
+        yield inbox
+        for notice in inbox.receive():
+            if notice.is_for_user:
+                post(notice.topic, notice.text)

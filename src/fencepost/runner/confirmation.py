@@ -1,11 +1,10 @@
 """Formats the reproducer of a failed check, and runs that text to confirm that it shows the bug."""
 
-import contextlib
 import math
 import os
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -104,19 +103,6 @@ def _with_verdict(result: Result, verdict: _Verdict) -> Result:
     return replace(result, reproducer=list(verdict.code), finding=finding)
 
 
-@contextlib.contextmanager
-def _forwarding_warnings() -> Iterator[notices.Inbox]:
-    """Provide an inbox for a reproducer, and pass on only the notices that are meant for the user.
-
-    A connection that the guard refuses must fail the reproducer, but not end the run and lose the finding.
-    """
-    with contextlib.closing(notices.Inbox()) as inbox:
-        yield inbox
-        for notice in inbox.receive():
-            if notice.is_for_user:
-                notices.post(notice.topic, notice.text)
-
-
 @dataclass(frozen=True)
 class _ConfirmationJob(Job[_Verdict]):
     """Runs in a fork, so that neither Black nor the storage of the reproducer leaves a trace in the runner."""
@@ -169,7 +155,7 @@ class _ConfirmationJob(Job[_Verdict]):
             storage_url=url,
             owns_server=isinstance(storage, ServerStorage) and storage.is_ours,
         )
-        with _forwarding_warnings() as inbox:
+        with notices.forwarding_warnings() as inbox:
             # The supervisor kills this process and its descendants when the job ends.
             process = subprocess.Popen(  # noqa: S603 - our own module
                 [sys.executable, "-P", "-m", recorder.__name__, program],

@@ -70,10 +70,9 @@ def _run(target: WorkerTarget, script: Sequence[str], directory: Path) -> "subpr
     path.write_text("\n".join([GUARD.format(settings=settings), *printable_lines(script)]), encoding="utf-8")
     target.storage.shift_clock(0)
     target.reset_storage()
-    environment = target.environment() | {"TMPDIR": str(directory)}
-    # A connection that the guard refuses must fail the reproducer, but not end the run and lose the finding.
-    environment.pop(notices.VARIABLE, None)
     command = [sys.executable, str(path), *([settings.storage_url] if target.has_server else [])]
-    return subprocess.run(  # noqa: S603 - our own script
-        command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", check=False
-    )
+    with notices.forwarding_warnings() as inbox:
+        environment = target.environment() | {"TMPDIR": str(directory)} | inbox.environment
+        return subprocess.run(  # noqa: S603 - our own script
+            command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, errors="replace", check=False
+        )
