@@ -89,7 +89,7 @@ def test_later_steps_use_the_handle_and_the_ticket_of_the_faulted_call(write, ou
     claim = Operation(Call("claim", ticket=Ticket(1)), "a")
     ack = Operation(Call("ack", (Ticket(1),)), [1, 2])
     draft = write(CHECK_FILE, [FaultEvent(faults.WriteLockHeld(1), claim), ack])
-    assert output_of(draft.lines) == ["claim() returned a", "expected: 0", "actual: [1, 2]"]
+    assert output_of(draft.lines) == ["claim() returned 'a'", "expected: 0", "actual: [1, 2]"]
 
 
 def test_what_a_child_process_prints_appears_once_in_a_pipe(write, output_of, monkeypatch):

@@ -117,7 +117,10 @@ def test_a_whole_reproducer(write):
 
 
 def test_a_function_that_cannot_be_inlined_is_included_with_its_dependencies(write, output_of):
-    assert output_of(write(CHECK_FILE, [Operation(Call("look", ("x/a",)), "a")]).lines) == ["expected: 0", "actual: a"]
+    assert output_of(write(CHECK_FILE, [Operation(Call("look", ("x/a",)), "a")]).lines) == [
+        "expected: 0",
+        "actual: 'a'",
+    ]
 
 
 def test_the_result_of_a_body_of_several_statements_is_its_return_value(write, output_of):
@@ -259,8 +262,8 @@ del CALLS
 
 
 def test_the_location_of_the_check_file_is_kept(write, output_of, tmp_path):
-    draft = write(LIST + "HERE = [__file__]\ndef size(shop): return HERE[0]\n", [SIZE])
-    assert output_of(draft.lines)[-1] == f"actual: {tmp_path / 'check_shop.py'}"
+    draft = write(LIST + "HERE = [__file__]\ndef size(shop): return HERE[0]\n", [Operation(Call("size"), "")])
+    assert output_of(draft.lines)[-1] == f"actual: {str(tmp_path / 'check_shop.py')!r}"
 
 
 def test_a_close_function_in_a_branch_that_did_not_run_is_ignored(write):
@@ -331,7 +334,7 @@ def say(shop): print(end=str(shop))
 """
     first, second = Operation(Call("say"), Raised("OSError")), Operation(Call("say"), None, client=1)
     draft = write(source, [first, second], layout=FirstOpens(first, second))
-    assert output_of(draft.lines) in (["01"], ["10"])
+    assert output_of(draft.lines) in (["expected: no exception", "01"], ["expected: no exception", "10"])
     assert draft.depends_on_timing
 
 
@@ -360,7 +363,19 @@ async def count(shop): shop.start()
 
 def test_a_failed_open_is_the_last_statement(write):
     draft = write(LIST + "def size(shop): pass", [], OpenFailed("OSError: busy"), layout=OpenOnly(clients=2))
-    assert contains_block(draft, "shop_a = [1, 2]", "shop_b = [1, 2]  # raises OSError: busy")
+    assert contains_block(
+        draft, "shop_a = [1, 2]", "print('expected: no exception')", "shop_b = [1, 2]  # raises OSError: busy"
+    )
+
+
+def test_an_open_that_hangs_must_be_reached(write):
+    draft = write(LIST + "def size(shop): pass", [], CallHangs("open()", 1), layout=OpenOnly(clients=1))
+    assert draft.expectation.mismatch([], Ending.HANGS) == "it did not finish in time before the last step"
+
+
+def test_a_program_that_shows_nothing_is_not_run(write):
+    draft = write(LIST + "def size(shop): pass", [SIZE], layout=OpenOnly(clients=1))
+    assert (draft.expectation, draft.obstacle) == (None, "it has no outcome that could be compared with the finding")
 
 
 def test_a_cancelled_call_that_hangs_is_written_with_its_cancellation(write):

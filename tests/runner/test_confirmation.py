@@ -74,17 +74,24 @@ def test_a_lost_update_is_not_shown_by_fixed_code(fix, tmp_path):
     ("bug", "detail"),
     [
         ("return 2", 'it printed "actual: 1", whereas the check got 2'),
+        ("return '1'", "it printed \"actual: 1\", whereas the check got '1'"),
         ("raise KeyError", "it finished, whereas the check raised KeyError"),
         ("raise SystemExit", "it finished, whereas the check exited early"),
         ("__import__('threading').Event().wait()", "it finished, whereas the check did not finish in time"),
     ],
-    ids=["result", "exception", "exit", "hang"],
+    ids=["result", "string", "exception", "exit", "hang"],
 )
 def test_each_kind_of_outcome_is_compared(bug, detail, tmp_path):
     broken = check_source(tmp_path, f"{ONE_CALL}def add(shop):\n    {bug}\n")
     assert verdict_of(broken) == (Reproduction.CONFIRMED, "")
     fixed = check_source(tmp_path, f"{ONE_CALL}def add(shop):\n    if _in_reproducer(): return 1\n    {bug}\n")
     assert verdict_of(fixed) == (Reproduction.NOT_SHOWN, detail)
+
+
+def test_the_same_exception_from_an_earlier_line_is_not_the_bug(tmp_path):
+    source = f"{ONE_CALL}def add(shop): raise KeyError\ndef open(path):\n    if _in_reproducer(): raise KeyError\n"
+    result = check_source(tmp_path, source + "    return path\n")
+    assert verdict_of(result) == (Reproduction.NOT_SHOWN, "it raised KeyError before the last step")
 
 
 def test_a_clause_of_a_contract_is_confirmed(tmp_path):

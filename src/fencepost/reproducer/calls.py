@@ -1,13 +1,14 @@
 """Write single calls of a check file, and the opening and closing of its handles."""
 
 import ast
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fencepost.model.base import CLOSE, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE
 from fencepost.reproducer.check_file import CheckFile
-from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Outcome, Printed, Thrown
+from fencepost.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.reproducer.inliner import Expression, as_expression, as_statement
 from fencepost.reproducer.lines import INDENT, define_function, indented, suppressing_errors
 from fencepost.reproducer.literals import ValueWriter, is_literal
@@ -20,6 +21,9 @@ from fencepost.timeline import CancelledCall, format_result
 
 ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
 """The argument that makes the tool ``cancelled`` use a cancel scope of AnyIO instead of ``Task.cancel``."""
+
+_PRINTS_AS_REPR = re.compile(r"None|True|False|-?[\d.]+|[\[({].*", re.DOTALL)
+"""Matches the ``repr`` of the usual values whose ``str`` is the same."""
 
 MAX_COMMENT_WIDTH = 200
 MAX_PRINTED_EXPRESSION = 40  # a longer one gets a statement of its own, or the formatter would tear the line apart
@@ -92,6 +96,11 @@ class CallWriter:
         self.outcomes.append(Printed(text))
         return [f"print({text!r})"]
 
+    def expect(self, text: str) -> list[str]:
+        """Print what the next step should give. The program shows the bug only if it comes this far."""
+        self.outcomes.append(Printed(EXPECTED))
+        return print_expected(text)
+
     def show(self, label: str, expression: str, value: str) -> list[str]:
         """Print an expression. ``value`` is the ``repr`` of what it was in the check."""
         self.outcomes.append(Printed(label, value))
@@ -100,7 +109,7 @@ class CallWriter:
             result = self.names.variable("result")
             lines.append(f"{result} = {expression}")
             expression = result
-        return [*lines, with_comment(f"print({label!r}, {expression})", value)]
+        return [*lines, print_value(label, expression, value)]
 
     def fail(self, line: str, error: Raised) -> list[str]:
         """End the program with a line that raises an exception."""
@@ -183,7 +192,14 @@ class CallWriter:
 
 def print_expected(text: str) -> list[str]:
     """Print what the next step should give."""
-    return [f"print({'expected: ' + shorten(text, MAX_COMMENT_WIDTH)!r})"]
+    return [f"print({EXPECTED + ' ' + shorten(text, MAX_COMMENT_WIDTH)!r})"]
+
+
+def print_value(label: str, expression: str, value: str) -> str:
+    """Print the ``repr`` of an expression, which was ``value`` in the check."""
+    if not _PRINTS_AS_REPR.fullmatch(value):
+        expression = f"repr({expression})"
+    return with_comment(f"print({label!r}, {expression})", value)
 
 
 def with_comment(line: str, comment: str) -> str:

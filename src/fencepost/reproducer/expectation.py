@@ -16,6 +16,8 @@ from fencepost.text import shorten
 
 ACTUAL = "actual:  "
 """The label of the wrong outcome. It is padded to line up with "expected:"."""
+EXPECTED = "expected:"
+"""Starts the line that precedes the last step. An exception or an exit before that line is not the bug."""
 UNCAUGHT = "uncaught"
 """Stands for the label of an exception that the program does not catch."""
 
@@ -83,6 +85,13 @@ class Expectation:
     correct_values: tuple[str, ...] = ()
     """The values that would be correct in place of the one with the label ``ACTUAL``."""
 
+    @property
+    def is_empty(self) -> bool:
+        """Whether a program could meet this expectation without showing any bug."""
+        if self.ending is Ending.FINISHES:
+            return all(outcome.label == EXPECTED for outcome in self.outcomes)
+        return not self.outcomes
+
     def mismatch(self, outcomes: Sequence[Outcome], ending: Ending) -> str | None:
         """Describe the first way in which a run differs, or return None if it showed the bug."""
         errors = [outcome for outcome in outcomes if outcome.label == UNCAUGHT]
@@ -120,10 +129,11 @@ def _pairs(expected: Iterable[Outcome], actual: Iterable[Outcome]) -> list[tuple
 
 
 def _describe_missing(expected: Outcome, errors: Sequence[Outcome], ending: Ending) -> str:
+    when = " before the last step" if expected.label == EXPECTED else ""
     if errors:
-        return f"it {errors[-1]}"
+        return f"it {errors[-1]}{when}"
     if ending is not Ending.FINISHES:
-        return f"it {_ENDINGS[ending]}"
+        return f"it {_ENDINGS[ending]}{when}"
     if expected.label == UNCAUGHT:
         return f"it finished, whereas the check {_as_recorded(expected)}"
     return f'it never printed "{expected.label.strip()}"'

@@ -3,10 +3,10 @@
 import ast
 
 from fencepost.model.base import Raised
-from fencepost.reproducer.calls import print_expected, with_comment
+from fencepost.reproducer.calls import print_expected, print_value, with_comment
 from fencepost.reproducer.dependencies import Import
 from fencepost.reproducer.draft import Draft
-from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Expectation, Outcome, Printed, Thrown
+from fencepost.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Expectation, Outcome, Printed, Thrown
 from fencepost.reproducer.imports import import_by_file_name, sorted_imports
 from fencepost.reproducer.lines import ENTER_TEMPORARY_DIRECTORY, paragraphs, parse, unparse
 from fencepost.timeline import format_result
@@ -32,7 +32,7 @@ def write_listing(listing: Listing) -> Draft:
     else:
         outcome = Printed(ACTUAL, listing.actual)
         value = last.value if isinstance(last, ast.Expr | ast.Assign) else last
-        ending = [with_comment(f"print({ACTUAL!r}, {ast.unparse(value)})", listing.actual)]
+        ending = [print_value(ACTUAL, ast.unparse(value), listing.actual)]
 
     lines = paragraphs(
         sorted_imports(statement for statement in statements if isinstance(statement, Import)),
@@ -40,4 +40,4 @@ def write_listing(listing: Listing) -> Draft:
         unparse(statement for statement in statements if not isinstance(statement, Import)),
         [*print_expected(listing.expected), *ending],
     )
-    return Draft(lines=tuple(lines), expectation=Expectation((outcome,)))
+    return Draft(lines=tuple(lines), expectation=Expectation((Printed(EXPECTED), outcome)))

@@ -6,7 +6,7 @@ from itertools import takewhile
 from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.data_files import DATABASE_NAME
-from fencepost.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display, print_expected
+from fencepost.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display
 from fencepost.reproducer.expectation import ACTUAL, Ending
 from fencepost.reproducer.fault_writer import FaultWriter, Sequel, Tool
 from fencepost.reproducer.faults import TaskCancelled
@@ -129,8 +129,8 @@ class StepWriter:
         if observe.is_coroutine:
             call = f"asyncio.run({call.removeprefix('await ')})"
         if isinstance(symptom.actual, Raised):
-            return [*print_expected(symptom.expected), *self._calls.fail(call, symptom.actual)]
-        return [*print_expected(symptom.expected), *self._calls.show(ACTUAL, call, symptom.actual)]
+            return [*self._calls.expect(symptom.expected), *self._calls.fail(call, symptom.actual)]
+        return [*self._calls.expect(symptom.expected), *self._calls.show(ACTUAL, call, symptom.actual)]
 
     def _last_operation(self, operation: Operation) -> list[str]:
         lines = self.operation(operation, is_last=True)
@@ -152,9 +152,9 @@ class StepWriter:
         """Return the line that precedes the last step, if the symptom is in that step."""
         match self._symptom:
             case WrongCall(expected) | WrongCalls(expected):
-                return print_expected(expected)
+                return self._calls.expect(expected)
             case Unfinished():
-                return self._calls.announce("expected: the program finishes")
+                return self._calls.expect("the program finishes")
         return []
 
     def _closing(self, steps: Sequence[Step], lines: Sequence[str]) -> list[str]:
@@ -166,7 +166,7 @@ class StepWriter:
                 *self._handles.close_all(),
                 f"await asyncio.sleep({LEAK_DELAY_S})",
                 f"print('still running:', {leaked})",
-                *print_expected("False"),
+                *self._calls.expect("False"),
                 *self._calls.show(ACTUAL, f"bool({leaked})", "True"),
             ]
         if symptom == Unfinished(Ending.HANGS) and not (steps and _is_pending(steps[-1])):

@@ -128,8 +128,9 @@ class _Program:
         """Only open handles."""
         *body, last = [line for client in range(clients) for line in self._calls.open(client)]
         if isinstance(self._symptom, FailedOpen):
-            return self._draft(self._module([], [*body, *self._calls.fail(last, self._symptom.error)]))
-        return self._draft(self._module([], [*body, last]))
+            body += [*self._calls.expect("no exception"), *self._calls.fail(last, self._symptom.error)]
+            return self._draft(self._module([], body))
+        return self._draft(self._module([], [*self._calls.expect("the program finishes"), *body, last]))
 
     def racing_first_opens(self, first: Operation, second: Operation) -> Draft:
         """Let two threads open a new storage concurrently, and run one call each. The ``first`` call raised."""
@@ -139,6 +140,7 @@ class _Program:
             call = self._calls.call(operation.call, INDETERMINATE, client, Display())
             body += in_own_loop_if_needed(define_function(names[client], with_own_handle(self._calls, call, client)))
         body += [
+            *self._calls.expect("no exception"),
             f"# Both open the new storage concurrently, and one {one_line(format_result(first.result))}",
             f"at_once({', '.join(names)})",
         ]
@@ -234,6 +236,8 @@ class _Program:
             symptom.ending if isinstance(symptom, Unfinished) else Ending.FINISHES,
             symptom.correct_values if isinstance(symptom, WrongCall | WrongObservation) else (),
         )
+        if expectation.is_empty and not obstacle:
+            obstacle = "it has no outcome that could be compared with the finding"
         return Draft(
             lines=tuple(lines),
             expectation=None if obstacle else expectation,

@@ -15,7 +15,7 @@ import threading
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Self
 
 from fencepost import guard
 from fencepost.drivers.redis import RedisInterceptor, WatchedServer
@@ -24,7 +24,7 @@ from fencepost.errors import exception_chain
 from fencepost.guard.addresses import ServerKind, ServerURL
 from fencepost.model.base import LOCKED
 from fencepost.program import versions
-from fencepost.reproducer.expectation import UNCAUGHT, Outcome, Printed, Thrown
+from fencepost.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.storage.base import is_busy_message
 from fencepost.storage.redis.confinement import Confinement
 
@@ -65,6 +65,21 @@ def _decode(line: str) -> Outcome:
     return Printed(**fields)
 
 
+class Repr(str):
+    """Replaces ``repr`` in the program's own namespace, so that the recorder still gets the value that it prints."""
+
+    __slots__ = ("value",)
+    value: object
+
+    def __new__(cls, value: object) -> Self:
+        text = super().__new__(cls, repr(value))
+        text.value = value
+        return text
+
+    def __reduce__(self) -> tuple[type[str], tuple[str]]:
+        return str, (str(self),)  # a function of the check file may pickle or copy it
+
+
 class Recorder:
     """Appends to the log from any thread, and from any fork."""
 
@@ -76,6 +91,8 @@ class Recorder:
     def print(self, *values: object, **options: Any) -> None:
         """Replaces the builtin ``print``."""
         match values:
+            case [str(text)] if text.startswith(EXPECTED):
+                self._record(Printed(EXPECTED))
             case [str(label), *rest] if label in self._recording.labels:
                 self._record(self._outcome(label, rest))
             case _:
@@ -91,9 +108,9 @@ class Recorder:
     def _outcome(self, label: str, values: list[object]) -> Outcome:
         if not values:
             return Printed(label)
-        value = values[0]
+        value = values[0].value if isinstance(values[0], Repr) else values[0]
         error = sys.exception()
-        if error is not None and isinstance(value, str) and value == repr(error):
+        if error is not None and value is error:
             return _thrown(label, error)
         # Normalizing an iterator would run code that does not run for the user, who only prints it.
         if self._recording.normalizes and not isinstance(value, Iterator):
@@ -128,7 +145,7 @@ def install() -> Recorder:
     sys.excepthook = lambda _type, error, _traceback: recorder.record_uncaught(error)
     threading.excepthook = lambda arguments: recorder.record_uncaught(arguments.exc_value)
     # A reproducer for two versions of a library starts further interpreters, which need all this as well.
-    startup = "import fencepost.runner.recorder; fencepost.runner.recorder.install()"
+    startup = "import fencepost.runner.recorder as _recorder; _recorder.install(); repr = _recorder.Repr"
     versions.INTERPRETER_LOOP = f"{startup}\n{versions.INTERPRETER_LOOP}"
     return recorder
 
@@ -145,7 +162,7 @@ def main(program: str) -> NoReturn:
     recorder = install()
     sys.argv = [program]
     try:
-        runpy.run_path(program, run_name="__main__")
+        runpy.run_path(program, {"repr": Repr}, run_name="__main__")
     except SystemExit:
         os._exit(0)
     except BaseException as error:  # noqa: BLE001 - it is an outcome
