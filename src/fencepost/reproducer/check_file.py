@@ -88,7 +88,9 @@ class CheckFile:
             rename([definition], self._new_names)
         return replace(function, name=self.name_of(name), definition=definition)
 
-    def dependencies(self, lines: Iterable[str], extra_imports: Iterable[str] = ()) -> Dependencies:
+    def dependencies(
+        self, lines: Iterable[str], extra_imports: Iterable[str] = (), *, with_setup: bool = True
+    ) -> Dependencies:
         """Return what these lines need from the check file, from ``WRITER_MODULES`` and from ``extra_imports``."""
         defined = {name for statement in self._statements for name in defined_names(statement)}
         modules = [f"import {name}" for name in sorted(WRITER_MODULES - defined - {"urllib"})]
@@ -103,10 +105,11 @@ class CheckFile:
         ]
         imported = set(unparse(statement for statement in statements if isinstance(statement, Import)))
         statements += parse(line for line in extra_imports if line not in imported).body  # these may need the setup
+        setup = self._setup if with_setup else []
         names = names_in(parse(lines))
-        selected = select(statements, names, self._setup)
+        selected = select(statements, names, setup)
         if any(contains(statement, ast.AnnAssign) for statement in selected):
-            selected = select(statements, {*names, "annotations"}, self._setup)  # from ``__future__``
+            selected = select(statements, {*names, "annotations"}, setup)  # from ``__future__``
 
         imports: list[Import] = []
         others: list[ast.stmt] = []

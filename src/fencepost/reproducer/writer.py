@@ -165,7 +165,10 @@ class _Program:
             directory = versions[client] and str(Path(self._target.module.__file__ or "").parent / versions[client])
             startup.append(f"{interpreters[client]} = python({directory!r})")
             startup += _run_in(interpreters[client], self._interpreter_setup(lines))
-        return self._draft(self._module([], paragraphs(startup, calls), writer.observation()), operations)
+        observation = writer.observation()
+        # Each interpreter repeats the setup. This process needs it only if it also uses the code under test.
+        with_setup = bool(observation) or self._has_effects
+        return self._draft(self._module([], paragraphs(startup, calls), observation, with_setup=with_setup), operations)
 
     def _interpreter_setup(self, calls: Sequence[str]) -> list[str]:
         """Return what a separate interpreter must run before these calls."""
@@ -189,7 +192,9 @@ class _Program:
     def _use_on_address(self, tool: Tool | None) -> list[str]:
         return [f"{tool.__name__}({self._calls.address})"] if tool else []
 
-    def _module(self, preparation: Sequence[str], body: Sequence[str], epilogue: Sequence[str] = ()) -> list[str]:
+    def _module(
+        self, preparation: Sequence[str], body: Sequence[str], epilogue: Sequence[str] = (), *, with_setup: bool = True
+    ) -> list[str]:
         """Return the whole program. Only the body may be asynchronous."""
         start = ["stub_effects(EFFECTS)"] if self._has_effects else []
         start.append(ENTER_TEMPORARY_DIRECTORY)
@@ -202,19 +207,20 @@ class _Program:
             parameter = "" if self._dialect.url else self._calls.address
             coroutine = define_function(name, body, parameter)
             body = [f"asyncio.run({name}({parameter}))"]
-        header, redirection = self._header([*coroutine, *start, *preparation, *body, *epilogue])
+        header, redirection = self._header([*coroutine, *start, *preparation, *body, *epilogue], with_setup=with_setup)
         main = self._names.variable("main")
         main_body = paragraphs([*start, *redirection, *preparation], body, epilogue)
         guard = ["if __name__ == '__main__':", *indented([f"{main}()"])]
         return paragraphs(header, coroutine, define_function(main, main_body), guard)
 
-    def _header(self, code: Sequence[str]) -> tuple[list[str], list[str]]:
+    def _header(self, code: Sequence[str], *, with_setup: bool) -> tuple[list[str], list[str]]:
         """Return the imports and definitions that the code needs, and any lines that must run after all of them."""
         constants = [self._assign_address()] if self._dialect.url else []
         redirection = [line.format(url=self._calls.address) for line in self._dialect.environment_lines]
         used_names = names_in(parse(code))
         tool_imports = [_import_statement(tool) for tool in self._tools if tool.__name__ in used_names]
-        needed = self._check_file.dependencies([*redirection, *code], [*tool_imports, *self._calls.values.imports])
+        extra_imports = [*tool_imports, *self._calls.values.imports]
+        needed = self._check_file.dependencies([*redirection, *code], extra_imports, with_setup=with_setup)
 
         # The code under test may read the environment as it is imported, so that must be redirected first.
         early = [each for each in needed.imports if not redirection or packages_of(each) <= INERT_PACKAGES]
