@@ -87,7 +87,7 @@ def test_the_calls_of_a_detached_fork_are_invisible():
 def test_a_rival_that_hangs_is_found(tmp_path):
     result = check_counter(tmp_path, HANGS_IN_A_THREAD)
     assert result.status is Status.FAILED
-    assert result.message == "the call on the second handle does not return within 2 s"
+    assert result.message == "add() does not return within 2 s if another call runs concurrently"
 
 
 def test_a_call_that_hangs_in_a_crowd_is_found_although_the_others_return(tmp_path):

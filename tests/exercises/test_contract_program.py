@@ -64,7 +64,7 @@ def test_a_program_that_does_what_it_says_passes(program, contract):
     ],
 )
 def test_a_statement_that_fails_is_described_in_one_line(program, headline, contract):
-    assert violation_of(program, contract).problem.headline(str) == headline
+    assert violation_of(program, contract).problem.headline() == headline
 
 
 @pytest.mark.parametrize("argument", ["item", 'f"{item}"'])

@@ -285,4 +285,4 @@ def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp
 def test_the_processes_of_versions_leave_no_database_behind(shop, tmp_path):
     run = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
     assert run.returncode == EXIT_VALID, run.stdout
-    assert "programs" in run.stdout
+    assert "call sequences" in run.stdout

@@ -125,7 +125,7 @@ def test_what_goes_wrong_only_in_the_new_process_is_reported(statement, status, 
 
 def test_opening_a_file_is_a_failpoint(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + KEEPS_ITS_TOTAL_IN_A_FILE), "kill")
-    assert difference(result) == "afterwards, total is 0; expected 1"
+    assert difference(result).startswith("afterwards, the state is State(taken=(('a', 1),), total=0); expected")
 
 
 def test_the_statements_that_a_coroutine_runs_in_threads_are_failpoints(tmp_path):

@@ -55,5 +55,5 @@ def test_threads_and_forks_are_tried_only_on_request(tmp_path):
 
 
 def test_a_check_file_with_coroutines_cannot_ask_for_threads(tmp_path):
-    with pytest.raises(ConfigError, match="THREADS is for files without coroutines"):
+    with pytest.raises(ConfigError, match="THREADS cannot be used with an async open"):
         Runner(write_check_file(tmp_path, counter(lock=NO_LOCK) + ASYNC_OPEN + THREADS))

@@ -164,8 +164,9 @@ def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Concl
         step = writes[-1] if writes else None
         return _conclusion(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
 
-    if not call.commits or retries:
-        return None
+    accesses = [step.access for step in call.own_steps]
+    if not call.commits or any(accesses.count(step.access) > 1 for step in retries):
+        return None  # after a retry, there may be too much instead of too little
     if call.operation.result is not INDETERMINATE and counterfactuals.explained_by_any_result(call):
         return None  # the write is complete, and only the result misreports it
     fault_ns = call.faults[0][0].time_ns
@@ -192,7 +193,7 @@ def _retried_writes(call: TracedCall) -> list[Step]:
     retries = []
     seen = set()
     for step in call.own_steps:
-        key = (step.event.stack, step.effect.writes)
+        key = (step.event.stack[:1], step.effect.writes)
         if step.effect.writes and key in seen and step.time_ns > fault_ns:
             retries.append(step)
         seen.add(key)

@@ -40,7 +40,9 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
             stuck = evidence.stuck
             if stuck is None:
                 return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, hang_message(problem), []), ())
-            symptom = hang_message(replace(problem, call=subject(stuck)))
+            symptom = hang_message(
+                replace(problem, call="open()" if stuck.stopped_in_open else str(stuck.operation.call))
+            )
             return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, symptom, [stuck]), stuck.stuck_stack)
         case ProcessExited(error, stack):
             name = last_call.name if last_call else "a call"

@@ -2,4 +2,5 @@
 
 from fencepost.explain.document import docs_page, markdown
 
-print(markdown(docs_page()))
+if __name__ == "__main__":
+    print(markdown(docs_page()))
