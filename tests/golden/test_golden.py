@@ -180,7 +180,7 @@ def cli_reports(session):
     Gate({"check_settings.py": "answers[all], interleave[short]", "inbox_two_commits.py": "kill[short]"})(session)
     session.note("summary.md", session.result("summary.md"))
     page = re.sub(r"<style>.*?</style>|<pre\b.*?</pre>", "...", session.result("report.html"), flags=re.DOTALL)
-    page = re.sub(r"<td[^>]*>\d+\.\d+</td>", "<td>_</td>", page)
+    page = re.sub(r"<td[^>]*>\d+\.\d+ s</td>", "<td>_ s</td>", page)
     lines = (" ".join(line.split()) for line in html.unescape(re.sub(r"<[^>]*>", " ", page)).splitlines())
     session.note("report.html", "\n".join(filter(None, lines)))
     session.fencepost("replay", "-n", "1")
