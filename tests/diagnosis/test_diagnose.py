@@ -346,3 +346,17 @@ def add(con):
     diagnostic = diagnose(tmp_path, source, "interleave")
     accesses = [entry.text for entry in diagnostic.timeline if entry.role is Role.ACCESS and entry.actor == 0]
     assert accesses == ["INSERT INTO t VALUES (%s)", "INSERT INTO t VALUES (2)"]
+
+
+def test_a_write_that_is_rolled_back_is_no_check_then_act(tmp_path):
+    source = """
+def bump(con): con.execute("UPDATE t SET a = a + 1")
+def preview(con):
+    before, _ = both(con)
+    con.execute("BEGIN IMMEDIATE")
+    (after,) = con.execute("UPDATE t SET a = a + 1 RETURNING a").fetchone()
+    con.execute("ROLLBACK")
+    return after - before
+"""
+    result = run_check(write_check_file(tmp_path, ACCOUNTS + source), Check("interleave", "preview", seed=1))
+    assert result.finding.diagnostic.kind is Kind.RACE_CONDITION

@@ -7,7 +7,7 @@ from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.effects import Boundary
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.phrases import condition, subject
-from fencepost.diagnosis.traced_calls import Step, TracedCall
+from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE
@@ -169,13 +169,20 @@ def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Concl
         return None  # after a retry, there may be too much instead of too little
     if call.operation.result is not INDETERMINATE and counterfactuals.explained_by_any_result(call):
         return None  # the write is complete, and only the result misreports it
-    fault_ns = call.faults[0][0].time_ns
-    before_fault = [commit for commit in call.commits if commit.step.time_ns < fault_ns]
-    failed = [commit for commit in call.commits if commit.step is call.failed_step]  # a file that was left incomplete
-    commit = (failed or before_fault[-1:] or call.commits)[0]
+    commit = _commit_to_blame(call)
     if _only_its_own_handle_fails(evidence, call) and not commit.step.writes_in_place:
         return None  # the storage may be fine, and the handle confused, as by a response that it has not read
     return _conclusion(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", commit.step)
+
+
+def _commit_to_blame(call: TracedCall) -> Commit:
+    """Return the write to a file that the error left incomplete, or else the commit closest to the fault."""
+    for commit in call.commits:
+        if commit.step is call.failed_step:
+            return commit
+    fault_event, _ = call.faults[0]
+    before_fault = [commit for commit in call.commits if commit.step.time_ns < fault_event.time_ns]
+    return before_fault[-1] if before_fault else call.commits[0]
 
 
 def _only_its_own_handle_fails(evidence: Evidence, call: TracedCall) -> bool:

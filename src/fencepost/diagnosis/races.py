@@ -149,6 +149,7 @@ class _Rules:
             for commit in writer.all_commits:
                 earlier = [step for step in reader.steps if step.time_ns < commit.step.time_ns]
                 reads = [step for step in earlier if step.effect.reads & commit.writes]
+                # The latest read explains the most, and a read of the content more than a ``stat``.
                 for read in sorted(reads, key=lambda step: (step.is_stat, -step.time_ns)):
                     yield _StaleRead(reader, read, writer, commit, reader.steps[len(earlier) :])
 
@@ -158,9 +159,10 @@ class _Rules:
             if not stale.reader.trace.is_complete:
                 continue
             for step in stale.later_steps:
-                if step.effect.writes and not _is_abandoned(stale, step):
-                    yield stale, step
-                elif not step.effect.writes and step.effect.reads & stale.objects:
+                if step.effect.writes:
+                    if not _is_abandoned(stale, step):
+                        yield stale, step
+                elif step.effect.reads & stale.objects:
                     break
 
     def _is_only_wrong_reader(self, call: TracedCall) -> bool:
@@ -217,7 +219,8 @@ def _within_common_function(step: Step, other: Step) -> CallStack:
     common = [depth for depth, site in enumerate(stack) if (site.path, site.function) in functions]
     # If both steps run in the same helper, continue to the function that calls it twice.
     distinct = [depth for depth in common if stack[depth] not in other.event.stack]
-    return stack[(distinct or common or [0])[0] :]
+    depth = min(distinct or common, default=0)
+    return stack[depth:]
 
 
 def _is_unfinished(writer: TracedCall, commit: Commit, read: Step) -> bool:

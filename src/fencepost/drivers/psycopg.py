@@ -68,6 +68,7 @@ def _transaction_command(request: PsycopgRequest, *, is_idle: bool) -> str | Non
         case "_enter_gen" if is_transaction_block:
             return "BEGIN" if is_idle else "SAVEPOINT"
         case "_exit_gen" if is_transaction_block:
+            # No public attribute tells a nested block from an outermost one with a named savepoint.
             is_nested = not getattr(owner, "_outer_transaction", True)
             if variables.get("exc_val") is not None or getattr(owner, "force_rollback", False):
                 return "ROLLBACK TO SAVEPOINT" if is_nested else "ROLLBACK"

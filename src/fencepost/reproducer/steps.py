@@ -99,12 +99,15 @@ class StepWriter:
                 case ProbesBegin():
                     lines += ["", "# Read the final state on a new handle.", *self._handles.close_all()]
                 case FaultEvent():
-                    lines += ["", *self._expectation()] if is_last else []
+                    if is_last:
+                        lines += ["", *self._expectation()]
                     lines += [*self._fault(step, _sequel(steps[index + 1 :]), remarks, is_last=is_last), ""]
                 case Operation():
-                    lines += ["", *remarks] if remarks else []
+                    if remarks:
+                        lines += ["", *remarks]
                     self._is_past_fault |= bool(remarks) or isinstance(step.call, CancelledCall)
-                    lines += self._handles.open([step.client]) if step.call.function != WAIT else []
+                    if step.call.function != WAIT:
+                        lines += self._handles.open([step.client])
                     lines += self._last_operation(step) if is_last else self.operation(step)
             remarks = []
         lines += remarks

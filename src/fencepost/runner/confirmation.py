@@ -56,7 +56,8 @@ class Confirmer:
 
     def complete(self, report: Report, check: Check) -> Result:
         """Return the result with the final text of its reproducer, and with what happened when that was run."""
-        result, draft = report.result, report.draft
+        result = report.result
+        draft = report.draft
         if draft is None:
             return _with_verdict(result, _Verdict([], Reproduction.NOT_RUN, "the steps that led here are unknown"))
         if check.solution:  # as in the mutation tests, which need only the status and must stay fast

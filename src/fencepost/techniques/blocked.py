@@ -64,9 +64,10 @@ class Blocked(ScenarioTechnique):
         with context.session:
             for scenario in context.scenarios(MAX_SCENARIOS):
                 self.run_scenario(context, scenario)
-            context.session.go_to(None)
-            if not context.stats.tried_anything and (reason := _why_no_read_lock(context.session)):
-                raise Unsupported(reason)
+            if not context.stats.tried_anything:  # say so if that is because the storage has nothing to lock
+                context.session.go_to(None)
+                if reason := _why_no_read_lock(context.session):
+                    raise Unsupported(reason)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         session = context.session
