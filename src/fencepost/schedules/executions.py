@@ -1,0 +1,140 @@
+"""The record of one execution: which actor took which step, and what each returned. All of it can be pickled."""
+
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from itertools import pairwise
+
+from fencepost.program.call_sites import CallStack
+from fencepost.schedules.footprints import Footprint
+
+Schedule = tuple[int, ...]
+"""For each step, the number of the actor that takes it. Actors are numbered from 0."""
+
+
+class Refusal(Enum):
+    """An error with which a storage resolves a conflict between concurrent transactions."""
+
+    SERIALIZATION_FAILURE = "serialization failure"
+    DEADLOCK = "deadlock"
+    UNIQUE_VIOLATION = "unique violation"
+    LOCK_NOT_AVAILABLE = "lock not available"
+
+
+@dataclass(frozen=True, slots=True)
+class Response:
+    """What the storage made of a request. Only reports and oracles look at it."""
+
+    summary: str = ""
+    """The result in a few words, such as ``1 row``."""
+    error: str | None = None
+    refusal: Refusal | None = None
+    details: object = None
+    """Whatever else the backend knows, such as the rows that a statement reads and writes."""
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """A statement, a command or a file operation that an actor is about to execute."""
+
+    text: str
+    stack: CallStack = ()
+
+
+class Wait(Enum):
+    """Why an actor cannot continue."""
+
+    IN_SERVER = auto()
+    """Its statement waits for a lock in the server, which resumes it."""
+    FOR_LOCK = auto()
+    """Its attempt to take a lock has failed, and is repeated once another actor has touched that lock."""
+    POLLING = auto()
+    """It repeats the same requests in a loop."""
+    HIDDEN = auto()
+    """Its thread sleeps in a lock that no backend sees, such as a ``threading.Lock`` or an exhausted pool."""
+
+
+@dataclass(slots=True)
+class Action:
+    """What one actor did without a pause: a request, and the code up to the next one."""
+
+    actor: int
+    request: Request | None
+    """None if the actor ended or began to wait before it made any."""
+    response: Response | None = None
+    """None if the backend gave none, or if the request is still waiting."""
+    wait: Wait | None = None
+    """The wait in which the action ended, if any."""
+
+
+@dataclass(slots=True)
+class Step:
+    """One decision of the scheduler, and all that followed from it."""
+
+    enabled: tuple[int, ...]
+    """The actors that could have been chosen."""
+    action: Action
+    resumed: list[Action] = field(default_factory=list)
+    """The waiting actors that continued because of it, in order. Each repeats the request for which it waited."""
+    footprint: Footprint = frozenset()
+    timed_out: bool = False
+    """Whether all actors were waiting, so that this one had to give up on its lock."""
+
+    @property
+    def actor(self) -> int:
+        return self.action.actor
+
+    @property
+    def shape(self) -> object:
+        """What must stay the same when the step is repeated. Values are left out, since they may be random."""
+        request = self.action.request
+        verb = request.text.split(maxsplit=1)[:1] if request else None
+        regions = {(access.space, access.region.name, access.writes) for access in self.footprint}
+        return (self.actor, verb, regions)
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """How an actor ended."""
+
+    value: object = None
+    error: BaseException | None = None
+
+
+@dataclass(slots=True)
+class Execution:
+    steps: list[Step] = field(default_factory=list)
+    outcomes: dict[int, Outcome] = field(default_factory=dict)
+    """By actor."""
+    deadlocked: tuple[int, ...] = ()
+    """The actors that would have waited for each other forever. The scheduler then made their requests fail."""
+    polled: list[Request] = field(default_factory=list)
+    """The requests at which a loop was taken for a wait, so that its further rounds were not interleaved."""
+
+    @property
+    def schedule(self) -> Schedule:
+        return tuple(step.actor for step in self.steps)
+
+    @property
+    def actions(self) -> list[Action]:
+        """The actions of all steps, in the order in which they happened."""
+        return [action for step in self.steps for action in (step.action, *step.resumed)]
+
+    @property
+    def preemptions(self) -> int:
+        """How often the scheduler switched away from an actor that could have continued."""
+        return sum(step.actor != last.actor and last.actor in step.enabled for last, step in pairwise(self.steps))
+
+
+class Inconclusive(Exception):
+    """The schedules could not be explored. This says nothing about the correctness of the code under test."""
+
+
+class Diverged(Inconclusive):
+    """The same schedule has led to different steps, so the actors are not deterministic."""
+
+
+class HiddenWait(Inconclusive):
+    """An actor's thread waited for a lock in memory, which its host was not prepared for.
+
+    The actors have finished without control, and the host is prepared now. Reset the storage, and start over.
+    """

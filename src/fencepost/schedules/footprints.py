@@ -1,0 +1,81 @@
+"""The footprint of a step says what it touches. Two steps commute unless their footprints conflict.
+
+A footprint that is too large costs schedules. One that is too small loses bugs.
+"""
+
+from enum import Enum, auto
+from typing import NamedTuple, Self
+
+ANY_NAME = "*"
+FRESH = "(fresh)"
+"""A value that the step generates, such as the next id of a sequence. It equals no other, since none can name it yet."""
+
+
+class Region(NamedTuple):
+    """The rows of a table in which some columns have the given values.
+
+    Other storages are described in the same terms: ``Region.of("file", path="/tmp/a")``. Put every value that may differ
+    between two executions into ``where``, not into the name.
+    """
+
+    name: str
+    where: frozenset[tuple[str, str]] = frozenset()
+
+    @classmethod
+    def of(cls, name: str, /, **where: str) -> Self:
+        return cls(name, frozenset(where.items()))
+
+    def overlaps(self, other: "Region") -> bool:
+        if self.name != other.name:
+            return ANY_NAME in (self.name, other.name)
+        values = dict(self.where)
+        return all(values[column] == value != FRESH for column, value in other.where if column in values)
+
+
+EVERYWHERE = Region(ANY_NAME)
+
+
+class Space(Enum):
+    """The aspect of a region that is touched. Accesses in different spaces never conflict."""
+
+    DATA = auto()
+    """The committed content."""
+    LOCK = auto()
+    """Locks, and writes that are not committed yet."""
+    ORDER = auto()
+    """The order of rows, by generated id or by physical position.
+
+    Two writes conflict only if that order is ever read; see ``Independence``. A read conflicts with nothing.
+    """
+    WAITS = auto()
+    """The server's wait-for graph, which decides who is the victim of a deadlock."""
+    SERIALIZATION = auto()
+    """The dependencies that the server tracks between serializable transactions."""
+    UNKNOWN = auto()
+    """See ``OPAQUE``."""
+
+
+class Access(NamedTuple):
+    space: Space
+    region: Region
+    writes: bool
+
+    def conflicts_with(self, other: "Access") -> bool:
+        if self.space is not other.space:
+            return False
+        if self.space is Space.ORDER:
+            return self.writes and other.writes and self.region.overlaps(other.region)
+        return (self.writes or other.writes) and self.region.overlaps(other.region)
+
+
+OPAQUE = Access(Space.UNKNOWN, EVERYWHERE, writes=True)
+"""A step with this access conflicts with every other step, even with one that touches nothing."""
+
+Footprint = frozenset[Access]
+
+
+def conflict(one: Footprint, other: Footprint) -> bool:
+    """Return False only if steps with these footprints commute."""
+    if OPAQUE in one or OPAQUE in other:
+        return True
+    return any(mine.conflicts_with(theirs) for mine in one for theirs in other)
