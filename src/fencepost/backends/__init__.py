@@ -1,1 +1,1 @@
-"""Connects each kind of storage to the scheduler: what is a step, what does it touch, and when does it wait?"""
+"""Connects each kind of storage to the scheduler: what a step is, what it touches, and when it waits."""

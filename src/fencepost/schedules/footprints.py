@@ -8,13 +8,13 @@ from typing import NamedTuple, Self
 
 ANY_NAME = "*"
 FRESH = "(fresh)"
-"""A value that the step generates, such as the next id of a sequence. It equals no other, since none can name it yet."""
+"""A value that the step generates, such as the next id of a sequence. It equals no other: none can name it yet."""
 
 
 class Region(NamedTuple):
     """The rows of a table in which some columns have the given values.
 
-    Other storages are described in the same terms: ``Region.of("file", path="/tmp/a")``. Put every value that may differ
+    Other storages use the same terms: ``Region.of("file", path="/data/a")``. Put every value that may differ
     between two executions into ``where``, not into the name.
     """
 
