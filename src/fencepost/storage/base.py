@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
@@ -14,6 +14,7 @@ from fencepost.drivers.base import Interceptor
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind
 from fencepost.model.base import LOCKED
+from fencepost.schedules.actor import Backend
 
 SnapshotT = TypeVar("SnapshotT")
 
@@ -132,6 +133,17 @@ class Storage(Protocol[SnapshotT]):
         """Delete whatever belongs to this directory but is stored elsewhere, such as a database on a server."""
 
     # Concurrency
+
+    def backends(self, directory: Path) -> AbstractContextManager[Sequence[Backend]]:  # noqa: ARG002
+        """Make each request of an actor a step of the scheduler within the context, and yield the backends for that.
+
+        The context spans many executions, with calls of ``restore`` in between. Handles are opened within it, but
+        outside of any execution. An actor that has to wait for a lock must wait for the scheduler, whatever the lock
+        timeout is. Without a current actor, everything must work as it does outside of the context.
+
+        A request is announced as a failpoint, and added to the trace, within its step: after the pause.
+        """
+        return nullcontext(())
 
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Make new connections wait this long for a lock, until the next ``restore``."""
