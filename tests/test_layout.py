@@ -16,7 +16,7 @@ LAYERS = [
     {"cli", "chaos"},
     {"runner"},
     {"registry"},
-    {"exercises", "workers"},
+    {"exercises", "workers", "races"},
     {"techniques"},
     {"report"},
     {"diagnosis", "explain"},
