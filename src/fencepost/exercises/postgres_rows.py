@@ -7,8 +7,8 @@ from typing import Any
 import psycopg
 
 from fencepost.exercises.rows import Row, Rows, RowsUnavailable
-from fencepost.storage.postgres import Postgres
 from fencepost.storage.postgres.server import AdminConnection
+from fencepost.storage.postgres.storage import Postgres
 
 # ruff: noqa: S608 - the names of tables and columns come from the exercise
 

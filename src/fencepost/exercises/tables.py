@@ -13,7 +13,7 @@ from fencepost.storage.base import Storage
 from fencepost.target.direct_state import DirectState, StateReader
 
 if TYPE_CHECKING:
-    from fencepost.storage.postgres import Postgres
+    from fencepost.storage.postgres.storage import Postgres
 
 
 @dataclass(frozen=True)

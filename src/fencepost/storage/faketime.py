@@ -10,10 +10,9 @@ import psutil
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.server_clock import ServerClock
 from fencepost.storage.resources import Resources
-from fencepost.storage.scratch import scratch_directory
+from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
 
 LIBRARY_IN_PACKAGE = "vendor/libfaketime/src/libfaketime.so.1"
-WORLD_READABLE = 0o755  # the server may run as another user
 
 
 def provide_libfaketime(resources: Resources) -> Path | None:

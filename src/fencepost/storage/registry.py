@@ -43,7 +43,7 @@ def _create_redis(instruments: Instruments, resources: Resources, database: str)
 
 def _create_postgres(instruments: Instruments, resources: Resources, database: str) -> Storage[Any]:
     try:
-        from fencepost.storage.postgres import Postgres
+        from fencepost.storage.postgres.storage import Postgres
     except ImportError as error:
         raise ConfigError(
             f"the check file uses PostgreSQL, but psycopg cannot be imported ({error});"

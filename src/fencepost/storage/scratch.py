@@ -19,6 +19,7 @@ RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent for `mkdtemp`
 LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
 # Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.
 MIN_FREE_BYTES = 512 * 2**20
+WORLD_READABLE = 0o755  # for what a server needs, since it may run as another user
 # A new directory has this prefix until it is locked, so that `sweep` does not delete it.
 _UNLOCKED_PREFIX = "new-"
 

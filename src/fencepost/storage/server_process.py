@@ -48,9 +48,10 @@ class ServerProcess:
     ) -> None:
         self._log = directory / "log"
         self._stop_signal = stop_signal
+        prctl = ctypes.CDLL(None).prctl  # in the child, the lookup might wait for a lock that another thread held
 
         def stop_with_parent_thread() -> None:
-            ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, stop_signal)
+            prctl(PR_SET_PDEATHSIG, stop_signal)
 
         with self._log.open("w") as log:
             self._process = subprocess.Popen(  # noqa: S603 - our own command
