@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import pairwise
 
-from fencepost.program.call_sites import CallStack
+from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.schedules.footprints import Footprint
 
 Schedule = tuple[int, ...]
@@ -107,8 +107,8 @@ class Execution:
     """By actor."""
     deadlocked: tuple[int, ...] = ()
     """The actors that would have waited for each other forever. The scheduler then made their requests fail."""
-    polled: list[Request] = field(default_factory=list)
-    """The requests at which a loop was taken for a wait, so that its further rounds were not interleaved."""
+    polled: Request | None = None
+    """The first request at which a loop was taken for a wait, so that its further rounds were not interleaved."""
 
     @property
     def schedule(self) -> Schedule:
@@ -134,7 +134,12 @@ class Diverged(Inconclusive):
 
 
 class HiddenWait(Inconclusive):
-    """An actor's thread waited for a lock in memory, which its host was not prepared for.
+    """An actor's thread waited for a lock in memory, at a line where that had not happened before.
 
-    The actors have finished without control, and the host is prepared now. Reset the storage, and start over.
+    The actors have finished without control. Later executions have a step before that line, so schedules from before
+    no longer apply. Reset the storage, and start over.
     """
+
+    def __init__(self, actor: int, site: CallSite | None) -> None:
+        super().__init__(f"actor {actor + 1} waits for a lock in memory")
+        self.site = site

@@ -3,7 +3,10 @@
 A footprint that is too large costs schedules. One that is too small loses bugs.
 """
 
+from collections.abc import Collection, Iterator
 from enum import Enum, auto
+from functools import lru_cache
+from itertools import product
 from typing import NamedTuple, Self
 
 ANY_NAME = "*"
@@ -25,6 +28,10 @@ class Region(NamedTuple):
     def of(cls, name: str, /, **where: str) -> Self:
         return cls(name, frozenset(where.items()))
 
+    def only(self, columns: Collection[str]) -> "Region":
+        """Return the larger region that keeps only the conditions on these columns."""
+        return Region(self.name, frozenset(pair for pair in self.where if pair[0] in columns))
+
     def overlaps(self, other: "Region") -> bool:
         if self.name != other.name:
             return ANY_NAME in (self.name, other.name)
@@ -45,7 +52,7 @@ class Space(Enum):
     ORDER = auto()
     """The order of rows, by generated id or by physical position.
 
-    Two writes conflict only if that order is ever read; see ``Independence``. A read conflicts with nothing.
+    Two writes conflict only if one read could see both rows; see ``Independence``. A read conflicts with nothing.
     """
     WAITS = auto()
     """The server's wait-for graph, which decides who is the victim of a deadlock."""
@@ -64,7 +71,7 @@ class Access(NamedTuple):
         if self.space is not other.space:
             return False
         if self.space is Space.ORDER:
-            return self.writes and other.writes and self.region.overlaps(other.region)
+            return self.writes and other.writes and self.region.only(()).overlaps(other.region)
         return (self.writes or other.writes) and self.region.overlaps(other.region)
 
 
@@ -74,8 +81,28 @@ OPAQUE = Access(Space.UNKNOWN, EVERYWHERE, writes=True)
 Footprint = frozenset[Access]
 
 
+def conflicts(one: Footprint, other: Footprint) -> Iterator[tuple[Access, Access]]:
+    """Yield the pairs of accesses that conflict. This ignores ``OPAQUE``."""
+    mine = _by_name(one)
+    theirs = _by_name(other)
+    if ANY_NAME in mine or ANY_NAME in theirs:
+        groups: list[tuple[Collection[Access], Collection[Access]]] = [(one, other)]
+    else:
+        groups = [(mine[name], theirs[name]) for name in mine.keys() & theirs.keys()]
+    for accesses, others in groups:
+        for access, other_access in product(accesses, others):
+            if access.conflicts_with(other_access):
+                yield access, other_access
+
+
 def conflict(one: Footprint, other: Footprint) -> bool:
-    """Return False only if steps with these footprints commute."""
-    if OPAQUE in one or OPAQUE in other:
-        return True
-    return any(mine.conflicts_with(theirs) for mine in one for theirs in other)
+    """Return False only if steps with these footprints commute, whatever else the actors do."""
+    return OPAQUE in one or OPAQUE in other or next(conflicts(one, other), None) is not None
+
+
+@lru_cache(maxsize=4096)  # a search compares each step of an execution with each other one
+def _by_name(footprint: Footprint) -> dict[str, list[Access]]:
+    groups: dict[str, list[Access]] = {}
+    for access in footprint:
+        groups.setdefault(access.region.name, []).append(access)
+    return groups

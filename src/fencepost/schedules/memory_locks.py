@@ -1,0 +1,79 @@
+"""Keeps control of threads that share a lock in memory, such as a ``threading.Lock`` or a connection pool.
+
+Such a lock cannot be patched, so this uses Python's trace function. That is slow, and is turned on only once an actor
+has been seen waiting. Three rules then make the lock a part of the schedule:
+
+- An actor pauses before each line at which one has waited.
+- An actor that has woken another pauses at its next line, so that it cannot take the lock again first.
+- The one that was woken pauses at once, so that the two never run at the same time.
+"""
+
+import contextlib
+import sys
+from collections.abc import Callable, Iterator
+from types import FrameType
+from typing import Any
+
+from fencepost.program.call_sites import CallSite, call_stack, is_under_test
+from fencepost.schedules.actor import Actor
+from fencepost.schedules.executions import HiddenWait
+
+PAUSE_TEXT = "(pauses at a lock in memory)"
+
+# For each actor that sleeps in such a lock, a function that tells whether it has woken. The threads of all others ask.
+_sleepers: dict[Actor, Callable[[], bool]] = {}
+
+
+class MemoryLocks:
+    """What the host of one actor knows about locks in memory."""
+
+    def __init__(self) -> None:
+        self._sites: set[CallSite | None] = set()
+
+    def expect(self, site: CallSite | None) -> None:
+        """Prepare later executions for a wait at this line. None stands for a wait outside the code under test."""
+        self._sites.add(site)
+
+    def hold_back(self, actor: Actor, has_woken: Callable[[], bool]) -> None:
+        """Make a sleeping actor pause as soon as it wakes. Raise ``HiddenWait`` if its line is a new one."""
+        frame = sys._current_frames()[actor.thread or 0]  # noqa: SLF001 - documented
+        site = next(iter(call_stack(frame)), None)
+        if site not in self._sites:
+            raise HiddenWait(actor.number, site)
+        usual_tracer = frame.f_trace
+
+        def pause(_frame: FrameType, _event: str, _argument: object) -> Any:
+            frame.f_trace_opcodes = False
+            frame.f_trace = usual_tracer
+            actor.pause_after_hidden_wait()
+            del _sleepers[actor]
+            return usual_tracer
+
+        _sleepers[actor] = has_woken
+        frame.f_trace_opcodes = True
+        frame.f_trace = pause
+
+    @contextlib.contextmanager
+    def tracing(self, actor: Actor) -> Iterator[None]:
+        """In the actor's thread, apply the rules within the context, if any wait is expected."""
+        if not self._sites:
+            yield
+            return
+
+        def trace_line(frame: FrameType, event: str, _argument: object) -> Any:
+            if event == "line" and not actor.is_in_step and self._must_pause(frame):
+                with actor.step(PAUSE_TEXT):
+                    pass
+            return trace_line
+
+        other_tracer = sys.gettrace()
+        sys.settrace(lambda frame, _event, _argument: trace_line if is_under_test(frame) else None)
+        try:
+            yield
+        finally:
+            sys.settrace(other_tracer)
+            _sleepers.pop(actor, None)
+
+    def _must_pause(self, frame: FrameType) -> bool:
+        site = CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname)
+        return site in self._sites or any(has_woken() for has_woken in list(_sleepers.values()))

@@ -1,0 +1,107 @@
+"""The scheduler's view of one actor during one execution."""
+
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import assert_never
+
+from fencepost.schedules.executions import Inconclusive, Outcome, Request, Wait
+from fencepost.schedules.footprints import Footprint, conflict
+from fencepost.schedules.hosts import Host, Sleep
+from fencepost.schedules.messages import Finished, InServer, LockBusy, Paused, Stop, Woken
+from fencepost.schedules.polling import LoopDetector
+
+STALL_TIMEOUT_S = 30.0
+"""After this long without progress, there is no verdict at all."""
+FIRST_LOOK_S = 0.002
+LONGEST_LOOK_INTERVAL_S = 0.05
+SHORT_SLEEP_S = 0.05
+"""A wait with a timeout may be just a pause, so it first gets this long to end by itself."""
+
+
+@dataclass(eq=False)
+class Participant:
+    number: int
+    host: Host
+    has_started: bool = False
+    outcome: Outcome | None = None
+    request: Request | None = None
+    """The request that it is about to make, or for which it waits."""
+    wait: Wait | None = None
+    awaited: Footprint = frozenset()
+    """What the request for which it waits has touched."""
+    can_time_out: bool = False
+    sleep: Sleep | None = None
+    session: int = 0
+    blockers: frozenset[int] = frozenset()
+    """The sessions for which its statement waited in the server at the last look. Empty once that has completed."""
+    loops: LoopDetector = field(default_factory=LoopDetector)
+
+    @property
+    def is_enabled(self) -> bool:
+        return self.outcome is None and self.wait is None
+
+    @property
+    def is_in_progress(self) -> bool:
+        return self.has_started and self.outcome is None
+
+    def next_stop(self, *, may_wait_for_others: bool) -> Stop | None:
+        """Wait for the actor's next stop. Return None if it sleeps in a lock that no backend sees."""
+        started = time.monotonic()
+        for timeout_s in self._look_intervals():
+            if stop := self.host.receive(timeout_s):
+                return stop
+            self.sleep = self.host.hidden_sleep() if may_wait_for_others else None
+            has_slept_long = self.wait is Wait.HIDDEN or time.monotonic() - started > SHORT_SLEEP_S
+            if self.sleep is Sleep.FOREVER or (self.sleep is Sleep.WITH_TIMEOUT and has_slept_long):
+                return None
+        raise self.stalled("has neither made a request nor finished")
+
+    def update(self, stop: Stop | None) -> None:
+        """Take note of where the actor has stopped."""
+        if stop is not None:
+            self.loops.note_work(stop.work.accesses, slept=stop.work.slept)
+        match stop:
+            case None:
+                self.wait = Wait.HIDDEN
+                self.request = None
+            case Woken():
+                self.wait = Wait.HIDDEN
+            case Paused():
+                self.request = stop.request
+                self.wait = Wait.POLLING if self.loops.is_polling(stop.request) else None
+            case LockBusy():
+                self.wait = Wait.FOR_LOCK
+                self.awaited = frozenset(stop.work.accesses)
+                self.can_time_out = stop.can_time_out
+            case InServer():
+                self.wait = Wait.IN_SERVER
+                self.awaited = frozenset(stop.work.accesses)
+                self.session = stop.session
+                self.blockers = stop.blockers
+            case Finished():
+                self.wait = None
+                self.outcome = stop.outcome
+            case _:
+                assert_never(stop)
+
+    def notice(self, writes: Footprint) -> None:
+        """Stop waiting if another actor's writes may have freed the lock, or ended the loop."""
+        ends_loop = self.loops.notices(writes)
+        if self.wait is Wait.POLLING and ends_loop:
+            self.wait = None
+        if self.wait is Wait.FOR_LOCK and conflict(self.awaited, writes):
+            self.wait = None
+
+    def stalled(self, complaint: str) -> Inconclusive:
+        last_request = f"; its last request was {self.request.text!r}" if self.request else ""
+        return Inconclusive(f"actor {self.number + 1} {complaint} for {STALL_TIMEOUT_S:g} s{last_request}")
+
+    def _look_intervals(self) -> Iterator[float]:
+        deadline = time.monotonic() + STALL_TIMEOUT_S
+        if self.wait is Wait.HIDDEN:
+            yield 0  # most steps do not wake it
+        interval_s = FIRST_LOOK_S
+        while time.monotonic() < deadline:
+            yield interval_s
+            interval_s = min(2 * interval_s, LONGEST_LOOK_INTERVAL_S)

@@ -1,0 +1,71 @@
+"""Recognizes an actor that waits in a loop of its own, such as for a lock file.
+
+Such a loop has infinitely many schedules. After a few rounds, the scheduler therefore sets the actor aside until
+another one has changed something that it looked at.
+"""
+
+from collections import Counter
+from collections.abc import Hashable, Iterable
+
+from fencepost.schedules.executions import Request
+from fencepost.schedules.footprints import Access, Footprint, conflict
+
+# How many rounds of a loop are explored. The weaker the evidence that it polls, the more.
+ROUNDS_WITH_SLEEP = 2
+ROUNDS_WITH_SLEEP_AND_NEW_VALUES = 6
+ROUNDS_WITHOUT_SLEEP = 20
+
+
+class _Rounds:
+    """Counts how often each key has occurred since the last one that was new."""
+
+    def __init__(self) -> None:
+        self._sleeps_at: dict[Hashable, int] = {}
+        self._counts: Counter[Hashable] = Counter()
+
+    def add(self, key: Hashable, sleeps: int) -> tuple[int, bool]:
+        """Return the number of this round, from 1, and whether the actor has slept since the last one."""
+        if key not in self._sleeps_at:
+            for other in self._counts:
+                self._counts[other] = 1
+        has_slept = self._sleeps_at.get(key, sleeps) < sleeps
+        self._sleeps_at[key] = sleeps
+        self._counts[key] += 1
+        return self._counts[key], has_slept
+
+    def restart(self) -> None:
+        self._counts.clear()
+
+
+class LoopDetector:
+    """Follows the requests of one actor during one execution."""
+
+    def __init__(self) -> None:
+        self.is_retrying = False
+        """Whether the latest request repeats one after a sleep, or has been repeated too often."""
+        self._sleeps = 0
+        self._requests = _Rounds()
+        self._lines = _Rounds()  # ignores the text, which may hold the time or a random name
+        self._touched: set[Access] = set()
+
+    def note_work(self, accesses: Iterable[Access], *, slept: bool) -> None:
+        self._touched.update(accesses)
+        self._sleeps += slept
+
+    def is_polling(self, request: Request) -> bool:
+        """Take note of the actor's next request, and return whether it is one round too many."""
+        request_round, slept_since_request = self._requests.add(request, self._sleeps)
+        line_round, slept_since_line = self._lines.add(request.stack, self._sleeps)
+        is_polling = request_round > (ROUNDS_WITH_SLEEP if slept_since_request else ROUNDS_WITHOUT_SLEEP) or (
+            slept_since_line and line_round > ROUNDS_WITH_SLEEP_AND_NEW_VALUES
+        )
+        self.is_retrying = is_polling or slept_since_line
+        return is_polling
+
+    def notices(self, writes: Footprint) -> bool:
+        """Return whether these writes of another actor may end the loop. If so, start counting again."""
+        if not conflict(frozenset(self._touched), writes):
+            return False
+        self._requests.restart()
+        self._lines.restart()
+        return True

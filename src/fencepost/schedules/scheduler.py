@@ -1,0 +1,270 @@
+"""Runs actors one step at a time, in the order that a chooser dictates.
+
+A step ends only when every actor is paused, has finished, or is known to wait for another one. Timers decide when the
+scheduler looks for such a wait, but never whether there is one. So the same choices lead to the same execution.
+"""
+
+import contextlib
+import time
+from collections.abc import Collection, Mapping, Sequence
+
+from fencepost.schedules.actor import Backend, scheduling
+from fencepost.schedules.executions import Action, Execution, HiddenWait, Inconclusive, Step, Wait
+from fencepost.schedules.footprints import OPAQUE
+from fencepost.schedules.hosts import Host, Sleep
+from fencepost.schedules.messages import Command, InServer, LockBusy, Paused, Stop, Woken
+from fencepost.schedules.participant import STALL_TIMEOUT_S, Participant
+from fencepost.schedules.strategies import Chooser
+
+MAX_STEPS = 5_000
+POLLS_BEFORE_TIMEOUT = 50
+"""If some actors poll and the others wait for a lock with a timeout, that timeout expires after this many requests."""
+HELPER_GRACE_S = 2.0
+"""An actor in a hidden sleep may wait for a thread that does I/O, so it gets this long before it is deadlocked."""
+
+
+class Scheduler:
+    """Runs executions. The backends must be installed, so that they report the requests of the actors."""
+
+    def __init__(self, backends: Sequence[Backend] = ()) -> None:
+        self._backends = backends
+
+    def run(self, hosts: Sequence[Host], choose: Chooser, only: Collection[int] | None = None) -> Execution:
+        """Run each actor once, or ``only`` those with these numbers. Raise ``Inconclusive`` if that is impossible."""
+        actors = [Participant(number, host) for number, host in enumerate(hosts) if only is None or number in only]
+        try:
+            with scheduling():
+                return _Run(actors, self._backends).execute(choose)
+        except HiddenWait as wait:
+            for host in hosts:
+                host.expect_hidden_wait(wait.site)
+            raise
+        finally:
+            _end(actors)
+
+
+def _end(actors: Sequence[Participant]) -> None:
+    for actor in actors:
+        if actor.is_in_progress:
+            actor.host.abandon()
+    with contextlib.ExitStack() as stack:  # join all of them, even if one fails
+        for actor in actors:
+            if actor.has_started:
+                stack.callback(actor.host.join)
+
+
+class _Run:
+    """One execution."""
+
+    def __init__(self, actors: Sequence[Participant], backends: Sequence[Backend]) -> None:
+        self._actors = actors
+        self._backends = backends
+        self._execution = Execution()
+
+    def execute(self, choose: Chooser) -> Execution:
+        steps = self._execution.steps
+        while any(actor.outcome is None for actor in self._actors):
+            if len(steps) >= MAX_STEPS:
+                raise Inconclusive(f"the actors have taken {MAX_STEPS} steps without finishing")
+            if enabled := [actor for actor in self._actors if actor.is_enabled]:
+                self._take_step(choose, enabled, timed_out=False)
+            elif impatient := [actor for actor in self._waiting(Wait.FOR_LOCK) if actor.can_time_out]:
+                self._take_step(choose, impatient, timed_out=True)
+            elif not self._wakes_by_itself():
+                self._break_deadlock()
+            self._settle()
+        self._execution.outcomes = {actor.number: actor.outcome for actor in self._actors if actor.outcome}
+        return self._execution
+
+    @property
+    def _step(self) -> Step:
+        return self._execution.steps[-1]
+
+    def _waiting(self, wait: Wait) -> list[Participant]:
+        return [actor for actor in self._actors if actor.wait is wait]
+
+    # Letting one actor run
+
+    def _take_step(self, choose: Chooser, candidates: Sequence[Participant], *, timed_out: bool) -> None:
+        by_number = {actor.number: actor for actor in candidates}
+        enabled = tuple(by_number)
+        actor = by_number[choose(self._execution.steps, enabled)]
+        action = Action(actor.number, actor.request)
+        footprint = frozenset({OPAQUE} if timed_out else ())
+        self._execution.steps.append(Step(enabled, action, footprint=footprint, timed_out=timed_out))
+
+        if not actor.has_started:
+            actor.has_started = True
+            actor.host.start(actor.number, self._backends)
+            # No other actor can see the code before the first request, so both are one step.
+            if not isinstance(self._await_stop(actor, action), Paused):
+                return
+            action.request = actor.request
+        self._advance(actor, action, Command.GIVE_UP if timed_out else Command.GO)
+
+    def _resume(self, actor: Participant, command: Command = Command.GO) -> Stop | None:
+        """Let a waiting actor continue as a part of the current step."""
+        action = Action(actor.number, actor.request)
+        self._step.resumed.append(action)
+        return self._advance(actor, action, command)
+
+    def _advance(self, actor: Participant, action: Action, command: Command) -> Stop | None:
+        actor.wait = None
+        actor.host.send(command)
+        return self._await_stop(actor, action)
+
+    def _await_stop(self, actor: Participant, action: Action) -> Stop | None:
+        has_company = any(other.is_in_progress for other in self._actors if other is not actor)
+        stop = actor.next_stop(may_wait_for_others=has_company)
+        if stop is None:
+            actor.host.hold_back()
+        self._record(actor, action, stop)
+        return stop
+
+    def _record(self, actor: Participant, action: Action, stop: Stop | None) -> None:
+        # Failed attempts must not wake each other, or two actors that wait for a third would never let it run.
+        was_retrying = actor.loops.is_retrying
+        actor.update(stop)
+        action.wait = actor.wait
+        if actor.wait is Wait.POLLING and self._execution.polled is None:
+            self._execution.polled = actor.request
+        if stop is None:
+            return
+        action.response = stop.work.response or action.response
+        self._step.footprint |= stop.work.accesses
+        writes = frozenset(access for access in stop.work.accesses if access.writes)
+        if not writes or isinstance(stop, LockBusy):
+            return
+        for other in self._actors:
+            if other is not actor and other.is_in_progress and not (was_retrying and other.loops.is_retrying):
+                other.notice(writes)
+
+    # Ending a step
+
+    def _settle(self) -> None:
+        """Let each actor whose wait has ended run up to its next stop, one after the other."""
+        while self._resume_from_server() or self._resume_from_sleep() or self._retry_locks() or self._keep_polling():
+            pass
+
+    def _resume_from_server(self) -> bool:
+        self._look_into_server()
+        for actor in self._waiting(Wait.IN_SERVER):
+            if not actor.blockers:
+                self._resume(actor)
+                return True
+        return False
+
+    def _look_into_server(self) -> None:
+        """Find out which statements still wait, and resolve their deadlocks as the server would after its timeout."""
+        while blocked := [actor for actor in self._waiting(Wait.IN_SERVER) if actor.blockers]:
+            changes = [self._ask(actor, Command.LOOK) for actor in blocked]
+            if any(changes) and len(blocked) > 1:
+                continue  # the looks are not one snapshot, so they must be repeated until they agree
+            graph = {actor.session: actor.blockers for actor in blocked}
+            cycle = [actor for actor in blocked if _is_on_cycle(graph, actor.session)]
+            if not cycle:
+                return
+            closers = [actor for actor in cycle if actor.number == self._step.actor]
+            self._ask((closers or cycle)[-1], Command.GIVE_UP)
+
+    def _ask(self, actor: Participant, command: Command) -> bool:
+        """Send a command to an actor that waits in the server. Return whether its blockers have changed."""
+        actor.host.send(command)
+        stop = actor.next_stop(may_wait_for_others=False)
+        if not isinstance(stop, InServer):  # its process has exited
+            self._record(actor, self._step.action, stop)
+            return True
+        if stop.blockers == actor.blockers:
+            return False
+        actor.blockers = stop.blockers
+        self._step.footprint |= actor.awaited | stop.work.accesses  # it may have taken further locks in between
+        return True
+
+    def _resume_from_sleep(self) -> bool:
+        for actor in self._waiting(Wait.HIDDEN):
+            if stop := actor.next_stop(may_wait_for_others=True):
+                self._wake(actor, stop)
+                return True
+        return False
+
+    def _wake(self, actor: Participant, stop: Stop) -> None:
+        if isinstance(stop, Woken):
+            self._resume(actor)
+            return
+        action = Action(actor.number, None)  # a process is not held back, so it has reached its next stop already
+        self._step.resumed.append(action)
+        self._record(actor, action, stop)
+
+    def _retry_locks(self) -> bool:
+        """Before all actors count as blocked, try each lock again: it may have been released without a trace."""
+        if any(actor.is_enabled for actor in self._actors):
+            return False
+        for actor in self._waiting(Wait.FOR_LOCK):
+            if not isinstance(self._resume(actor), LockBusy):
+                self._step.footprint |= {OPAQUE}
+                return True
+            self._step.resumed.pop()
+        return False
+
+    def _keep_polling(self) -> bool:
+        """If no actor in progress could end the loops, let them run. Return whether one of them has ended."""
+        deadline = time.monotonic() + STALL_TIMEOUT_S
+        polls = 0
+        while pollers := self._waiting(Wait.POLLING):
+            if any(actor.is_enabled and actor.has_started for actor in self._actors):
+                return polls > 0
+            has_impatient = any(actor.can_time_out for actor in self._waiting(Wait.FOR_LOCK))
+            if has_impatient and polls >= POLLS_BEFORE_TIMEOUT:
+                return False
+            actor = pollers[polls % len(pollers)]
+            if time.monotonic() > deadline:
+                raise actor.stalled("has repeated the same requests")
+            self._resume(actor)
+            if actor.wait is not Wait.POLLING:
+                return True
+            self._step.resumed.pop()  # a round like all others is not worth recording
+            polls += 1
+            if self._resume_from_server() or self._resume_from_sleep():
+                return True
+        return polls > 0
+
+    # When no actor can continue
+
+    def _wakes_by_itself(self) -> bool:
+        """Wait for a hidden sleep that may end without the help of another actor. Return whether one did."""
+        sleepers = self._waiting(Wait.HIDDEN)
+        timed = [actor for actor in sleepers if actor.sleep is Sleep.WITH_TIMEOUT]
+        deadline = time.monotonic() + (STALL_TIMEOUT_S if timed else HELPER_GRACE_S)
+        while sleepers and time.monotonic() < deadline:
+            for actor in sleepers:
+                if stop := actor.host.receive(0.01):
+                    self._wake(actor, stop)
+                    return True
+        if timed:
+            raise timed[0].stalled("has waited for a lock in memory")
+        return False
+
+    def _break_deadlock(self) -> None:
+        waiting = [actor for actor in self._actors if actor.wait is not None]
+        if not self._execution.deadlocked:
+            self._execution.deadlocked = tuple(actor.number for actor in waiting)
+        self._step.footprint |= {OPAQUE}
+        if in_server := self._waiting(Wait.IN_SERVER):
+            self._ask(in_server[-1], Command.GIVE_UP)
+        elif for_lock := self._waiting(Wait.FOR_LOCK):
+            self._resume(for_lock[-1], Command.GIVE_UP)
+        else:
+            raise Inconclusive("the actors wait for each other's locks in memory, and a thread cannot be interrupted")
+        if len(self._step.resumed) > MAX_STEPS:
+            raise Inconclusive("the actors keep waiting for each other, even after their requests were made to fail")
+
+
+def _is_on_cycle(graph: Mapping[int, Collection[int]], start: int) -> bool:
+    reached: set[int] = set()
+    pending = list(graph[start])
+    while pending:
+        session = pending.pop()
+        if session not in reached:
+            reached.add(session)
+            pending += graph.get(session, ())
+    return start in reached

@@ -1,0 +1,113 @@
+"""Explores the schedules of a set of actors within a budget, and says how far it got."""
+
+import contextlib
+from collections.abc import Callable, Generator, Iterable, Iterator
+from dataclasses import dataclass, field
+from itertools import islice
+
+from fencepost.schedules.bounding import PreemptionBounding
+from fencepost.schedules.dpor import Dpor
+from fencepost.schedules.executions import Execution, HiddenWait, Request
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.strategies import Chooser, Run
+
+SHRINK_BUDGET = 300
+
+
+@dataclass
+class Coverage:
+    """What a search has shown so far."""
+
+    schedules: int = 0
+    complete: bool = False
+    """Whether every possible schedule is equivalent to one that was explored."""
+    preemption_bound: int | None = None
+    """If not ``complete``: that still holds for the schedules with up to this many preemptions."""
+    polled: Request | None = None
+    """A request that an actor repeated in a loop. Both claims assume that such loops do nothing but wait."""
+
+
+@dataclass
+class Search:
+    """Iterates over executions. Each is yielded right after it has run, before the storage is reset.
+
+    Partial-order reduction gets half of the budget. If that is not enough, the rest goes to the schedules with the
+    fewest preemptions, at most ``max_preemptions``. Raises ``Diverged`` if the actors do not repeat themselves.
+    """
+
+    run: Run
+    independence: Independence
+    budget: int = field(kw_only=True)
+    max_preemptions: int | None = field(default=None, kw_only=True)
+    coverage: Coverage = field(default_factory=Coverage, init=False)
+
+    def __iter__(self) -> Iterator[Execution]:
+        while True:
+            self.coverage = Coverage()
+            revision = self.independence.revision
+            with contextlib.suppress(HiddenWait):
+                for execution in self._explore():
+                    yield execution
+                    if self.independence.revision != revision:
+                        break  # what was skipped so far may not be redundant after all
+                else:
+                    return
+
+    def _explore(self) -> Iterator[Execution]:
+        run = learning(self.run, self.independence)
+        if (yield from self._take(Dpor(run, self.independence), limit=(self.budget + 1) // 2)):
+            self.coverage.complete = True
+            return
+
+        bounding = PreemptionBounding(run, self.independence, self.max_preemptions)
+        try:
+            yield from self._take(bounding, limit=self.budget)
+        finally:  # the caller may stop early
+            self.coverage.complete = bounding.is_complete
+            self.coverage.preemption_bound = None if bounding.is_complete else bounding.completed_bound
+
+    def _take(self, executions: Iterable[Execution], limit: int) -> Generator[Execution, None, bool]:
+        """Yield executions until ``limit`` have been counted in all. Return whether none is left."""
+        for execution in executions:
+            self.coverage.schedules += 1
+            self.coverage.polled = self.coverage.polled or execution.polled
+            yield execution
+            if self.coverage.schedules >= limit:
+                return False
+        return True
+
+
+def learning(run: Run, independence: Independence) -> Run:
+    """Return a ``Run`` from whose executions the relation learns."""
+
+    def run_and_learn(choose: Chooser) -> Execution:
+        try:
+            execution = run(choose)
+        except HiddenWait:
+            independence.reduces = False  # no footprint says which steps take and release that lock
+            raise
+        independence.learn_from(execution)
+        return execution
+
+    return run_and_learn
+
+
+def simplest(run: Run, independence: Independence, failing: Execution, fails: Callable[[Execution], bool]) -> Execution:
+    """Return the failing execution with the fewest preemptions, then the fewest waits, then the fewest steps.
+
+    ``fails`` is called right after each candidate has run. The search ends after ``SHRINK_BUDGET`` candidates.
+    """
+    candidates = PreemptionBounding(learning(run, independence), independence, failing.preemptions)
+    with contextlib.suppress(HiddenWait):  # the failure stands, although it may not be the simplest
+        for execution in islice(candidates, SHRINK_BUDGET):
+            if _complexity(execution) < _complexity(failing) and fails(execution):
+                failing = execution
+            preemptions, waits, _ = _complexity(failing)
+            if execution.preemptions > preemptions or (execution.preemptions == preemptions and waits == 0):
+                break
+    return failing
+
+
+def _complexity(execution: Execution) -> tuple[int, int, int]:
+    waits = sum(action.wait is not None for action in execution.actions)
+    return (execution.preemptions, waits, len(execution.steps))

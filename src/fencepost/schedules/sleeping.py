@@ -1,0 +1,94 @@
+"""Asks Linux whether a thread sleeps in a lock. Nothing is patched, so this covers locks that existed before the race.
+
+On other systems, no thread is ever known to sleep. An actor that waits for such a lock then stalls the scheduler.
+"""
+
+import ctypes
+import os
+import platform
+import re
+from typing import NamedTuple
+
+from fencepost.schedules.hosts import Sleep
+
+
+class _SyscallNumbers(NamedTuple):
+    futex: int
+    fcntl: int
+    flock: int
+
+
+_NUMBERS = {"x86_64": _SyscallNumbers(202, 72, 73), "aarch64": _SyscallNumbers(98, 25, 32)}.get(platform.machine())
+_FUTEX_COMMAND_MASK = 0x7F
+_FUTEX_PRIVATE_FLAG = 0x80
+_FUTEX_WAIT_BITSET = 9  # what semaphores use, and so all of Python's locks
+_RUNTIME_SIZE = 1 << 17  # the GIL lies within this many bytes from the start of the interpreter's state
+_CONTEXT_SWITCHES = re.compile(r"ctxt_switches:\s*(\d+)")
+
+
+class _Syscall(NamedTuple):
+    number: int
+    arguments: list[int]
+
+
+def lock_sleep(pid: int, thread: int) -> Sleep | None:
+    """Return how a thread sleeps in a lock, a condition, a queue, a future or a file lock. None if it does not."""
+    call = _sleeping_syscall(pid, thread)
+    if call is None or _NUMBERS is None:
+        return None
+    if call.number in (_NUMBERS.fcntl, _NUMBERS.flock):
+        return Sleep.FOREVER
+    _, command, _, timeout, *_ = call.arguments
+    if call.number != _NUMBERS.futex or command & _FUTEX_COMMAND_MASK != _FUTEX_WAIT_BITSET:
+        return None
+    return Sleep.WITH_TIMEOUT if timeout else Sleep.FOREVER
+
+
+def waits_for_other_process(pid: int) -> bool:
+    """Return whether the main thread of a process sleeps in a file lock, or in a semaphore that processes share."""
+    call = _sleeping_syscall(pid, pid)
+    if call is None or _NUMBERS is None:
+        return False
+    is_shared_futex = call.number == _NUMBERS.futex and not call.arguments[1] & _FUTEX_PRIVATE_FLAG
+    return is_shared_futex or call.number in (_NUMBERS.fcntl, _NUMBERS.flock)
+
+
+def all_asleep(pid: int, *, ignoring: int | None = None) -> bool:
+    """Return whether there was a moment during this call at which no thread of the process could run."""
+    threads = _threads(pid, ignoring)
+    switches_before = [_context_switches(pid, thread) for thread in threads]
+    if not all(_sleeping_syscall(pid, thread) for thread in threads):
+        return False
+    switches_after = [_context_switches(pid, thread) for thread in threads]
+    return switches_before == switches_after and _threads(pid, ignoring) == threads
+
+
+def _sleeping_syscall(pid: int, thread: int) -> _Syscall | None:
+    """Return the system call in which a thread sleeps. None if it can run, or only waits for the GIL."""
+    number, *arguments = _read(pid, thread, "syscall").split() or [""]
+    if _NUMBERS is None or not number.isdigit():
+        return None
+    call = _Syscall(int(number), [int(argument, 16) for argument in arguments])
+    runtime = ctypes.addressof(ctypes.c_char.in_dll(ctypes.pythonapi, "_PyRuntime"))  # the same in a fork
+    if call.number == _NUMBERS.futex and 0 <= call.arguments[0] - runtime < _RUNTIME_SIZE:
+        return None
+    return call
+
+
+def _context_switches(pid: int, thread: int) -> list[str]:
+    return _CONTEXT_SWITCHES.findall(_read(pid, thread, "status"))
+
+
+def _threads(pid: int, ignoring: int | None) -> set[int]:
+    try:
+        return {int(name) for name in os.listdir(f"/proc/{pid}/task") if int(name) != ignoring}
+    except OSError:
+        return set()
+
+
+def _read(pid: int, thread: int, name: str) -> str:
+    try:
+        with open(f"/proc/{pid}/task/{thread}/{name}", encoding="ascii", errors="replace") as file:
+            return file.read()
+    except OSError:  # the thread has exited, or this is not Linux
+        return ""

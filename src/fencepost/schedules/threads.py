@@ -1,0 +1,165 @@
+"""Runs an actor in a thread of this process."""
+
+import inspect
+import os
+import queue
+import threading
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from fencepost.program.call_sites import CallSite
+from fencepost.schedules import sleeping
+from fencepost.schedules.actor import Actor, Backend
+from fencepost.schedules.executions import Inconclusive
+from fencepost.schedules.hosts import Host, Sleep
+from fencepost.schedules.memory_locks import MemoryLocks
+from fencepost.schedules.messages import Command, Stop
+
+if TYPE_CHECKING:
+    import asyncio
+
+THREAD_NAME = "fencepost actor"
+JOIN_TIMEOUT_S = 10.0
+
+Job = Callable[[], None]
+
+
+class QueueLink:
+    """Connects an actor with a scheduler in the same process."""
+
+    def __init__(self) -> None:
+        self.stops: queue.SimpleQueue[Stop] = queue.SimpleQueue()
+        self.commands: queue.SimpleQueue[Command] = queue.SimpleQueue()
+
+    def send(self, stop: Stop, /) -> None:
+        self.stops.put(stop)
+
+    def recv(self) -> Command:
+        return self.commands.get()
+
+    def next_stop(self, timeout_s: float) -> Stop | None:
+        """On the scheduler's side, return the actor's next stop, or None after this time."""
+        try:
+            return self.stops.get(timeout=timeout_s)
+        except queue.Empty:
+            return None
+
+
+class ActorThread:
+    """A thread with its own event loop, which lasts for all executions as a worker thread of a server does."""
+
+    def __init__(self) -> None:
+        self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
+        self._runner: asyncio.Runner | None = None
+        # A daemon, so that an actor that never returns cannot keep the interpreter from exiting.
+        self._thread = threading.Thread(target=self._work, name=THREAD_NAME, daemon=True)
+        self._thread.start()
+
+    def submit(self, job: Job) -> None:
+        self._jobs.put(job)
+
+    def await_here(self, coroutine: Any) -> object:
+        """Within a job, run a coroutine to its end."""
+        if self._runner is None:
+            import asyncio  # noqa: PLC0415 - slow to import
+
+            self._runner = asyncio.Runner()
+        return self._runner.run(coroutine)
+
+    def close(self, *, wait: bool) -> None:
+        self._jobs.put(None)
+        if wait:
+            self._thread.join(JOIN_TIMEOUT_S)
+
+    def _work(self) -> None:
+        while job := self._jobs.get():
+            job()
+        if self._runner is not None:
+            self._runner.close()
+
+
+class ThreadHost(Host):
+    """Runs ``function`` in a thread of its own, which awaits its result if that is a coroutine. Call ``close`` last.
+
+    With ``submit``, the function instead runs in the thread to which that passes a job.
+    """
+
+    def __init__(self, function: Callable[[], object], submit: Callable[[Job], object] | None = None) -> None:
+        self._function = function
+        self._own_thread: ActorThread | None = None
+        if submit is None:
+            self._own_thread = ActorThread()
+            submit = self._own_thread.submit
+        self._submit = submit
+        self._link = QueueLink()
+        self._actor: Actor | None = None
+        self._backends: Sequence[Backend] = ()
+        self._native_id = 0
+        self._has_ended = threading.Event()
+        self._has_ended.set()
+        self._memory_locks = MemoryLocks()
+
+    def close(self) -> None:
+        """End the thread, if it is this host's own."""
+        if self._own_thread is not None:
+            self._own_thread.close(wait=self._has_ended.is_set())
+
+    def start(self, number: int, backends: Sequence[Backend]) -> None:
+        if not self._has_ended.is_set():
+            raise Inconclusive(f"actor {number + 1} is still running from an earlier schedule")
+        self._link = QueueLink()
+        self._actor = actor = Actor(number, self._link, backends)
+        self._backends = backends
+        self._has_ended.clear()
+        self._submit(lambda: self._run(actor))
+
+    def send(self, command: Command) -> None:
+        self._link.commands.put(command)
+
+    def receive(self, timeout_s: float) -> Stop | None:
+        return self._link.next_stop(timeout_s)
+
+    def hidden_sleep(self) -> Sleep | None:
+        pid = os.getpid()
+        if self._is_active() or not sleeping.lock_sleep(pid, self._native_id):
+            return None
+        # It may wait for a thread that works for it, and it also sleeps in a lock after it has reported a stop.
+        if not sleeping.all_asleep(pid, ignoring=threading.get_native_id()) or self._is_active():
+            return None
+        return sleeping.lock_sleep(pid, self._native_id)
+
+    def hold_back(self) -> None:
+        if self._actor is not None:
+            self._memory_locks.hold_back(self._actor, has_woken=self._has_woken)
+
+    def expect_hidden_wait(self, site: CallSite | None) -> None:
+        self._memory_locks.expect(site)
+
+    def abandon(self) -> None:
+        self.send(Command.RUN_FREELY)
+
+    def join(self) -> None:
+        self._has_ended.wait(JOIN_TIMEOUT_S)
+
+    def _is_active(self) -> bool:
+        if self._actor is None or self._actor.is_in_step or not self._link.stops.empty():
+            return True
+        return any(backend.is_busy() for backend in self._backends)
+
+    def _has_woken(self) -> bool:
+        return not sleeping.lock_sleep(os.getpid(), self._native_id) or not self._link.stops.empty()
+
+    def _run(self, actor: Actor) -> None:
+        self._native_id = threading.get_native_id()
+        try:
+            with self._memory_locks.tracing(actor):
+                actor.run(lambda: self._call(actor))
+        finally:
+            self._has_ended.set()
+
+    def _call(self, actor: Actor) -> object:
+        result = self._function()
+        if self._own_thread is not None and inspect.iscoroutine(result):
+            actor.coroutine = result
+            return self._own_thread.await_here(result)
+        return result

@@ -1,0 +1,228 @@
+import os
+import queue
+import threading
+from contextlib import closing
+from functools import partial
+
+import pytest
+
+from fencepost.engine.process_host import ActorExited, ProcessHost
+from fencepost.schedules import participant, scheduler
+from fencepost.schedules.actor import current_actor
+from fencepost.schedules.executions import Inconclusive, Wait
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.scheduler import Scheduler
+from fencepost.schedules.search import Search
+from fencepost.schedules.strategies import replay, serial
+from fencepost.schedules.threads import ThreadHost
+from tests.schedules.memory import LockTimeout, Memory
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork.*:DeprecationWarning")
+
+
+@pytest.fixture
+def memory():
+    return Memory()
+
+
+def increment(memory):
+    memory.put("x", memory.get("x") + 1)
+
+
+def explore(memory, *functions):
+    """Return the final values of x, the executions, and the coverage."""
+    with memory.running(*functions) as run:
+        search = Search(run, Independence(), budget=600)
+        pairs = [(memory.values["x"], execution) for execution in search]
+    return {value for value, _ in pairs}, [execution for _, execution in pairs], search.coverage
+
+
+def waits_in(executions):
+    return {action.wait for execution in executions for action in execution.actions} - {None}
+
+
+def test_a_request_has_the_lines_of_its_actor(memory):
+    with memory.running(partial(increment, memory)) as run:
+        request = run(serial([0])).steps[0].action.request
+    assert request.text == "get x"
+    assert "increment" in [site.function for site in request.stack]
+
+
+def test_results_and_exceptions_are_outcomes(memory):
+    async def coroutine():
+        return memory.get("x")
+
+    with memory.running(coroutine, lambda: 1 / 0) as run:
+        outcomes = run(serial([0, 1])).outcomes
+    assert outcomes[0].value == 0
+    assert isinstance(outcomes[1].error, ZeroDivisionError)
+    assert current_actor() is None
+
+
+class TestLocks:
+    def test_a_waiting_actor_continues_after_the_release(self, memory):
+        def locked_increment():
+            with memory.locked("l"):
+                increment(memory)
+
+        values, executions, coverage = explore(memory, *[locked_increment] * 3)
+        assert values == {3}
+        assert waits_in(executions) == {Wait.FOR_LOCK}
+        assert coverage.complete
+
+    @pytest.mark.parametrize("can_time_out", [True, False])
+    def test_a_cycle_ends_with_a_timeout_or_is_a_deadlock(self, memory, can_time_out):
+        def lock_both(first, second):
+            with memory.locked(first, can_time_out=can_time_out), memory.locked(second, can_time_out=can_time_out):
+                pass
+
+        _, executions, _ = explore(memory, partial(lock_both, "a", "b"), partial(lock_both, "b", "a"))
+        victims = {
+            actor
+            for execution in executions
+            for actor, outcome in execution.outcomes.items()
+            if isinstance(outcome.error, LockTimeout)
+        }
+        assert {execution.deadlocked for execution in executions} == ({()} if can_time_out else {(), (0, 1)})
+        assert victims == ({0, 1} if can_time_out else {1})
+
+
+class TestPolling:
+    @pytest.mark.parametrize(("actors", "sleeps"), [(2, True), (2, False), (3, True)])
+    def test_a_spin_lock_has_finitely_many_schedules(self, memory, actors, sleeps):
+        def locked_increment():
+            while not memory.put_if_zero("lock"):
+                if sleeps:
+                    memory.sleep()
+            increment(memory)
+            memory.put("lock", 0)
+
+        values, _, coverage = explore(memory, *[locked_increment] * actors)
+        assert values == {actors}
+        assert coverage.complete or actors == 3
+        assert coverage.polled.text == "put_if_zero lock"
+
+    def test_a_loop_that_nobody_can_end_runs_to_its_own_timeout(self, memory):
+        def wait_for_flag():
+            for _ in range(10_000):
+                if memory.get("flag"):
+                    return "set"
+                memory.sleep()
+            return "timeout"
+
+        with memory.running(wait_for_flag, partial(memory.get, "x")) as run:
+            execution = run(serial([0, 1]))
+        assert execution.outcomes[0].value == "timeout"
+        assert len(execution.actions) < 10
+
+    def test_a_loop_over_different_requests_is_no_wait(self, memory):
+        def fill():
+            for key in range(50):
+                memory.put(str(key), 1)
+
+        assert explore(memory, fill, partial(memory.get, "49"))[2].polled is None
+
+
+class TestLocksInMemory:
+    def test_a_python_lock_is_a_wait(self, memory):
+        lock = threading.Lock()
+
+        def locked_increment():
+            with lock:
+                increment(memory)
+            memory.put("done", 1)
+
+        values, executions, coverage = explore(memory, locked_increment, locked_increment)
+        assert values == {2}
+        assert waits_in(executions) == {Wait.HIDDEN}
+        assert coverage.complete
+
+    def test_a_race_outside_of_a_pool_is_still_found(self, memory):
+        pool = queue.Queue()
+        pool.put(memory)
+
+        def borrowing(function):
+            connection = pool.get(timeout=60)
+            try:
+                return function(connection)
+            finally:
+                pool.put(connection)
+
+        def increment_in_two_parts():
+            value = borrowing(lambda connection: connection.get("x"))
+            borrowing(lambda connection: connection.put("x", value + 1))
+
+        values, executions, _ = explore(memory, increment_in_two_parts, increment_in_two_parts)
+        assert values == {1, 2}
+        assert waits_in(executions) == {Wait.HIDDEN}
+
+    def test_a_cycle_through_a_python_lock_is_a_deadlock(self, memory, monkeypatch):
+        monkeypatch.setattr(scheduler, "HELPER_GRACE_S", 0)
+        lock = threading.Lock()
+
+        def python_lock_first():
+            with lock, memory.locked("l", can_time_out=False):
+                pass
+
+        def python_lock_last():
+            with memory.locked("l", can_time_out=False), lock:
+                pass
+
+        def in_turn():
+            memory.get("x")
+            python_lock_first()
+
+        _, executions, _ = explore(memory, in_turn, python_lock_last)
+        assert any(execution.deadlocked for execution in executions)
+
+
+def test_an_actor_that_stalls_gives_no_verdict(monkeypatch):
+    monkeypatch.setattr(participant, "STALL_TIMEOUT_S", 0.05)
+    release = threading.Event()
+    with closing(ThreadHost(release.wait)) as host:
+        monkeypatch.setattr(host, "abandon", release.set)
+        with pytest.raises(Inconclusive, match="actor 1 has neither made a request nor finished"):
+            Scheduler().run([host], serial([0]))
+
+
+def test_an_interrupted_execution_lets_its_actors_finish(memory):
+    finished = []
+
+    def actor():
+        with current_actor().step("first"), current_actor().step("second"):
+            finished.append(True)
+
+    def interrupt(steps, enabled):
+        if steps:
+            raise KeyboardInterrupt
+        return enabled[0]
+
+    with memory.running(actor, actor) as run:
+        with pytest.raises(KeyboardInterrupt):
+            run(interrupt)
+        assert finished == [True]
+
+
+class TestProcesses:
+    def test_processes_follow_the_schedule(self, tmp_path):
+        log = tmp_path / "log"
+
+        def append(letter):
+            for _ in range(2):
+                with current_actor().step("append"), log.open("a") as file:
+                    file.write(letter)
+            return os.getpid()
+
+        hosts = [ProcessHost(partial(append, letter), on_exit=(tmp_path / letter).touch) for letter in "ab"]
+        execution = Scheduler().run(hosts, replay([0, 1, 1, 0]))
+        assert log.read_text() == "abba"
+        assert (tmp_path / "a").exists()
+        for outcome in execution.outcomes.values():
+            with pytest.raises(ProcessLookupError):
+                os.kill(outcome.value, 0)
+
+    def test_an_exit_and_an_unpicklable_result_are_errors(self):
+        hosts = [ProcessHost(partial(os._exit, 3)), ProcessHost(threading.Lock)]
+        outcomes = Scheduler().run(hosts, serial([0, 1])).outcomes
+        assert isinstance(outcomes[0].error, ActorExited)
+        assert "cannot pickle" in str(outcomes[1].error)
