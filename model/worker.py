@@ -155,7 +155,13 @@ def run_once(
     state, ticket = claim(state, owner, claim_ms, lease_ms)
     if ticket is None:
         return state, None
+    return send_and_finish(state, ticket, claim_ms, response, finish_ms, jitter)
 
+
+def send_and_finish(
+    state: State, ticket: Lease, claim_ms: int, response: object, finish_ms: int, jitter: float
+) -> tuple[State, dict[str, object] | Error]:
+    """Do what ``run_once`` does after its claim. Other calls may come between the two."""
     delay_ms = 0
     if response is True:
         outcome = "ok"

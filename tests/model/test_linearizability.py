@@ -104,9 +104,27 @@ class TestSeveralCommits:
         assert after_sequence(Operation(TWICE, "done"), Operation(READ, 1)) == set()
         assert after_race(Operation(TWICE, "done", 1), Operation(READ, 1, 1), Operation(READ, 0)) == set()
 
-    def test_a_write_between_two_commits_leads_to_anything(self):
-        assert after_race(Operation(TWICE, "done"), Operation(ADD, 2)) == {ANYTHING}
-        assert after_race(Operation(TWICE, "done"), Operation(ADD, 4)) == set()
+    def test_a_write_between_two_commits_is_a_race(self):
+        assert after_race(Operation(TWICE, "done"), Operation(ADD, 2)) == set()
+        assert after_race(Operation(TWICE, "done"), Operation(ADD, 3)) == {3}
+
+    def test_a_write_between_the_commits_of_a_killed_call_leads_to_anything(self):
+        assert after_race(Operation(TWICE, INDETERMINATE), Operation(ADD, 2)) == {ANYTHING}
+        assert after_race(Operation(TWICE, INDETERMINATE), Operation(ADD, 4)) == set()
+
+    def test_a_call_that_the_model_splits_continues_after_a_write(self):
+        class Split(Counter):
+            def _splits(self, state, call):
+                return [(state + 1, Call("_again"))] if call == TWICE else []
+
+            def _again(self, state):
+                return state + 1, "done"
+
+        assert final_states(Split(), overlapping([Operation(TWICE, "done"), Operation(ADD, 2)])) == {3}
+        assert final_states(Split(), overlapping([Operation(TWICE, "done"), Operation(ADD, 4)])) == set()
+        assert final_states(Split(), overlapping([Operation(TWICE, "other"), Operation(ADD, 2)])) == set()
+        late_read = [timed(TWICE, "done", 0, 2), timed(ADD, 2, 1, 4), timed(READ, 2, 3, 4)]
+        assert final_states(Split(), late_read) == set()
 
     def test_nothing_contradicts_anything(self):
         assert final_states(Counter(), [Operation(READ, 99)], {ANYTHING}) == {ANYTHING}

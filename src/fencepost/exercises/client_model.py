@@ -60,6 +60,7 @@ class Receiver(Model):
     smaller: Sequence[Model] = field(default=(), repr=False)
 
     empty = State()
+    _allows_writes_between_commits = True  # the contract lets sessions overlap, and commits each event on its own
 
     @cached_property
     def large(self) -> Model:

@@ -131,6 +131,23 @@ class Queue(Model):
         claimed, _lease = reference.claim(state, owner, claim_ms, lease_ms)
         return (claimed,)
 
+    def _splits(self, state: State, call: Call) -> Sequence[tuple[State, Call]]:
+        """Split ``run_once`` after its claim."""
+        if call.function != "run_once":
+            return ()
+        owner, claim_ms, response, finish_ms, jitter, lease_ms = call.arguments
+        claim = Call("claim", (owner, claim_ms, lease_ms))
+        return [
+            (claimed, Call("_send_and_finish", (lease, claim_ms, response, finish_ms, jitter)))
+            for claimed, lease in (*self._steps(state, claim), *self.beside(state, claim))
+            if lease is not None
+        ]
+
+    def _send_and_finish(
+        self, state: State, lease: Lease, claim_ms: int, response: object, finish_ms: int, jitter: float
+    ) -> Step:
+        return as_step(*reference.send_and_finish(state, lease, claim_ms, response, finish_ms, jitter))
+
     def beside(self, state: State, call: Call) -> Iterator[Step]:
         """Yield the outcomes of a claim that sees only some of the jobs, because other clients locked the rest."""
         if not self.skips_locked or call.function not in ("claim", "run_once"):

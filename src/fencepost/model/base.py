@@ -109,6 +109,9 @@ class Model:
 
     _exploration_limits = ExplorationLimits()
 
+    _allows_writes_between_commits = False
+    """Whether any outcome is correct once another client has written in one of the states of ``between``."""
+
     def actions(self, state: Any) -> Iterable[Call]:
         """Return the calls to try in this state. They must lead to finitely many states, since all are visited."""
         raise NotImplementedError
@@ -183,7 +186,8 @@ class Model:
     def between(self, _state: Any, _call: Call) -> Sequence[Any]:
         """Return the intermediate states of a call that commits more than once, in order.
 
-        Other clients may see these states, and a crash may leave one behind. By default, every call is atomic.
+        Other clients may see these states, and a crash may leave one behind. They excuse no race: concurrent calls
+        that write must still have the effect of some sequential order. By default, every call is atomic.
         """
         return ()
 
@@ -207,7 +211,14 @@ class Model:
         """Return the partition of a call, such as its key. ``fencepost judge`` checks each partition on its own."""
         return None
 
-    # Dispatch, which the engine reaches through ``fencepost.model.queries.steps``
+    # Dispatch, which the engine reaches through ``fencepost.model.queries``
+
+    def _splits(self, _state: Any, _call: Call) -> Sequence[tuple[Any, Call]]:
+        """For a call that is two atomic calls, return each state after the first, and the second one.
+
+        Other clients may write between the two. The result is that of the second call.
+        """
+        return ()
 
     def _steps(self, state: Any, call: Call) -> Sequence[Step]:
         """Dispatch the call to the method of its operation. A model without such methods overrides this."""

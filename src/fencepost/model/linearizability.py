@@ -5,8 +5,8 @@ in which no operation comes before one that ended before it started. The search 
 memoization that Gavin Lowe describes in "Testing for linearizability".
 
 It is extended to calls that commit more than once (``Model.between``). Other operations may read the states between
-those commits. If one of them writes there, the model cannot tell how the interrupted call continues, and the outcome
-is ``ANYTHING``.
+those commits. A write there is no explanation for an outcome, since that is just what a race looks like. The exception
+is a call without a result: the model cannot tell how it continued after that write, and the outcome is ``ANYTHING``.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -14,10 +14,10 @@ from dataclasses import replace
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from fencepost.model.base import Model
+from fencepost.model.base import Call, Model
 from fencepost.model.comparison import same_result
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.model.queries import steps
+from fencepost.model.queries import allows_writes_between_commits, splits, steps
 
 ANYTHING: Final = object()
 """Stands for a state that the model cannot determine. No later result or observation can contradict it."""
@@ -57,7 +57,8 @@ def final_states(model: Model, history: Sequence[Operation], initial: Collection
             states |= _states_after(model, state, history[0])
         return states
 
-    for state in _Search(model, history).final_states(initial):
+    search = _Search(model, history, allows_writes_between=allows_writes_between_commits(model))
+    for state in search.final_states(initial):
         if state is ANYTHING:
             return {ANYTHING}
         states.add(state)
@@ -67,12 +68,12 @@ def final_states(model: Model, history: Sequence[Operation], initial: Collection
 def is_linearizable(model: Model, history: Sequence[Operation], budget: Budget | None = None) -> bool:
     """Return whether the history is linearizable from ``model.empty``, stopping at the first linearization.
 
-    Raises ``Undecided`` if the budget runs out, or if the only final state is ``ANYTHING``.
+    Raises ``Undecided`` if the budget runs out, or if only a write between two commits could explain the history.
     """
     # Trying the operations in the order of their starts tends to find a linearization with little backtracking.
     by_start = sorted(history, key=lambda operation: operation.start)
     cannot_tell = False
-    for state in _Search(model, by_start, budget).final_states([model.empty]):
+    for state in _Search(model, by_start, budget, allows_writes_between=True).final_states([model.empty]):
         if state is not ANYTHING:
             return True
         cannot_tell = True
@@ -146,6 +147,15 @@ class _Unfinished(NamedTuple):
     intermediate_states: tuple[Any, ...]
     final_states: frozenset[Any]
     end: float
+    allows_writes: bool
+    """Whether a write before its next commit leads to ``ANYTHING``. Otherwise it leads nowhere."""
+
+
+class _SecondHalf(NamedTuple):
+    """The call that remains of the closed operation at this position; see ``splits``."""
+
+    position: int
+    call: Call
 
 
 _Effect = tuple[Any, _Unfinished | None]
@@ -163,7 +173,12 @@ class _Configuration(NamedTuple):
     open_mask: int = 0
     """The open operations that have taken effect."""
     unfinished: _Unfinished | None = None
-    """The operation that is between two commits. There is only one: if a second commits, the state is ``ANYTHING``."""
+    """The operation that is between two commits. There is only one, since no other can commit in the meantime."""
+    second_halves: frozenset[_SecondHalf] = frozenset()
+
+    @property
+    def is_between_commits(self) -> bool:
+        return self.unfinished is not None or bool(self.second_halves)
 
 
 class _Search:
@@ -175,8 +190,11 @@ class _Search:
     inferred model names each state after the first calls that led to it, and later random choices depend on the name.
     """
 
-    def __init__(self, model: Model, history: Sequence[Operation], budget: Budget | None = None) -> None:
+    def __init__(
+        self, model: Model, history: Sequence[Operation], budget: Budget | None = None, *, allows_writes_between: bool
+    ) -> None:
         self._model = model
+        self._allows_writes_between = allows_writes_between
         self._budget = budget
         self._closed: list[Operation] = []
         self._open: list[Operation] = []
@@ -202,7 +220,7 @@ class _Search:
                     yield ANYTHING
                     continue
                 visited.append(configuration)
-                if configuration.first_pending == len(self._closed) and configuration.unfinished is None:
+                if configuration.first_pending == len(self._closed) and not configuration.is_between_commits:
                     yield configuration.state
             roots = (root for parent in reversed(visited) for root in self._after_open_operation(parent))
 
@@ -220,8 +238,9 @@ class _Search:
 
     def _visit(self, configuration: _Configuration) -> bool:
         """Mark the configuration as visited. Return False if an earlier one makes it redundant."""
-        state, first_pending, closed_mask, open_mask, unfinished = configuration
-        masks_seen = self._open_masks_seen.setdefault((state, first_pending, closed_mask, unfinished), [])
+        state, first_pending, closed_mask, open_mask, unfinished, second_halves = configuration
+        key = (state, first_pending, closed_mask, unfinished, second_halves)
+        masks_seen = self._open_masks_seen.setdefault(key, [])
         for mask in masks_seen:
             # Open operations are optional, so having used only a subset of them leaves every choice available.
             if mask & open_mask == mask:
@@ -238,6 +257,8 @@ class _Search:
         The deadline is the earliest end of a pending operation. Nothing that starts later can take effect next.
         """
         deadline = configuration.unfinished.end if configuration.unfinished else inf
+        for half in configuration.second_halves:
+            deadline = min(deadline, self._closed[half.position].end)
         indices = []
         taken = configuration.closed_mask
         for index in range(configuration.first_pending, len(self._closed)):
@@ -254,7 +275,7 @@ class _Search:
         """Yield the configurations in which one more closed operation, or one more commit, has taken effect."""
         indices, _ = self._candidates(configuration)
         # Intermediate states matter only if another operation can see them.
-        interruptible = len(indices) > 1 or bool(self._open) or configuration.unfinished is not None
+        interruptible = len(indices) > 1 or bool(self._open) or configuration.is_between_commits
         indices.sort(key=self._positions.__getitem__)
         for index in indices:
             first_pending = configuration.first_pending
@@ -262,12 +283,29 @@ class _Search:
             while closed_mask & 1:
                 first_pending += 1
                 closed_mask >>= 1
-            for state, unfinished in self._effects(configuration, self._closed[index], interruptible=interruptible):
-                yield _Configuration(state, first_pending, closed_mask, configuration.open_mask, unfinished)
+            taken = configuration._replace(first_pending=first_pending, closed_mask=closed_mask)
+            yield from self._after_start(taken, index, interruptible=interruptible)
+
+        for half in configuration.second_halves:
+            operation = replace(self._closed[half.position], call=half.call)
+            for state in _states_after(self._model, configuration.state, operation):
+                yield configuration._replace(state=state, second_halves=configuration.second_halves - {half})
 
         if configuration.unfinished:
             for state, unfinished in _continuations(configuration.unfinished):
                 yield configuration._replace(state=state, unfinished=unfinished)
+
+    def _after_start(
+        self, configuration: _Configuration, index: int, *, interruptible: bool
+    ) -> Iterator[_Configuration]:
+        """Yield the configurations in which this closed operation has taken effect, completely or in part."""
+        operation = self._closed[index]
+        halves = splits(self._model, configuration.state, operation.call) if interruptible else ()
+        for state, unfinished in self._effects(configuration, operation, interruptible=interruptible and not halves):
+            yield configuration._replace(state=state, unfinished=unfinished)
+        for state, call in halves:
+            second_halves = configuration.second_halves | {_SecondHalf(index, call)}
+            yield configuration._replace(state=state, second_halves=second_halves)
 
     def _after_open_operation(self, configuration: _Configuration) -> Iterator[_Configuration]:
         """Yield the configurations in which one more open operation has taken effect."""
@@ -283,9 +321,7 @@ class _Search:
             open_mask = configuration.open_mask | bit
             for state, unfinished in self._effects(configuration, operation, interruptible=True):
                 if state != configuration.state:  # otherwise the operation might as well not take effect
-                    yield _Configuration(
-                        state, configuration.first_pending, configuration.closed_mask, open_mask, unfinished
-                    )
+                    yield configuration._replace(state=state, open_mask=open_mask, unfinished=unfinished)
 
     def _effects(self, configuration: _Configuration, operation: Operation, *, interruptible: bool) -> list[_Effect]:
         """Return the ways in which the operation can take effect next: completely, or up to one of its commits."""
@@ -299,11 +335,12 @@ class _Search:
             effects: list[_Effect] = []
             if before in after:
                 effects.append((before, configuration.unfinished))
-            if intermediate or after - {before}:  # a write between the commits of the unfinished operation
+            if configuration.unfinished.allows_writes and (intermediate or after - {before}):
                 effects.append((ANYTHING, None))
             return effects
         if intermediate:
-            return _continuations(_Unfinished(intermediate, frozenset(after), operation.end))
+            allows_writes = self._allows_writes_between or operation.result is INDETERMINATE
+            return _continuations(_Unfinished(intermediate, frozenset(after), operation.end, allows_writes))
         return [(state, None) for state in after]
 
 

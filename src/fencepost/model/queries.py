@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from fencepost.model.base import Call, Model, Step
+from fencepost.model.base import WAIT, Call, Model, Step
 
 T = TypeVar("T")
 
@@ -15,6 +15,15 @@ T = TypeVar("T")
 def steps(model: Model, state: Any, call: Call) -> Sequence[Step]:
     """Apply the call to the model, and return each pair of a new state and a result that the model allows."""
     return model._steps(state, call)  # noqa: SLF001 - private only to keep the name free for operations
+
+
+def splits(model: Model, state: Any, call: Call) -> Sequence[tuple[Any, Call]]:
+    """Return each state in which other clients may write in the middle of the call, and the call that does the rest."""
+    return model._splits(state, call)  # noqa: SLF001 - as in ``steps``
+
+
+def allows_writes_between_commits(model: Model) -> bool:
+    return model._allows_writes_between_commits  # noqa: SLF001 - as in ``steps``
 
 
 def allowed_calls(model: Model, state: Any) -> Mapping[str, list[Call]]:
@@ -51,12 +60,13 @@ def allowed_in_any_order(model: Model, state: Any, sequences: Sequence[Sequence[
     """Return whether the operation of every call is allowed at its turn, however the sequences are interleaved.
 
     Only then may the sequences run concurrently: a model need not be correct for an operation that it does not allow.
+    Time can pass in any state.
     """
     for index, sequence in enumerate(sequences):
         if not sequence:
             continue
         call = sequence[0]
-        if call.function not in allowed_calls(model, state):
+        if call.function != WAIT and call.function not in allowed_calls(model, state):
             return False
         remaining = list(sequences)
         remaining[index] = sequence[1:]
