@@ -12,6 +12,7 @@ from typing import Any, Self
 
 from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError
+from fencepost.explored import ExploredRace
 from fencepost.stats import Stat, Stats
 from fencepost.text import one_line, printable_lines
 
@@ -202,6 +203,8 @@ class Result:
     seconds: float = 0
     disturbed: list[str] = field(default_factory=list)
     """The operations that met a fault or a concurrent call during a call."""
+    explored: list[ExploredRace] = field(default_factory=list)
+    """The races whose schedules the check explored."""
     writer: str | None = None
     """The operation into which the check is meant to inject faults, if that operation writes."""
     unseen_drivers: list[str] = field(default_factory=list)
@@ -231,6 +234,7 @@ class Result:
             "status": self.status.name,
             "finding": self.finding.to_json() if self.finding else None,
             "stats": [[asdict(stat), count] for stat, count in self.stats.items()],
+            "explored": [vars(race) for race in self.explored],
         }
 
     @classmethod
@@ -239,5 +243,6 @@ class Result:
             "status": Status[data["status"]],
             "finding": Finding.from_json(data["finding"]) if data["finding"] else None,
             "stats": Stats({Stat(**stat): count for stat, count in data["stats"]}),
+            "explored": [ExploredRace.from_json(race) for race in data["explored"]],
         }
         return cls(**data | decoded)

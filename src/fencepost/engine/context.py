@@ -12,6 +12,7 @@ from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.deadline import Deadline
 from fencepost.engine.exploration import SHORT, Exploration
 from fencepost.engine.session import Session
+from fencepost.explored import ExploredRace
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.settings import RunSettings
@@ -28,6 +29,8 @@ class Coverage:
     stats: Stats = field(default_factory=Stats)
     disturbed: set[str] = field(default_factory=set)
     """The operations that had a fault injected, or a rival call made, in the middle of a call."""
+    explored: list[ExploredRace] = field(default_factory=list)
+    """The races whose schedules have been explored, completely or in part."""
     stage: str = ""
     """With ``position``, how far the check got, for the report of a timeout: "round 1 of 16"."""
     position: str = ""

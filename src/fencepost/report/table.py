@@ -3,6 +3,8 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+from fencepost.explored import ExploredRace
+from fencepost.report.explored import describe_explored
 from fencepost.report.outcomes import Outcome
 from fencepost.results import Check, Status, Verdict
 from fencepost.stats import SCENARIOS, TOTAL, Stats
@@ -30,6 +32,7 @@ class Row:
     failures: int = 0
     seconds: float = 0
     stats: Stats = field(default_factory=Stats)
+    explored: list[ExploredRace] = field(default_factory=list)
     skipped: dict[str, list[str]] = field(default_factory=dict)
     """The skipped parts, grouped by the reason for skipping them."""
     timeouts: list[str] = field(default_factory=list)
@@ -46,6 +49,7 @@ class Row:
             self.failures += 1
         self.seconds += result.seconds
         self.stats.update(result.stats)
+        self.explored += result.explored
         if result.status is Status.SKIPPED:
             self.skipped.setdefault(result.message, []).append(outcome.check.part)
         if result.status is Status.TIMED_OUT:
@@ -82,8 +86,9 @@ class Row:
         if self.failures:
             share = f"{self.failures:,} of " if self.failures < self.checks else ""
             phrases.append(f"{share}{counted(self.checks, 'check')} failed")
-        # Next to a failure or an error, skipped parts would only distract, so leave them out there.
+        # Next to a failure or an error, the details of the coverage would only distract, so leave them out there.
         if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
+            phrases += describe_explored(self.explored)
             phrases += self._describe_skips(is_whole_row=not phrases)
         phrases += [f"timed out: {timeout}" for timeout in self.timeouts]
         if self.unfinished:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fencepost.diagnostics import Location
+from fencepost.explored import ExploredGroup, Lineup, by_lineup
 from fencepost.kinds import Kind
 from fencepost.report.outcomes import Outcome, failing_statuses
 from fencepost.report.paths import relative_path
@@ -115,6 +116,19 @@ def _encode_row(row: Row) -> JsonObject:
         "untried": row.skipped,
         "timed_out": row.timeouts,
         "unseen_drivers": row.unseen_drivers,
+        "races": [_encode_races(lineup, group) for lineup, group in by_lineup(row.explored).items()],
+    }
+
+
+def _encode_races(lineup: Lineup, group: ExploredGroup) -> JsonObject:
+    return {
+        "actors": [list(operations) for operations in lineup],
+        "scenarios": group.scenarios,
+        "complete_scenarios": group.complete_scenarios,
+        "schedules": group.schedules,
+        "complete": group.is_complete,
+        "preemption_bound": group.preemption_bound,
+        "polled": group.polled,
     }
 
 

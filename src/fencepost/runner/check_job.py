@@ -79,7 +79,10 @@ class CheckJob(Job[Report]):
         workspace.exit_if_stray_fork()
 
         report = Report(_result_of_return(context)) if error is None else self._report_error(context, error)
-        result = replace(report.result, stats=context.stats, disturbed=sorted(context.coverage.disturbed))
+        coverage = context.coverage
+        result = replace(
+            report.result, stats=coverage.stats, disturbed=sorted(coverage.disturbed), explored=coverage.explored
+        )
         return replace(report, result=result)
 
     def describe_hang(self, activity: Activity) -> Hang:

@@ -24,7 +24,7 @@ MAX_STORAGE_BYTES = 32 * MIB
 
 _BUSY_MESSAGE = re.compile(
     r"database (table |schema )?is locked"  # SQLite
-    r"|due to lock timeout"  # PostgreSQL
+    r"|due to lock timeout|deadlock detected(?! by)"  # PostgreSQL, but not the import lock of Python
     r"|used memory > 'maxmemory'"  # Redis
 )
 

@@ -1,0 +1,77 @@
+"""How far the schedules of concurrent calls were explored. Checks report it, and the table sums it up."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Any, Self
+
+Lineup = tuple[tuple[str, ...], ...]
+"""For each actor, the operations that it calls. The actors are sorted, so that their order makes no difference."""
+
+
+@dataclass(kw_only=True)
+class ExploredRace:
+    """The schedules of some concurrent calls in one scenario."""
+
+    lineup: Lineup
+    scenario: str
+    """A digest that tells the scenario from others, also across checks."""
+    schedules: int = 0
+    is_complete: bool = False
+    preemption_bound: int | None = None
+    """Unless complete: all schedules with at most this many preemptions were explored. None if there is no bound."""
+    polled: bool = False
+    """Whether a loop was taken for a wait, so that its further rounds were not interleaved."""
+
+    @classmethod
+    def from_json(cls, data: dict[str, Any]) -> Self:
+        return cls(**data | {"lineup": tuple(map(tuple, data["lineup"]))})
+
+
+@dataclass(frozen=True)
+class ExploredGroup:
+    """The sum of several races. It claims only what holds for each of them."""
+
+    races: Sequence[ExploredRace]
+
+    @property
+    def scenarios(self) -> int:
+        return len({race.scenario for race in self.races})
+
+    @property
+    def complete_scenarios(self) -> int:
+        """In how many scenarios all races are complete."""
+        return self.scenarios - len({race.scenario for race in self.races if not race.is_complete})
+
+    @property
+    def schedules(self) -> int:
+        return sum(race.schedules for race in self.races)
+
+    @property
+    def is_complete(self) -> bool:
+        return all(race.is_complete for race in self.races)
+
+    @property
+    def preemption_bound(self) -> int | None:
+        """The bound that holds for all incomplete races. None if one of them has none, or if all are complete."""
+        bounds = [race.preemption_bound for race in self.races if not race.is_complete]
+        if None in bounds:
+            return None
+        return min((bound for bound in bounds if bound is not None), default=None)
+
+    @property
+    def polled(self) -> bool:
+        return any(race.polled for race in self.races)
+
+
+def by_lineup(races: Iterable[ExploredRace]) -> dict[Lineup, ExploredGroup]:
+    """Group the races by their operations: pairs first, then sequences, then three actors."""
+    groups: dict[Lineup, list[ExploredRace]] = {}
+    for race in races:
+        groups.setdefault(race.lineup, []).append(race)
+    lineups = sorted(groups, key=lambda lineup: (len(lineup), sum(map(len, lineup)), lineup))
+    return {lineup: ExploredGroup(groups[lineup]) for lineup in lineups}
+
+
+def is_pair(lineup: Lineup) -> bool:
+    """Return whether there are two actors with one call each."""
+    return [len(operations) for operations in lineup] == [1, 1]
