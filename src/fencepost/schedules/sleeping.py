@@ -65,6 +65,9 @@ def all_asleep(pid: int, *, ignoring: int | None = None) -> bool:
 
 def _sleeping_syscall(pid: int, thread: int) -> _Syscall | None:
     """Return the system call in which a thread sleeps. None if it can run, or only waits for the GIL."""
+    # A thread that is being woken still shows its system call, but no longer counts as sleeping.
+    if "State:\tS" not in _read(pid, thread, "status"):
+        return None
     number, *arguments = _read(pid, thread, "syscall").split() or [""]
     if _NUMBERS is None or not number.isdigit():
         return None
