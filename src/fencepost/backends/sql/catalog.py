@@ -65,8 +65,8 @@ class Table:
     has_opaque_writes: bool = False
     """Whether a write may do more than it says.
 
-    The causes are triggers, SQLite's ``ON CONFLICT REPLACE``, and defaults, constraints or indexes that call one of
-    ``Catalog.functions``.
+    The causes are triggers, a foreign key with ``SET DEFAULT``, SQLite's ``ON CONFLICT REPLACE``, a default that
+    computes with ``nextval``, and defaults, constraints or indexes that call one of ``Catalog.functions``.
     """
     is_opaque: bool = False
     """Whether even a read may: it has rules or policies, is virtual or foreign, or takes part in inheritance."""

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fencepost.backends.sql.dialects import Dialect, lower
 from fencepost.backends.sql.effects import Control, Effects, Isolation, Verb, combine
@@ -40,6 +41,18 @@ def command_effects(tokens: Sequence[Token]) -> Effects | None:
     if controls is None:
         controls = _session_controls(words)
     return None if controls is None else Effects(controls=tuple(controls))
+
+
+def configuration_effects(tokens: Sequence[Token], effects: Effects) -> Effects:
+    """Add to the effects of a query what its calls of ``set_config`` do."""
+    calls = zip(tokens, tokens[2:], strict=False)
+    settings = [argument for function, argument in calls if function.text == "set_config"]
+    if any(setting.kind is not Kind.STRING or "isolation" in lower(setting.text) for setting in settings):
+        verbs = (Verb.SET_ISOLATION, Verb.SET_DEFAULT_ISOLATION)
+        return replace(effects, controls=tuple(Control(verb, Isolation.SERIALIZABLE) for verb in verbs))
+    if all(setting.text == "jit" for setting in settings):  # asyncpg turns it off while it looks up types
+        return replace(effects, is_introspection=effects.is_local)
+    return effects
 
 
 def _transaction_controls(words: list[str]) -> list[Control] | None:

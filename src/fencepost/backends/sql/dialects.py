@@ -26,6 +26,8 @@ class Dialect:
     operator_character: str
     line_comment: str
     nests_comments: bool
+    locks_table_for_index: bool
+    """Whether ``CREATE INDEX IF NOT EXISTS`` keeps writers out even if the index exists."""
     schema_tables: re.Pattern[str]
     """The system tables that only DDL changes. Any other system table is opaque."""
     opaque_functions: re.Pattern[str]
@@ -50,6 +52,7 @@ POSTGRES = Dialect(
     operator_character=r"[-+*/<>=~!@#%^&|?]",
     line_comment=r"--[^\r\n]*",
     nests_comments=True,
+    locks_table_for_index=True,
     schema_tables=re.compile(
         r"information_schema\.\w+|(pg_catalog\.)?pg_(am|attrdef|attribute|class|collation|constraint|database"
         r"|description|enum|extension|index|indexes|namespace|opclass|proc|range|settings|tables|type|views)"
@@ -69,6 +72,7 @@ SQLITE = Dialect(
     operator_character=r"[-+*/<>=~!%&|]",
     line_comment=r"--[^\n]*",
     nests_comments=False,
+    locks_table_for_index=False,
     schema_tables=re.compile(r"(main\.)?sqlite_(master|schema)"),
     opaque_functions=re.compile(r"load_extension|pragma_\w+"),
 )

@@ -32,6 +32,10 @@ class Token(NamedTuple):
     kind: Kind
     text: str
 
+    @property
+    def is_identifier(self) -> bool:
+        return self.kind is Kind.WORD or self.kind is Kind.NAME
+
 
 _SEMICOLON = Token(Kind.SYMBOL, ";")
 

@@ -13,7 +13,6 @@ from fencepost.schedules.footprints import EVERYWHERE, OPAQUE, Access, Footprint
 _WAIT_FOR_GRAPH = Access(Space.WAITS, EVERYWHERE, writes=True)
 _SERIALIZATION_GRAPH = Access(Space.SERIALIZATION, EVERYWHERE, writes=True)
 _SNAPSHOT = Access(Space.DATA, EVERYWHERE, writes=False)
-_ANY_ORDER = Access(Space.ORDER, EVERYWHERE, writes=False)
 _ANY_ADVISORY_LOCK = Access(Space.LOCK, Region(ADVISORY_LOCKS), writes=True)
 
 
@@ -146,7 +145,6 @@ class Session:
             self._session_locks |= advisory_locks
         if effects.is_opaque:
             locks.add(OPAQUE)
-            accesses.add(_ANY_ORDER)
             self._session_locks.add(_ANY_ADVISORY_LOCK)
         if effects.has(Verb.FETCH) and OPAQUE in transaction.locks:
             accesses.add(OPAQUE)
