@@ -4,10 +4,11 @@ Every check file and every short reproducer imports this module, so it must stay
 pytest, Hypothesis, asyncio or the driver of a database server.
 """
 
+import importlib
 import sys
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
@@ -31,7 +32,29 @@ from fencepost.public_tools import (
     while_written,
 )
 
+if TYPE_CHECKING:
+    from fencepost.races.public import RaceFound, RaceWarning, race
+    from fencepost.races.reports import Report
+    from fencepost.schedules.executions import Inconclusive, Refusal
+
+_LAZY = {
+    "Inconclusive": "fencepost.schedules.executions",
+    "RaceFound": "fencepost.races.public",
+    "RaceWarning": "fencepost.races.public",
+    "Refusal": "fencepost.schedules.executions",
+    "Report": "fencepost.races.reports",
+    "race": "fencepost.races.public",
+}
+"""The module of each name that is imported when it is first used."""
+
 __all__ = [  # noqa: RUF022 - grouped by use
+    # For races in ordinary tests.
+    "Inconclusive",
+    "RaceFound",
+    "RaceWarning",
+    "Refusal",
+    "Report",
+    "race",
     # For check files and test suites.
     "Call",
     "LeaseQueue",
@@ -80,3 +103,14 @@ def checks(
 
     caller = Path(sys._getframe(1).f_globals["__file__"])  # noqa: SLF001 - documented, despite the underscore
     return make_test(caller.parent / file, seed, effort, allow_hosts, block_network=block_network)
+
+
+if not TYPE_CHECKING:  # or a type checker would accept any misspelled name
+
+    def __getattr__(name: str) -> object:
+        if name not in _LAZY:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return getattr(importlib.import_module(_LAZY[name]), name)
+
+    def __dir__() -> list[str]:
+        return sorted({*globals(), *_LAZY})

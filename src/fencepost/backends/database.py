@@ -4,10 +4,11 @@ from collections.abc import Collection
 from contextlib import AbstractContextManager
 from typing import Protocol
 
+from fencepost.backends.sql.catalog import Catalog
 from fencepost.schedules.actor import Backend
 
 Row = tuple[str | None, ...]
-"""The values of a row as text, in the order of the table's columns in the catalog. None is NULL.
+"""The values of a row as text, in the order of ``Table.stored_columns``. None is NULL.
 
 A number is its digits, and a string has no quotes, so that a value looks the same here as in the result of an actor.
 """
@@ -34,8 +35,11 @@ class Seed(Protocol):
         """
 
     @property
+    def catalog(self) -> Catalog: ...
+
+    @property
     def contents(self) -> Contents:
-        """The rows of the seed, for every table."""
+        """The rows of the seed, for every table of the catalog."""
 
     def read(self, tables: Collection[str]) -> Contents:
         """Return the rows that are now committed in these tables."""

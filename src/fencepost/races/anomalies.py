@@ -1,0 +1,238 @@
+"""Names the anomaly of a failing execution, from what its statements read and write. No verdict depends on the name.
+
+The abbreviations are those of Berenson et al. and of Adya, as Kleppmann's Hermitage uses them.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from itertools import permutations
+
+from fencepost.backends.sql.effects import Regions
+from fencepost.kinds import Kind
+from fencepost.races.observations import ACTOR_NAMES, Observation, serial_order
+from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
+from fencepost.races.statements import Statement, statements_of
+from fencepost.schedules.executions import Refusal
+
+_RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=[\s(]*("?\w+"?\.)?"?\1\b', re.IGNORECASE | re.DOTALL)
+_UPDATE = re.compile(r"\bUPDATE\b.*\bSET\b", re.IGNORECASE | re.DOTALL)
+
+
+class Anomaly(StrEnum):
+    LOST_UPDATE = "lost update (P4)"
+    STALE_SUBQUERY = "stale subquery"
+    CHECK_THEN_ACT = "check-then-act"
+    WRITE_SKEW = "write skew (G2-item)"
+    PREDICATE_WRITE_SKEW = "write skew on a predicate (G2)"
+    READ_SKEW = "read skew (G-single)"
+    PHANTOM_READ = "phantom read (PMP)"
+    INTERMEDIATE_READ = "read between two commits"
+    PARTIAL_COMMIT = "partial commit"
+    SWALLOWED_ERROR = "swallowed error"
+    UNHANDLED_REFUSAL = "unhandled refusal"
+    DEADLOCK = "undetected deadlock"
+    SERIAL_FAILURE = "not a race"
+    UNKNOWN = "race condition"
+
+    @property
+    def kind(self) -> Kind:
+        return _KINDS.get(self, Kind.RACE_CONDITION)
+
+
+_KINDS = {
+    Anomaly.LOST_UPDATE: Kind.LOST_UPDATE,
+    Anomaly.STALE_SUBQUERY: Kind.CHECK_THEN_ACT,
+    Anomaly.CHECK_THEN_ACT: Kind.CHECK_THEN_ACT,
+    Anomaly.WRITE_SKEW: Kind.CHECK_THEN_ACT,
+    Anomaly.PREDICATE_WRITE_SKEW: Kind.CHECK_THEN_ACT,
+    Anomaly.READ_SKEW: Kind.INCONSISTENT_READ,
+    Anomaly.PHANTOM_READ: Kind.INCONSISTENT_READ,
+    Anomaly.INTERMEDIATE_READ: Kind.PARTIAL_WRITE,
+    Anomaly.PARTIAL_COMMIT: Kind.PARTIAL_WRITE,
+    Anomaly.SWALLOWED_ERROR: Kind.ACKNOWLEDGED_WRITE_LOST,
+    Anomaly.DEADLOCK: Kind.HANG,
+    Anomaly.SERIAL_FAILURE: Kind.WRONG_RESULT,
+}
+
+
+@dataclass(frozen=True)
+class Conclusion:
+    anomaly: Anomaly
+    sentence: str
+    evidence: Sequence[Statement] = ()
+    """The statements that show the anomaly, beginning with the one to look at first."""
+
+
+@dataclass(frozen=True)
+class _Miss:
+    """An anti-dependency: a read that has not seen another actor's write."""
+
+    read: Statement
+    write: Statement
+    table: str
+
+    @property
+    def is_phantom(self) -> bool:
+        return _common_table(self.read.effects.reads, self.write.effects.writes - self.write.effects.inserts) is None
+
+
+_Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
+"""Takes the statements of the actor that suffers the anomaly, and those of another one."""
+
+
+def conclude(observation: Observation, verdict: Verdict) -> Conclusion:
+    execution = observation.execution
+    if verdict.problem is Problem.DEADLOCK:
+        names = " and ".join(ACTOR_NAMES[actor] for actor in execution.deadlocked)
+        return Conclusion(Anomaly.DEADLOCK, f"{names} would wait forever, for a lock that no actor releases")
+    if order := serial_order(execution):
+        return Conclusion(Anomaly.SERIAL_FAILURE, f"it fails even without concurrency, as {describe_order(order)}")
+    by_actor = [statements_of(execution, actor) for actor in observation.results]
+    if conclusion := _mishandled_refusal(by_actor, verdict):
+        return conclusion
+    rules: list[_Rule] = [_overwrite, _write_skew, _read_skew, _check_then_act, _intermediate_read]
+    for rule in rules:
+        for mine, theirs in permutations(by_actor, 2):
+            if conclusion := rule(mine, theirs):
+                return conclusion
+    return Conclusion(Anomaly.UNKNOWN, "the actors interfere with each other")
+
+
+def _mishandled_refusal(by_actor: list[list[Statement]], verdict: Verdict) -> Conclusion | None:
+    for actor, statements in enumerate(by_actor):
+        name = ACTOR_NAMES[actor]
+        refused = [statement for statement in statements if statement.response.refusal][-1:]
+        committed = [statement for statement in statements if statement.has_committed_writes]
+        if verdict.problem is Problem.FORBIDDEN_REFUSAL:
+            if actor == verdict.actor:
+                reason = describe_reason(verdict.refused[actor])
+                return Conclusion(Anomaly.UNHANDLED_REFUSAL, f"{name} fails with the error '{reason}'", refused)
+        elif actor in verdict.refused:
+            if committed:
+                reason = describe_reason(verdict.refused[actor])
+                sentence = f"{name} fails with the error '{reason}', but its write to {_table(committed[0])} stays"
+                return Conclusion(Anomaly.PARTIAL_COMMIT, sentence, [committed[0], *refused])
+        elif refused and (refusal := _swallowed(refused[0], statements)) and verdict.actor != actor:
+            sentence = f"{name} gets the error '{refusal.value}', and carries on as if its transaction had committed"
+            return Conclusion(Anomaly.SWALLOWED_ERROR, sentence, refused)
+    return None
+
+
+def _swallowed(refused: Statement, statements: list[Statement]) -> Refusal | None:
+    """Return the refusal unless the actor has responded to it, with a retry or by looking at the other actor's row."""
+    if any(each.began > refused.ended and each.effects.regions for each in statements):
+        return None
+    return refused.response.refusal
+
+
+def _overwrite(mine: list[Statement], theirs: list[Statement]) -> Conclusion | None:
+    for miss in _misses(mine, theirs):
+        updated = miss.write.effects.writes - miss.write.effects.inserts
+        for later in _writes_after(miss, mine):
+            table = _common_table(later.effects.writes - later.effects.inserts, updated)
+            if table != miss.table:
+                continue
+            me, other = _names(miss)
+            if later is miss.read:
+                sentence = (
+                    f"a statement of {me} selects from {table}, waits for {other}, and acts on what it saw before"
+                )
+                return Conclusion(Anomaly.STALE_SUBQUERY, sentence, [later, miss.write])
+            if _UPDATE.search(later.request.text) and not _RELATIVE_ASSIGNMENT.search(later.request.text):
+                sentence = f"{me} reads {table}, {other} changes it, and {me} overwrites that change"
+                return Conclusion(Anomaly.LOST_UPDATE, sentence, [later, miss.read, miss.write])
+            return _acting_on(miss, later)
+    return None
+
+
+def _write_skew(mine: list[Statement], theirs: list[Statement]) -> Conclusion | None:
+    for there in _misses(mine, theirs):
+        for back in _misses(theirs, mine):
+            if there.write.committed > back.write.committed:
+                continue  # it is reported for the actor that commits last
+            me, other = _names(there)
+            tables = " and ".join(dict.fromkeys([there.table, back.table]))
+            sentence = f"{me} and {other} both read {tables} and write to it, and neither sees the other's write"
+            anomaly = Anomaly.PREDICATE_WRITE_SKEW if there.is_phantom or back.is_phantom else Anomaly.WRITE_SKEW
+            return Conclusion(anomaly, sentence, [back.write, there.read, back.read, there.write])
+    return None
+
+
+def _read_skew(mine: list[Statement], theirs: list[Statement]) -> Conclusion | None:
+    for miss in _misses(mine, theirs):
+        for later, seen in _sightings(mine, theirs):
+            if later.began > miss.read.began and seen.committed >= miss.write.committed:
+                me, other = _names(miss)
+                sentence = f"{me} reads {miss.table} before {other} commits, and {_table(seen)} afterwards"
+                anomaly = Anomaly.PHANTOM_READ if seen is miss.write and miss.is_phantom else Anomaly.READ_SKEW
+                return Conclusion(anomaly, sentence, [later, miss.read, miss.write, seen])
+    return None
+
+
+def _check_then_act(mine: list[Statement], theirs: list[Statement]) -> Conclusion | None:
+    for miss in _misses(mine, theirs):
+        for later in _writes_after(miss, mine):
+            return _acting_on(miss, later)
+    return None
+
+
+def _intermediate_read(mine: list[Statement], theirs: list[Statement]) -> Conclusion | None:
+    for miss in _misses(mine, theirs):
+        for read, seen in _sightings(mine, theirs):
+            if seen.committed < miss.write.committed:
+                me, other = _names(miss)
+                sentence = f"{me} sees one write of {other} to {_table(seen)}, but not its later one to {miss.table}"
+                return Conclusion(Anomaly.INTERMEDIATE_READ, sentence, [miss.write, seen, read, miss.read])
+    return None
+
+
+def _acting_on(miss: _Miss, later: Statement) -> Conclusion:
+    me, other = _names(miss)
+    sentence = f"{me} reads {miss.table}, {other} changes it, and {me} acts on what it has read"
+    return Conclusion(Anomaly.CHECK_THEN_ACT, sentence, [later, miss.read, miss.write])
+
+
+def _misses(mine: list[Statement], theirs: list[Statement]) -> Iterator[_Miss]:
+    """Yield the latest reads first, since those are the nearest to what was done with them."""
+    for read in reversed(mine):
+        for write in theirs:
+            if read.response.error is None and write.has_committed_writes and read.snapshot < write.committed:
+                table = _common_table(read.effects.reads, write.effects.writes)
+                if table is not None:
+                    yield _Miss(read, write, table)
+
+
+def _sightings(mine: list[Statement], theirs: list[Statement]) -> Iterator[tuple[Statement, Statement]]:
+    """Yield each of my statements with each write of theirs that it has seen."""
+    for statement in mine:
+        effects = statement.effects
+        for write in theirs:
+            is_read = write.committed < statement.snapshot and _common_table(effects.reads, write.effects.writes)
+            updated = effects.writes - effects.inserts
+            is_updated = write.committed < statement.ended and _common_table(updated, write.effects.writes)
+            if is_read or is_updated:
+                yield statement, write
+
+
+def _writes_after(miss: _Miss, mine: Iterable[Statement]) -> list[Statement]:
+    return [
+        statement
+        for statement in mine
+        if statement.has_committed_writes
+        and statement.began >= miss.read.began
+        and statement.ended > miss.write.committed
+    ]
+
+
+def _common_table(one: Regions, other: Regions) -> str | None:
+    return min((mine.name for mine in one for theirs in other if mine.overlaps(theirs)), default=None)
+
+
+def _table(write: Statement) -> str:
+    return min(region.name for region in write.effects.writes)
+
+
+def _names(miss: _Miss) -> tuple[str, str]:
+    return ACTOR_NAMES[miss.read.actor], ACTOR_NAMES[miss.write.actor]

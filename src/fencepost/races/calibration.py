@@ -1,0 +1,87 @@
+"""Runs each serial order until it repeats itself, and makes sure that the actors are fit for a race."""
+
+from collections.abc import Sequence
+from itertools import permutations
+
+from fencepost.races.executor import Executor
+from fencepost.races.observations import ACTOR_NAMES, Observation
+from fencepost.races.oracle import Order, describe_order
+from fencepost.races.values import error_text
+from fencepost.schedules.executions import Diverged, Inconclusive
+from fencepost.schedules.strategies import require_repeated
+from fencepost.text import listed, one_line
+
+MAX_WARM_UPS = 2
+"""For each order, since each may take a branch of its own, and fill another cache."""
+
+REPETITION_HELP = (
+    "only the database is reset between runs, so clear any state in memory with reset=, and seed random choices"
+)
+
+
+class Calibration:
+    def __init__(self, executor: Executor) -> None:
+        self._executor = executor
+        self._warm_up = executor.observe_serially(executor.actors)
+        self.pairs: dict[Order, tuple[Observation, Observation]] = {}
+        """For each serial order, two executions with the same steps."""
+
+    def run(self) -> None:
+        for order in permutations(self._executor.actors):
+            self.pairs[order] = self._repeat(order)
+        observations = [observation for pair in self.pairs.values() for observation in pair]
+        for actor in self._executor.actors:
+            self._require_return(actor, observations)
+            self._require_statements(actor, observations)
+        self._executor.require_no_unseen_writes()
+
+    def warning(self) -> str | None:
+        """Return a warning if the actors have written something only once, so that no race can involve that write."""
+        later, _ = self.pairs[tuple(self._executor.actors)]
+        if tables := sorted(self._warm_up.changed_tables - later.changed_tables):
+            return f"only the first run changed {listed(tables)}, so that write was not explored: {REPETITION_HELP}"
+        return None
+
+    def _repeat(self, order: Order) -> tuple[Observation, Observation]:
+        earlier = self._executor.observe_serially(order)
+        warm_ups = 0
+        while True:
+            later = self._executor.observe_serially(order)
+            try:
+                require_repeated(earlier.execution.steps, later.execution.steps)
+                require_repeated(later.execution.steps, earlier.execution.steps)
+            except Diverged as error:
+                if warm_ups == MAX_WARM_UPS:
+                    raise not_repeated(f"as {describe_order(order)}, {error}") from None
+                warm_ups += 1
+                earlier = later
+            else:
+                return earlier, later
+
+    def _require_return(self, actor: int, observations: Sequence[Observation]) -> None:
+        errors = [observation.error_of(actor) for observation in observations]
+        if errors[0] is None or None in errors or any(each.execution.deadlocked for each in observations):
+            return
+        message = f"actor {ACTOR_NAMES[actor]} raises in every serial order: {one_line(error_text(errors[0]))}"
+        if self._warm_up.error_of(actor) is None:
+            message += f"; it returned in its first run, but {REPETITION_HELP}"
+        raise Inconclusive(message) from errors[0]
+
+    def _require_statements(self, actor: int, observations: Sequence[Observation]) -> None:
+        if any(_has_statements(observation, actor) for observation in observations):
+            return
+        name = ACTOR_NAMES[actor]
+        if _has_statements(self._warm_up, actor):
+            raise Inconclusive(f"actor {name} reached the database only in its first run: {REPETITION_HELP}")
+        raise Inconclusive(
+            f"actor {name} never reached the database: it must query a table, through a connection that is opened "
+            "after Fencepost has taken control, and with the URL or the path that Fencepost controls"
+        )
+
+
+def not_repeated(detail: str) -> Inconclusive:
+    return Diverged(f"the actors do not repeat themselves: {one_line(detail)}; {REPETITION_HELP}")
+
+
+def _has_statements(observation: Observation, actor: int) -> bool:
+    return any(step.actor == actor and step.action.request and step.footprint for step in observation.execution.steps)

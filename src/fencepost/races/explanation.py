@@ -1,0 +1,112 @@
+"""Explains a failing execution with a diagnostic, like those of the gate."""
+
+from dataclasses import dataclass
+
+from fencepost.backends.sql.dialects import SQLITE, Dialect
+from fencepost.diagnosis.locations import Locator
+from fencepost.diagnostics import Diagnostic, Location
+from fencepost.kinds import Trigger
+from fencepost.program.call_sites import raising_stack
+from fencepost.races.anomalies import Anomaly, Conclusion, conclude
+from fencepost.races.differences import difference_of
+from fencepost.races.observations import ACTOR_NAMES, Observation
+from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
+from fencepost.races.pins import format_schedule
+from fencepost.races.timelines import timeline_of
+from fencepost.report import layout, styles
+from fencepost.results import Finding
+from fencepost.text import shorten
+
+NOTE_WIDTH = 300
+
+_ONE_TRANSACTION = "make all writes in one transaction, and roll it back on any exception"
+_HELP = {
+    Anomaly.LOST_UPDATE: "read the row with SELECT ... FOR UPDATE, or compute the new value in the UPDATE itself",
+    Anomaly.STALE_SUBQUERY: "add FOR UPDATE SKIP LOCKED to the subquery, or repeat its condition in the outer WHERE",
+    Anomaly.CHECK_THEN_ACT: "read the rows with SELECT ... FOR UPDATE, or move the condition into the write's WHERE",
+    Anomaly.WRITE_SKEW: "lock all rows that the decision reads with SELECT ... FOR UPDATE, or retry at SERIALIZABLE",
+    Anomaly.PREDICATE_WRITE_SKEW: "add a unique constraint, lock a common parent row first, or retry at SERIALIZABLE",
+    Anomaly.READ_SKEW: "run all reads in a single statement, or in one REPEATABLE READ transaction",
+    Anomaly.PHANTOM_READ: "run all reads in a single statement, or in one REPEATABLE READ transaction",
+    Anomaly.INTERMEDIATE_READ: "make all writes in one transaction",
+    Anomaly.PARTIAL_COMMIT: _ONE_TRANSACTION,
+    Anomaly.SWALLOWED_ERROR: "retry the whole transaction, or let the caller know that it has failed",
+    Anomaly.UNHANDLED_REFUSAL: "catch the error and retry the transaction, or take locks first, and in one order",
+    Anomaly.DEADLOCK: "take all locks in the same order, also those in memory, and end every transaction",
+    Anomaly.SERIAL_FAILURE: "fix the code, the seed or the check, so that every serial order passes",
+    Anomaly.UNKNOWN: "make each actor atomic, with one transaction and a lock, or state what must hold with check=",
+}
+_BEGIN_IMMEDIATE = "read and write in one transaction that starts with BEGIN IMMEDIATE, or in a single statement"
+_HELP_FOR_SQLITE = {
+    Anomaly.LOST_UPDATE: _BEGIN_IMMEDIATE,
+    Anomaly.STALE_SUBQUERY: _BEGIN_IMMEDIATE,
+    Anomaly.CHECK_THEN_ACT: _BEGIN_IMMEDIATE,
+    Anomaly.WRITE_SKEW: _BEGIN_IMMEDIATE,
+    Anomaly.PREDICATE_WRITE_SKEW: _BEGIN_IMMEDIATE,
+    Anomaly.READ_SKEW: "run all reads in one transaction, or in a single statement",
+    Anomaly.PHANTOM_READ: "run all reads in one transaction, or in a single statement",
+}
+
+
+@dataclass(frozen=True)
+class Failure:
+    anomaly: Anomaly
+    diagnostic: Diagnostic
+    schedule: str
+
+    @property
+    def text(self) -> str:
+        return styles.plain(layout.finding_lines(Finding(diagnostic=self.diagnostic)))
+
+
+def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failure:
+    execution = observation.execution
+    verdict = oracle.verdict(observation)
+    conclusion = conclude(observation, verdict)
+    anomaly = conclusion.anomaly
+    requests = [action.request for action in execution.actions if action.request]
+    locator = Locator(None, [(request.text, request.stack) for request in requests])
+    evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
+    schedule = format_schedule(execution.schedule)
+
+    notes = _notes(observation, verdict)
+    difference = None
+    if verdict.problem is Problem.NOT_SERIALIZABLE and isinstance(oracle, SerialOracle):
+        difference = difference_of(observation, oracle, verdict.refused)
+        if oracle.masked:
+            notes.append(f"masked as volatile: {', '.join(oracle.masked)}")
+    if anomaly is not Anomaly.SERIAL_FAILURE:
+        notes.append(f'to run this schedule first, pass schedule="{schedule}"')
+
+    diagnostic = Diagnostic(
+        kind=anomaly.kind,
+        trigger=Trigger.NONE if anomaly is Anomaly.SERIAL_FAILURE else Trigger.CONCURRENCY,
+        message=f"{anomaly}: {conclusion.sentence}",
+        location=_location(observation, verdict, conclusion, locator),
+        actors=[f"actor {ACTOR_NAMES[actor]}" for actor in observation.results],
+        timeline=timeline_of(observation, evidence, locator),
+        difference=difference,
+        notes=notes,
+        help=(_HELP | _HELP_FOR_SQLITE if dialect is SQLITE else _HELP)[anomaly],
+    )
+    return Failure(anomaly, diagnostic.printable(), schedule)
+
+
+def _notes(observation: Observation, verdict: Verdict) -> list[str]:
+    if verdict.problem is Problem.BROKEN_INVARIANT:
+        return [shorten(f"check {observation.broken_invariant}", NOTE_WIDTH)]
+    if verdict.problem is not Problem.UNEXPECTED_ERROR or verdict.actor is None:
+        return []
+    error = observation.error_of(verdict.actor)
+    name = ACTOR_NAMES[verdict.actor]
+    if is_failed_assertion(error):
+        return [f"an assertion of {name} failed"]
+    error_type = type(error).__name__
+    return [f"no serial order raises {error_type}; if that is how {name} reports a conflict, add it to tolerate="]
+
+
+def _location(observation: Observation, verdict: Verdict, conclusion: Conclusion, locator: Locator) -> Location | None:
+    if conclusion.evidence:
+        return locator.locate(conclusion.evidence[0].request.stack)
+    error = None if verdict.actor is None else observation.error_of(verdict.actor)
+    return locator.locate(raising_stack(error)) if error else None

@@ -1,0 +1,147 @@
+"""Explores the schedules of a race: first the serial orders, then all others, and then the simplest failing one."""
+
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+
+from fencepost.backends.database import Database
+from fencepost.races.calibration import Calibration, not_repeated
+from fencepost.races.callbacks import Invariant
+from fencepost.races.executor import Executor
+from fencepost.races.explanation import Failure, explain
+from fencepost.races.normalization import Normalizer
+from fencepost.races.observations import Observation
+from fencepost.races.oracle import InvariantOracle, Oracle, Reason, SerialOracle
+from fencepost.races.pins import format_schedule
+from fencepost.races.reports import Report
+from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Refusal, Schedule
+from fencepost.schedules.hosts import Host
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.search import Search, simplest
+from fencepost.schedules.strategies import replay
+
+DEFAULT_BUDGET = 2_000
+MAX_RESTARTS = 2
+"""A branch that only a race reaches, such as a retry, may fill a cache. The search then diverges once."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Options:
+    """See ``fencepost.race``."""
+
+    check: Callable[..., object] | None = None
+    reset: Callable[[], object] | None = None
+    tolerate: Collection[Reason] = tuple(Refusal)
+    budget: int = DEFAULT_BUDGET
+    max_preemptions: int | None = None
+    schedule: Schedule | None = None
+
+
+def explore(database: Database, hosts: Sequence[Host], options: Options) -> Report | Failure:
+    """Explore the actors of these hosts. Raise ``Inconclusive`` if that is impossible. Always restore the database."""
+    with database.seed() as seed:
+        invariant = Invariant(options.check) if options.check else None
+        executor = Executor(seed, hosts, Independence(), invariant=invariant, reset=options.reset)
+        oracle: Oracle
+        if invariant:
+            oracle = InvariantOracle(options.tolerate)
+        else:
+            normalizer = Normalizer(seed.catalog, seed.contents)
+            oracle = SerialOracle(normalizer, executor.observe_serially, options.tolerate)
+        try:
+            result = _Explorer(executor, oracle, options).explore()
+        except BaseException:
+            executor.restore_everything()
+            raise
+        executor.require_no_unseen_writes()
+        return result
+
+
+class _Explorer:
+    def __init__(self, executor: Executor, oracle: Oracle, options: Options) -> None:
+        self._executor = executor
+        self._oracle = oracle
+        self._options = options
+
+    def explore(self) -> Report | Failure:
+        calibration = Calibration(self._executor)
+        calibration.run()
+        for order, (one, other) in calibration.pairs.items():
+            self._oracle.calibrate(order, one, other)
+
+        known = [first for first, _ in calibration.pairs.values()]
+        if self._options.schedule is not None:
+            known.append(self._executor.observe(replay(self._options.schedule)))
+        for observation in known:
+            if failure := self._confirmed(observation):
+                return self._explain(failure)
+
+        restarts = 0
+        while True:
+            try:
+                return self._search(calibration.warning())
+            except Diverged as error:
+                if restarts == MAX_RESTARTS:
+                    raise not_repeated(str(error)) from None
+                restarts += 1
+
+    def _search(self, warning: str | None) -> Report | Failure:
+        executor = self._executor
+        options = self._options
+        search = Search(
+            executor.run, executor.independence, budget=options.budget, max_preemptions=options.max_preemptions
+        )
+        refusals: Counter[Reason] = Counter()
+        for _ in search:
+            if search.coverage.schedules == 1:  # the search may start over
+                refusals.clear()
+            observation = executor.latest
+            verdict = self._oracle.verdict(observation)
+            if verdict.problem is None:
+                refusals.update(set(verdict.refused.values()))
+            elif failure := self._confirmed(observation):
+                return self._explain(self._simplified(failure))
+        return Report.of(search.coverage, refusals=refusals, masked=self._oracle.masked, warning=warning)
+
+    def _explain(self, failure: Observation) -> Failure:
+        return explain(failure, self._oracle, self._executor.seed.catalog.dialect)
+
+    def _fails(self, observation: Observation) -> bool:
+        return self._oracle.verdict(observation).problem is not None
+
+    def _confirmed(self, observation: Observation) -> Observation | None:
+        """Return the replay of a failure, or None if this is no failure after all."""
+        if not self._fails(observation):
+            return None
+        schedule = observation.execution.schedule
+        replayed = self._executor.observe(replay(schedule))
+        self._oracle.reconsider(observation, replayed)
+        if not self._fails(observation):
+            return None
+        if not self._fails(replayed):
+            failure = self._explain(observation)
+            raise Inconclusive(
+                f"schedule {format_schedule(schedule)} failed once, but not when it was replayed, so the outcome "
+                f"depends on more than the schedule and the database; this is the run that failed:\n\n{failure.text}"
+            )
+        return replayed
+
+    def _simplified(self, failure: Observation) -> Observation:
+        candidate = failure
+
+        def fails(_execution: Execution) -> bool:
+            nonlocal candidate
+            observation = self._executor.latest
+            if not self._fails(observation):
+                return False
+            candidate = observation
+            return True
+
+        # A failure that has been replayed stands, whatever happens during the search for a simpler one.
+        try:
+            simplest(self._executor.run, self._executor.independence, failure.execution, fails)
+            if candidate is not failure:
+                return self._confirmed(candidate) or failure
+        except Inconclusive:
+            self._executor.restore_everything()
+        return failure

@@ -1,0 +1,161 @@
+"""Turns an observation into a state that can be compared with that of another execution."""
+
+import hashlib
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from fencepost.backends.database import Contents
+from fencepost.backends.sql.catalog import Catalog
+from fencepost.backends.sql.dialects import SQLITE
+from fencepost.races.observations import ACTOR_NAMES, Observation, TableRow
+from fencepost.races.rowids import Rowids
+from fencepost.races.values import leaves_of
+from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous
+
+LINKS_FOLLOWED = 3
+"""The name of an identifier depends on the rows that are up to this many references away."""
+
+Cells = tuple[tuple[str, str], ...]
+"""The path and the masked text of each leaf of a row or a result."""
+
+
+class MaskedRow(NamedTuple):
+    table: str
+    cells: Cells
+
+
+@dataclass(frozen=True)
+class State:
+    """The results of some actors, and the changes to the seed, without their volatile values."""
+
+    results: dict[int, Cells]
+    added: Counter[MaskedRow]
+    removed: Counter[MaskedRow]
+
+
+class Normalizer:
+    """Masks volatile values, and names each identifier after the rows in which it occurs.
+
+    So it does not matter which actor has drawn which id, but a reference to the other actor's new row still shows.
+    """
+
+    def __init__(self, catalog: Catalog, seed: Contents) -> None:
+        self._tables = catalog.tables
+        self._rowids = Rowids(catalog, seed) if catalog.dialect is SQLITE else None
+        self._volatility = Volatility()
+        self._opaque: set[Place] = set()
+
+    @property
+    def masked(self) -> list[str]:
+        """The places that are not compared exactly, in words."""
+        masks = self._volatility.masks | dict.fromkeys(self._opaque, Mask.WHOLE)
+        return sorted(_describe(place, mask) for place, mask in masks.items())
+
+    def learn(self, one: Observation, other: Observation) -> bool:
+        """Learn from two executions of one serial order. Return whether they now have the same state."""
+        for actor, leaves in one.results.items():
+            self._opaque.update(Place(actor, leaf.path) for leaf in leaves if leaf.is_opaque)
+        self._volatility.learn(self._samples(one, other), self._samples(other, one))
+        return self.reconcile(one, other)
+
+    def reconcile(self, one: Observation, other: Observation) -> bool:
+        """Return whether two executions of one schedule agree, apart from tokens that are equal by chance.
+
+        Unlike ``learn``, this masks no further place. So it cannot hide a race that shows only now and then.
+        """
+
+        def agree(*, names_identifiers: bool) -> bool:
+            first = self.state(one, one.results, names_identifiers=names_identifiers)
+            return first == self.state(other, one.results, names_identifiers=names_identifiers)
+
+        if agree(names_identifiers=False) and not agree(names_identifiers=True):
+            self._volatility.are_tokens_unique = False
+        return agree(names_identifiers=True)
+
+    def state(self, observation: Observation, actors: Collection[int], *, names_identifiers: bool = True) -> State:
+        """Return the state with the results of just these actors."""
+        if self._rowids:
+            observation = self._rowids.renumbered(observation)
+        names = self._names(observation) if names_identifiers else {}
+
+        def name(identifier: str) -> str:
+            return f"<new:{names[identifier]}>" if identifier in names else anonymous(identifier)
+
+        added = Counter(self._masked_row(row, observation.time, name) for row in observation.added)
+        removed = Counter(self._masked_row(row, observation.time, name) for row in observation.removed)
+        name_in_result = _numbering(name) if names_identifiers else name
+        results = {actor: self._cells(_result_samples(observation, actor), name_in_result) for actor in sorted(actors)}
+        return State(results, added - removed, removed - added)
+
+    def _samples(self, observation: Observation, other: Observation) -> Iterator[Sample]:
+        """Yield the results, and the rows that are not known to be in the other observation as well."""
+        for actor in observation.results:
+            yield from _result_samples(observation, actor)
+        for row in observation.added + other.removed:
+            yield from self._row_samples(row, observation.time)
+
+    def _row_samples(self, row: TableRow, time: float) -> Iterator[Sample]:
+        for column, value in zip(self._tables[row.table].stored_columns, row.values, strict=True):
+            for leaf in leaves_of("NULL" if value is None else value):
+                yield Sample(Place(row.table, column + leaf.path), leaf.text, time)
+
+    def _masked_row(self, row: TableRow, time: float, name: Namer) -> MaskedRow:
+        return MaskedRow(row.table, self._cells(self._row_samples(row, time), name))
+
+    def _cells(self, samples: Iterable[Sample], name: Namer) -> Cells:
+        return tuple((sample.place.path, self._volatility.masked(sample, name)) for sample in samples)
+
+    def _names(self, observation: Observation) -> dict[str, str]:
+        """Name the identifiers by color refinement: each round takes the names of the previous one into account."""
+        names: dict[str, str] = {}
+        for _ in range(LINKS_FOLLOWED):
+            occurrences = defaultdict(list)
+            for row in observation.added:
+                masked, identifiers = self._with_identifiers(row, observation.time, names)
+                for position, identifier in enumerate(identifiers):
+                    occurrences[identifier].append((masked, position))
+            names = {identifier: _digest(sorted(found)) for identifier, found in occurrences.items()}
+            if not names:
+                break
+        return names
+
+    def _with_identifiers(self, row: TableRow, time: float, names: Mapping[str, str]) -> tuple[MaskedRow, list[str]]:
+        identifiers = []
+
+        def name(identifier: str) -> str:
+            identifiers.append(identifier)
+            return f"<{names.get(identifier)}>"
+
+        return self._masked_row(row, time, name), identifiers
+
+
+def _result_samples(observation: Observation, actor: int) -> list[Sample]:
+    return [Sample(Place(actor, leaf.path), leaf.text, observation.time) for leaf in observation.results[actor]]
+
+
+def _numbering(name: Namer) -> Namer:
+    """Tell apart the identifiers that have the same name, such as the ids of two equal rows, in order of appearance."""
+    seen: defaultdict[str, list[str]] = defaultdict(list)
+
+    def numbered(identifier: str) -> str:
+        plain = name(identifier)
+        if identifier not in seen[plain]:
+            seen[plain].append(identifier)
+        earlier = seen[plain].index(identifier)
+        return f"{plain.removesuffix('>')}#{earlier + 1}>" if earlier else plain
+
+    return numbered
+
+
+def _digest(value: object) -> str:
+    return hashlib.blake2b(repr(value).encode(), digest_size=4).hexdigest()
+
+
+def _describe(place: Place, mask: Mask) -> str:
+    if isinstance(place.owner, str):
+        text = f"{place.owner}.{place.path}"
+    else:
+        text = f"result{place.path} of {ACTOR_NAMES[place.owner]}"
+    return text if mask is Mask.WHOLE else f"{text} (in part)"

@@ -1,0 +1,76 @@
+"""What one execution has left behind: the results of its actors, and its changes to the rows."""
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from fencepost.backends.database import Contents, Row
+from fencepost.races.values import Leaf, error_text, leaves_of
+from fencepost.schedules.executions import Execution, Outcome, Refusal
+
+ACTOR_NAMES = "ABC"
+RAISED = " raised"
+"""The path of the one leaf of an actor that has raised an exception."""
+
+
+class TableRow(NamedTuple):
+    table: str
+    values: Row
+
+
+@dataclass(frozen=True)
+class Observation:
+    """The results are copied at once, since an actor may return an object that the next execution changes."""
+
+    execution: Execution
+    results: dict[int, tuple[Leaf, ...]]
+    """By actor."""
+    added: list[TableRow] = field(default_factory=list)
+    removed: list[TableRow] = field(default_factory=list)
+    """The rows of the seed that are gone. An updated row is both removed and added."""
+    time: float = 0.0
+    """When the execution ended, in seconds since the epoch."""
+    broken_invariant: str | None = None
+    """What the user's ``check`` did, if it failed: ``returned False``, for instance."""
+
+    @property
+    def changed_tables(self) -> set[str]:
+        return {row.table for row in self.added + self.removed}
+
+    def error_of(self, actor: int) -> BaseException | None:
+        return self.execution.outcomes[actor].error
+
+    def refusals_of(self, actor: int) -> list[Refusal]:
+        """Return the errors with which the database has refused statements of this actor, in order."""
+        responses = [action.response for action in self.execution.actions if action.actor == actor]
+        return [response.refusal for response in responses if response and response.refusal]
+
+
+def observe(execution: Execution, seed: Contents, changed: Contents, time: float) -> Observation:
+    """Record an execution after which the ``changed`` tables have these rows."""
+    results = {actor: _result_leaves(outcome) for actor, outcome in sorted(execution.outcomes.items())}
+    added: list[TableRow] = []
+    removed: list[TableRow] = []
+    for table, rows in sorted(changed.items()):
+        added += _surplus(table, rows, seed[table])
+        removed += _surplus(table, seed[table], rows)
+    return Observation(execution, results, added, removed, time)
+
+
+def serial_order(execution: Execution) -> tuple[int, ...]:
+    """Return the order of the actors if each has finished before the next one began, and otherwise nothing."""
+    actors = [action.actor for action in execution.actions]
+    order = tuple(dict.fromkeys(actors))
+    return order if actors == sorted(actors, key=order.index) else ()
+
+
+def _result_leaves(outcome: Outcome) -> tuple[Leaf, ...]:
+    if outcome.error is not None:
+        return (Leaf(RAISED, error_text(outcome.error)),)
+    return leaves_of(outcome.value)
+
+
+def _surplus(table: str, rows: list[Row], others: list[Row]) -> Iterator[TableRow]:
+    for row in (Counter(rows) - Counter(others)).elements():
+        yield TableRow(table, row)

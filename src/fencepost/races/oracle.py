@@ -1,0 +1,211 @@
+"""Decides whether an execution is correct: by the serial orders of its actors, or by the user's invariant."""
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from itertools import combinations, permutations
+from typing import Protocol
+
+from fencepost.races.normalization import Normalizer
+from fencepost.races.observations import ACTOR_NAMES, RAISED, Observation
+from fencepost.schedules.executions import Diverged, Refusal
+
+Order = tuple[int, ...]
+"""Some actors, in the order in which they run one after the other."""
+
+Reason = Refusal | type[Exception]
+"""Why an actor has given up: an error of the database, or the exception with which it reports a conflict."""
+
+
+class Problem(Enum):
+    NOT_SERIALIZABLE = auto()
+    BROKEN_INVARIANT = auto()
+    UNEXPECTED_ERROR = auto()
+    """An actor has failed an assertion, or has raised an exception that no serial order raises."""
+    FORBIDDEN_REFUSAL = auto()
+    DEADLOCK = auto()
+    """The actors would wait forever, since the database does not see the whole cycle."""
+
+
+@dataclass(frozen=True)
+class Verdict:
+    problem: Problem | None = None
+    actor: int | None = None
+    """The actor that has the problem, if it is that of one actor."""
+    refused: dict[int, Reason] = field(default_factory=dict)
+    """The actors that were refused, and have told their callers."""
+
+
+class Oracle(Protocol):
+    @property
+    def masked(self) -> list[str]:
+        """The places that are not compared exactly, in words."""
+
+    def calibrate(self, order: Order, one: Observation, other: Observation, /) -> None:
+        """Take note of two executions of a serial order."""
+
+    def verdict(self, observation: Observation) -> Verdict: ...
+
+    def reconsider(self, failure: Observation, replay: Observation) -> None:
+        """Learn what can be learned from the replay of a failure, before the verdict is final."""
+
+
+def is_failed_assertion(error: BaseException | None) -> bool:
+    """Return whether the error comes from ``assert`` or from ``pytest.fail``, without importing pytest."""
+    return isinstance(error, AssertionError) or (not isinstance(error, Exception) and type(error).__name__ == "Failed")
+
+
+def describe_order(order: Order) -> str:
+    return " then ".join(ACTOR_NAMES[actor] for actor in order)
+
+
+def describe_reason(reason: Reason) -> str:
+    return reason.value if isinstance(reason, Refusal) else reason.__name__
+
+
+class InvariantOracle:
+    """The user's ``check`` decides. Since that may not look at the results, an actor must not crash, either."""
+
+    def __init__(self, tolerated: Collection[Reason]) -> None:
+        self._tolerated = tolerated
+        self._serial_errors: set[type[BaseException]] = set()
+
+    @property
+    def masked(self) -> list[str]:
+        return []
+
+    def calibrate(self, _order: Order, one: Observation, other: Observation, /) -> None:
+        self._serial_errors |= _error_types([one, other])
+
+    def verdict(self, observation: Observation) -> Verdict:
+        if verdict := _failure_in_any_case(observation):
+            return verdict
+        crashed = _crashed(observation, self._serial_errors)
+        refused = _reasons(observation, crashed, self._tolerated)
+        if observation.broken_invariant:
+            return Verdict(Problem.BROKEN_INVARIANT, refused=refused)
+        for actor in crashed:
+            if actor not in refused:
+                return Verdict(Problem.UNEXPECTED_ERROR, actor, refused)
+        return _verdict_on_refusals(refused, self._tolerated)
+
+    def reconsider(self, failure: Observation, replay: Observation) -> None:
+        """An invariant leaves no doubt."""
+
+
+class SerialOracle:
+    """The results and the final rows must be those of a serial order.
+
+    An actor that was refused may count as not having run, if it has told its caller: it raises, or returns something
+    that it never returns in a serial order. The rows and the other results must then be those of a serial order without
+    it. So half a request is a failure, and so is a swallowed error.
+    """
+
+    def __init__(
+        self, normalizer: Normalizer, run_serially: Callable[[Order], Observation], tolerated: Collection[Reason]
+    ) -> None:
+        self.normalizer = normalizer
+        self._run_serially = run_serially
+        self._tolerated = tolerated
+        self._serial: dict[Order, Observation] = {}
+
+    @property
+    def masked(self) -> list[str]:
+        return self.normalizer.masked
+
+    def calibrate(self, order: Order, one: Observation, other: Observation) -> None:
+        if not self.normalizer.learn(one, other):
+            raise Diverged(
+                f"two runs of {describe_order(order)} differ in the number or the structure of their rows or results, "
+                "so there is nothing to compare with: make the actors deterministic, or state an invariant with check="
+            )
+        self._serial.setdefault(order, one)
+
+    def verdict(self, observation: Observation) -> Verdict:
+        if verdict := _failure_in_any_case(observation):
+            return verdict
+        actors = observation.results.keys()
+        if self._is_explained(observation, actors):
+            return Verdict()
+        telling = [actor for actor in actors if self._has_told(observation, actor)]
+        refused = _reasons(observation, telling, self._tolerated)
+        for absent in _subsets(refused):
+            if self._is_explained(observation, actors - absent):
+                return _verdict_on_refusals({actor: refused[actor] for actor in absent}, self._tolerated)
+        serial_errors = _error_types(self.references(actors))
+        for actor in _crashed(observation, serial_errors):
+            if actor not in refused:
+                return Verdict(Problem.UNEXPECTED_ERROR, actor, refused)
+        return Verdict(Problem.NOT_SERIALIZABLE, refused=refused)
+
+    def reconsider(self, failure: Observation, replay: Observation) -> None:
+        """Run the serial orders again: a clock in seconds may have ticked since, for the first time."""
+        for order, first in self._serial.items():
+            self.calibrate(order, first, self._run_serially(order))
+        if self.verdict(replay).problem is None:
+            self.normalizer.reconcile(failure, replay)
+
+    def references(self, actors: Collection[int]) -> list[Observation]:
+        """Return an observation of each serial order of just these actors."""
+        orders = list(permutations(sorted(actors)))
+        for order in orders:
+            if order not in self._serial:
+                self.calibrate(order, self._run_serially(order), self._run_serially(order))
+        return [self._serial[order] for order in orders]
+
+    def _is_explained(self, observation: Observation, actors: Collection[int]) -> bool:
+        references = self.references(actors)  # first, since this may widen the masks
+        state = self.normalizer.state(observation, actors)
+        return any(self.normalizer.state(reference, actors) == state for reference in references)
+
+    def _has_told(self, observation: Observation, actor: int) -> bool:
+        def result(of: Observation) -> object:
+            return self.normalizer.state(of, [actor], names_identifiers=False).results
+
+        if observation.results[actor][0].path == RAISED:
+            return True
+        return all(result(reference) != result(observation) for reference in self.references(observation.results))
+
+
+def _failure_in_any_case(observation: Observation) -> Verdict | None:
+    if observation.execution.deadlocked:
+        return Verdict(Problem.DEADLOCK)
+    for actor in observation.results:
+        if is_failed_assertion(observation.error_of(actor)):
+            return Verdict(Problem.UNEXPECTED_ERROR, actor)
+    return None
+
+
+def _error_types(observations: Iterable[Observation]) -> set[type[BaseException]]:
+    errors = [observation.error_of(actor) for observation in observations for actor in observation.results]
+    return {type(error) for error in errors if error is not None}
+
+
+def _crashed(observation: Observation, expected: Collection[type[BaseException]]) -> list[int]:
+    errors = {actor: observation.error_of(actor) for actor in observation.results}
+    return [actor for actor, error in errors.items() if error is not None and type(error) not in expected]
+
+
+def _reasons(observation: Observation, actors: Collection[int], tolerated: Collection[Reason]) -> dict[int, Reason]:
+    """Return why each of these actors was refused. Leave out those that were not."""
+    error_types = [reason for reason in tolerated if isinstance(reason, type)]
+    reasons: dict[int, Reason] = {}
+    for actor in actors:
+        raised = [error_type for error_type in error_types if isinstance(observation.error_of(actor), error_type)]
+        candidates: list[Reason] = [*observation.refusals_of(actor), *raised]
+        if candidates:
+            reasons[actor] = candidates[-1]
+    return reasons
+
+
+def _verdict_on_refusals(refused: dict[int, Reason], tolerated: Collection[Reason]) -> Verdict:
+    for actor, reason in refused.items():
+        if reason not in tolerated:
+            return Verdict(Problem.FORBIDDEN_REFUSAL, actor, refused)
+    return Verdict(refused=refused)
+
+
+def _subsets(actors: Collection[int]) -> Iterator[set[int]]:
+    """Yield the subsets that are not empty, the smallest first."""
+    for size in range(1, len(actors) + 1):
+        yield from map(set, combinations(actors, size))

@@ -1,0 +1,133 @@
+"""The function ``fencepost.race``, with its exception and its warning."""
+
+import contextlib
+import threading
+import warnings
+from collections.abc import Callable, Collection, Iterator, Sequence
+
+from fencepost.backends.database import Database, UncommittedSeed
+from fencepost.diagnostics import Diagnostic
+from fencepost.errors import ConfigError
+from fencepost.races import arguments
+from fencepost.races.current import current_database
+from fencepost.races.explanation import Failure
+from fencepost.races.explorer import DEFAULT_BUDGET, Options, explore
+from fencepost.races.oracle import Reason
+from fencepost.races.pins import parse_schedule
+from fencepost.races.reports import Report
+from fencepost.schedules.executions import Inconclusive, Refusal
+from fencepost.schedules.hosts import Host
+from fencepost.schedules.threads import ThreadHost
+
+_racing = threading.Lock()
+
+
+class RaceFound(AssertionError):
+    """A schedule fails. The message explains it."""
+
+    __module__ = "fencepost"
+
+    anomaly: str
+    """Its name, such as ``lost update (P4)``."""
+    diagnostic: Diagnostic
+    schedule: str
+    """The value for the argument ``schedule`` that runs it first."""
+
+
+class RaceWarning(UserWarning):
+    """No schedule fails, but some were not explored."""
+
+    __module__ = "fencepost"
+
+
+def race(
+    *actors: Callable[[], object],
+    check: Callable[..., object] | None = None,
+    reset: Callable[[], object] | None = None,
+    tolerate: Collection[Reason] = tuple(Refusal),
+    budget: int = DEFAULT_BUDGET,
+    max_preemptions: int | None = None,
+    schedule: str | None = None,
+) -> Report:
+    """Run two or three functions concurrently, in every order of their SQL statements that can make a difference.
+
+    The results of the ``actors`` and the final rows must be those of running the actors one after the other, in some
+    order. Each schedule starts from the rows that are committed now, and those are restored in the end.
+
+    Args:
+        actors: Functions or coroutine functions without parameters. Each is called many times, in a thread of its own.
+        check: An invariant to check after each schedule, in place of the comparison with serial orders. It takes
+            nothing, or what each actor returned or raised. It fails by returning False, or with an assertion.
+        reset: Called before each schedule, to clear state outside of the database, such as a cache.
+        tolerate: The errors with which an actor may give up, if it leaves nothing behind: members of ``Refusal``, and
+            exception classes.
+        budget: The most schedules to explore.
+        max_preemptions: If half of the budget is not enough, explore only the schedules with this many preemptions.
+        schedule: A schedule to run before all others, as a failure prints it.
+
+    Raises:
+        RaceFound: A schedule fails.
+        Inconclusive: The schedules could not be explored. This says nothing about the code under test.
+
+    Warns:
+        RaceWarning: Not all schedules were explored.
+    """
+    __tracebackhide__ = True
+    arguments.validate_actors(actors)
+    if check is not None:
+        arguments.validate_check(check, len(actors))
+    if reset is not None:
+        arguments.validate_reset(reset)
+    arguments.validate_tolerate(tolerate)
+    arguments.validate_count("budget", budget, minimum=1)
+    if max_preemptions is not None:
+        arguments.validate_count("max_preemptions", max_preemptions, minimum=0)
+    pinned = None if schedule is None else parse_schedule(schedule, len(actors))
+    options = Options(
+        check=check, reset=reset, tolerate=tolerate, budget=budget, max_preemptions=max_preemptions, schedule=pinned
+    )
+
+    try:
+        with _only_race(), _database() as database, _hosts(actors) as hosts:
+            result = explore(database, hosts, options)
+    except (Inconclusive, UncommittedSeed, ConfigError) as error:
+        # Fencepost's own frames would only bury the message. The cause is an exception of an actor, if anything.
+        raise Inconclusive(str(error)) from error.__cause__
+    if isinstance(result, Failure):
+        raise _found(result)
+    for message in result.warnings:
+        warnings.warn(message, RaceWarning, stacklevel=2)
+    return result
+
+
+def _found(failure: Failure) -> RaceFound:
+    error = RaceFound(failure.text)
+    error.anomaly = failure.anomaly.value
+    error.diagnostic = failure.diagnostic
+    error.schedule = failure.schedule
+    return error
+
+
+@contextlib.contextmanager
+def _only_race() -> Iterator[None]:
+    if not _racing.acquire(blocking=False):
+        raise Inconclusive("another race is running in this process: call race() from one thread, and not in an actor")
+    try:
+        yield
+    finally:
+        _racing.release()
+
+
+def _database() -> contextlib.AbstractContextManager[Database]:
+    if (database := current_database()) is not None:
+        return contextlib.nullcontext(database)
+    raise Inconclusive(
+        "race() has no database: use the fixture fencepost_postgres, `with fencepost.postgres() as url`, "
+        "`with fencepost.sqlite(path)`, or pytest-django's fixture transactional_db on PostgreSQL"
+    )
+
+
+@contextlib.contextmanager
+def _hosts(actors: Sequence[Callable[[], object]]) -> Iterator[list[Host]]:
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(ThreadHost(actor))) for actor in actors]

@@ -1,0 +1,64 @@
+"""What ``fencepost.race`` returns if no schedule fails."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Self
+
+from fencepost.races.oracle import Reason, describe_reason
+from fencepost.schedules.search import Coverage
+from fencepost.text import counted, one_line, shorten
+
+REQUEST_WIDTH = 80
+
+
+@dataclass(frozen=True, kw_only=True)
+class Report:
+    schedules: int
+    """How many were explored."""
+    complete: bool
+    """Whether every possible schedule is equivalent to one of those."""
+    preemption_bound: int | None
+    """If not ``complete``: that still holds for all schedules with up to this many preemptions."""
+    refusals: Mapping[Reason, int]
+    """For each tolerated refusal, the number of schedules in which it made an actor give up."""
+    masked: Sequence[str]
+    """The columns and results that were not compared exactly, because they differ from run to run."""
+    polled: str | None
+    """A statement that an actor repeated in a loop. The loop was taken for a wait, and its rounds not interleaved."""
+    warnings: Sequence[str]
+    """The reasons to doubt that there is no race."""
+
+    @classmethod
+    def of(
+        cls, coverage: Coverage, *, refusals: Mapping[Reason, int], masked: Sequence[str], warning: str | None
+    ) -> Self:
+        warnings = [warning] if warning else []
+        if not coverage.complete:
+            warnings.append(_incomplete(coverage))
+        return cls(
+            schedules=coverage.schedules,
+            complete=coverage.complete,
+            preemption_bound=coverage.preemption_bound,
+            refusals=dict(refusals),
+            masked=tuple(map(one_line, masked)),
+            polled=one_line(shorten(coverage.polled.text, REQUEST_WIDTH)) if coverage.polled else None,
+            warnings=tuple(warnings),
+        )
+
+    def __str__(self) -> str:
+        parts = [f"complete: no race in {counted(self.schedules, 'schedule')}"] if self.complete else []
+        parts += self.warnings
+        for reason, count in self.refusals.items():
+            parts.append(f"{counted(count, 'schedule')} with a clean refusal ({describe_reason(reason)})")
+        if self.masked:
+            parts.append(f"masked as volatile: {', '.join(self.masked)}")
+        if self.polled:
+            parts.append(f"assumes that the loop around `{self.polled}` only waits")
+        return "; ".join(parts)
+
+
+def _incomplete(coverage: Coverage) -> str:
+    text = f"not complete: no race in {counted(coverage.schedules, 'schedule')}"
+    if coverage.preemption_bound is not None:
+        text += f", which cover all with up to {counted(coverage.preemption_bound, 'preemption')}"
+    return f"{text} (raise budget= or max_preemptions= to explore more)"

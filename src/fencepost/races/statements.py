@@ -1,0 +1,72 @@
+"""The statements of an execution, each with the times at which it read and at which its transaction ended."""
+
+import math
+from dataclasses import dataclass
+
+from fencepost.backends.sql.effects import Effects, StatementDetails, Verb
+from fencepost.schedules.executions import Execution, Request, Response
+
+
+@dataclass(eq=False)
+class Statement:
+    """A time is an index into ``Execution.actions``."""
+
+    actor: int
+    request: Request
+    response: Response
+    effects: Effects
+    began: int
+    ended: int
+    snapshot: int
+    """It sees what was committed before this time."""
+    committed: float = math.inf
+    """When its writes became visible. Infinite if they never did."""
+
+    @property
+    def has_committed_writes(self) -> bool:
+        return bool(self.effects.writes) and self.committed < math.inf
+
+
+def statements_of(execution: Execution, actor: int) -> list[Statement]:
+    """Return the statements of an actor that have completed, assuming that it has one transaction open at a time."""
+    statements: list[Statement] = []
+    transaction: list[Statement] = []
+    began = None
+    for time, action in enumerate(execution.actions):
+        if action.actor != actor or action.request is None:
+            continue
+        began = time if began is None else began
+        if action.response is None and action.wait is not None:
+            continue
+        if action.response and isinstance(details := action.response.details, StatementDetails):
+            snapshot = _snapshot(details, transaction, began, time)
+            statement = Statement(actor, action.request, action.response, details.effects, began, time, snapshot)
+            statements.append(statement)
+            transaction = _continue(transaction, statement, details)
+        began = None
+    return statements
+
+
+def _snapshot(details: StatementDetails, transaction: list[Statement], began: int, ended: int) -> int:
+    effects = details.effects
+    queries = [statement for statement in transaction if statement.effects.regions]
+    if details.isolation.keeps_snapshot and queries:
+        return queries[0].snapshot
+    if (effects.locks or effects.shared_locks) and not effects.writes:
+        return ended  # after a wait, SELECT ... FOR UPDATE returns the latest version of a row
+    return began
+
+
+def _continue(transaction: list[Statement], statement: Statement, details: StatementDetails) -> list[Statement]:
+    """Return the statements of the open transaction whose writes may still be committed."""
+    if statement.effects.has(Verb.ROLLBACK_TO):
+        savepoints = [index for index, each in enumerate(transaction) if each.effects.has(Verb.SAVEPOINT)]
+        transaction = transaction[: savepoints[-1] + 1] if savepoints else transaction
+    elif statement.response.error is None:
+        transaction = [*transaction, statement]
+    if details.in_transaction:
+        return transaction
+    if not details.rolled_back and statement.response.error is None:
+        for each in transaction:
+            each.committed = statement.ended
+    return []

@@ -1,0 +1,129 @@
+"""Takes results and stored values apart, so that one volatile part does not keep the others from being compared."""
+
+import dataclasses
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from enum import Enum
+from typing import NamedTuple
+
+MAX_OBJECT_DEPTH = 4
+"""An object that lies within this many others is more likely a connection pool or a logger than a part of a result."""
+MAX_KEY_LENGTH = 20
+"""A longer key may be a random token, which must not become a part of a path."""
+
+_ADDRESS = re.compile(r" at 0x[0-9a-f]+")
+
+
+class Leaf(NamedTuple):
+    """A part of a value that has no parts itself."""
+
+    path: str
+    """The way to it, such as ``.lines[0]``. Empty for the value itself."""
+    text: str
+    is_opaque: bool = False
+    """Whether the text only names the type, because the content cannot be seen."""
+
+
+def leaves_of(value: object) -> tuple[Leaf, ...]:
+    """Return a copy of the value as text. A string or bytes that hold a JSON object or array are taken apart, too."""
+    return tuple(_leaves(value, "", ancestors=(), depth=0))
+
+
+def error_text(error: BaseException) -> str:
+    """Return the type of an exception, and the first line of its message."""
+    message = _ADDRESS.sub("", str(error)).strip().partition("\n")[0]
+    name = type(error).__name__
+    return f"{name}: {message}" if message else name
+
+
+def _leaves(value: object, path: str, ancestors: tuple[int, ...], depth: int) -> Iterator[Leaf]:
+    value = _decoded(value)
+    if id(value) in ancestors:
+        yield Leaf(path, "...")
+        return
+    if _is_lazy(value):
+        yield _opaque(value, path)
+        return
+    parts = _items(value)
+    if parts is None:
+        parts = _attributes(value)
+        depth += 1
+    if not parts:
+        yield _leaf(value, path)
+    elif depth > MAX_OBJECT_DEPTH:
+        yield _opaque(value, path)
+    else:
+        for name, part in parts:
+            yield from _leaves(part, path + name, (*ancestors, id(value)), depth)
+
+
+def _leaf(value: object, path: str) -> Leaf:
+    if isinstance(value, BaseException):
+        return Leaf(path, error_text(value))
+    text = str(value)
+    if text == object.__repr__(value):
+        return _opaque(value, path)
+    return Leaf(path, _ADDRESS.sub("", text))
+
+
+def _opaque(value: object, path: str) -> Leaf:
+    return Leaf(path, f"<{type(value).__name__}>", is_opaque=True)
+
+
+def _decoded(value: object) -> object:
+    if isinstance(value, bytes | bytearray | memoryview):
+        value = bytes(value).decode(errors="backslashreplace")
+    if isinstance(value, str) and value.startswith(("{", "[")):
+        try:
+            return json.loads(value, parse_float=str)
+        except (ValueError, RecursionError):
+            return value
+    return value
+
+
+def _is_lazy(value: object) -> bool:
+    """Return whether reading the value would consume it or run a query, as with a cursor or a Django QuerySet."""
+    return any(hasattr(type(value), name) for name in ("__next__", "fetchone", "iterator"))
+
+
+def _items(value: object) -> list[tuple[str, object]] | None:
+    """Return the items of a container, or None if the value is not one."""
+    if isinstance(value, Mapping):
+        items = sorted(value.items(), key=lambda item: str(item[0]))
+        if all(_is_name(key) for key in value):
+            return [(f".{key}", item) for key, item in items]
+        value = items
+    elif isinstance(value, set | frozenset):
+        value = sorted(value, key=str)
+    if isinstance(value, Sequence) and not isinstance(value, str):
+        return [(f"[{index}]", item) for index, item in enumerate(value)]
+    return None
+
+
+def _is_name(key: object) -> bool:
+    return isinstance(key, str) and key.isidentifier() and len(key) <= MAX_KEY_LENGTH
+
+
+def _attributes(value: object) -> list[tuple[str, object]]:
+    if isinstance(value, str | int | float | Enum | BaseException | type):
+        return []
+    if response := _response_parts(value):
+        return response
+    if dataclasses.is_dataclass(value):
+        return [(f".{field.name}", getattr(value, field.name)) for field in dataclasses.fields(value) if field.compare]
+    attributes = sorted(getattr(value, "__dict__", {}).items())
+    public = [(name, part) for name, part in attributes if not name.startswith("_")]
+    return [(f".{name}", part) for name, part in public or attributes]
+
+
+def _response_parts(value: object) -> list[tuple[str, object]]:
+    """Return the status and the body of an HTTP response. Its other attributes lead into the whole framework."""
+    status = getattr(value, "status_code", None)
+    if not isinstance(status, int):
+        return []
+    for name in ("content", "data", "body"):
+        body = getattr(value, name, None)
+        if isinstance(body, bytes):
+            return [(".status_code", status), (f".{name}", body)]
+    return []

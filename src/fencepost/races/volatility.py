@@ -1,0 +1,162 @@
+"""Learns which values differ between two executions of the same schedule, and hides as little of them as it can.
+
+Whatever is hidden is not compared, so it can hide a race. Nothing is hidden for its form or for the name of its column:
+a lost update of ``expires_at`` is a race like any other.
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable
+from datetime import UTC, datetime
+from enum import IntEnum, auto
+from functools import partial
+from typing import NamedTuple
+
+from fencepost.backends.database import GENERATED_IDS
+
+MIN_TOKEN_LENGTH = 6
+"""Two shorter random values are too often equal by chance."""
+SECONDS_PER_HOUR = 3600
+HOURS_PER_DAY = 24
+ROUNDING_BIAS = 1 / 8
+"""Moves the point at which a duration is rounded up from 30 minutes, which is a common duration, to 37.5."""
+
+_GENERATED_ID = re.compile(r"(?<![0-9a-f.])7\d{8}(?![0-9a-f])")
+_UUID = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
+_TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
+_UNIX_TIME = re.compile(r"(?<![\w.-])(?P<seconds>[12]\d{9})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?![\w-])")
+_LONG_WORD = re.compile(rf"""(?<![^\s"'>,;()])[^\s"'<>,;()]{{{MIN_TOKEN_LENGTH},}}""")  # but not <now+30d>
+_CONSTANTS = frozenset({"", "NULL", "None", "True", "False"})
+
+Namer = Callable[[str], str]
+"""Returns the text that stands for an identifier: one word in angle brackets."""
+
+
+class Place(NamedTuple):
+    """A column, the result of an actor, or a part of either."""
+
+    owner: str | int
+    """The name of a table, or the number of an actor."""
+    path: str
+
+
+class Mask(IntEnum):
+    """How the volatile values in a place are compared, from the narrowest way to the widest."""
+
+    NONE = auto()
+    PARTS = auto()
+    """A time counts by its distance from the clock, and a UUID is an identifier. The text around them is compared."""
+    TOKENS = auto()
+    """Any long word that is not constant is an identifier, too. What counts is where else an identifier occurs."""
+    WHOLE = auto()
+    """The value is not compared."""
+
+
+class Sample(NamedTuple):
+    """A value, and the time of the execution that produced it."""
+
+    place: Place
+    text: str
+    time: float
+
+
+class Volatility:
+    """What is known to be volatile. Even in a volatile place, a value that has always been repeated is compared."""
+
+    def __init__(self) -> None:
+        self.masks: dict[Place, Mask] = {}
+        self.are_tokens_unique = True
+        """False if two tokens can be equal by chance, as those made from a clock can. They then identify nothing."""
+        self._repeated: defaultdict[Place, set[str]] = defaultdict(set)
+        self._varying: defaultdict[Place, set[str]] = defaultdict(set)
+
+    def learn(self, one: Iterable[Sample], other: Iterable[Sample]) -> None:
+        """Widen the masks until the samples of two executions of one schedule agree, as far as masks can do that."""
+        first = _by_place(one)
+        second = _by_place(other)
+        for place in first.keys() & second.keys():
+            texts = _pieces(first[place])
+            other_texts = _pieces(second[place])
+            self._repeated[place] |= texts & other_texts
+            if len(first[place]) == len(second[place]):
+                self._varying[place] |= texts ^ other_texts
+                self._widen(place, first[place], second[place])
+
+    def masked(self, sample: Sample, name: Namer) -> str:
+        """Return the text of a sample without what is volatile. Generated ids are identifiers in any place."""
+        place = sample.place
+        mask = self.masks.get(place, Mask.NONE)
+        if mask is Mask.NONE or self._is_constant(place, _name_ids(sample.text, anonymous)):
+            return _name_ids(sample.text, name)
+        if mask is Mask.WHOLE:
+            return "<volatile>"
+
+        def replace(match: re.Match[str], namer: Namer) -> str:
+            if self._is_constant(place, match[0]):
+                return match[0]
+            return namer(match[0].replace("-", ""))  # a UUID may be stored with hyphens, and returned without them
+
+        text = _UUID.sub(partial(replace, namer=name), sample.text)
+        text = _name_ids(_relative_times(text, sample.time), name)
+        if mask is Mask.TOKENS:
+            text = _LONG_WORD.sub(partial(replace, namer=name if self.are_tokens_unique else anonymous), text)
+        return text
+
+    def _is_constant(self, place: Place, text: str) -> bool:
+        is_repeated = text in self._repeated[place] or text in _CONSTANTS
+        return is_repeated and text not in self._varying[place]
+
+    def _widen(self, place: Place, one: list[Sample], other: list[Sample]) -> None:
+        while self._anonymous(one) != self._anonymous(other) and self.masks.get(place) is not Mask.WHOLE:
+            self.masks[place] = Mask(self.masks.get(place, Mask.NONE) + 1)
+
+    def _anonymous(self, samples: Iterable[Sample]) -> Counter[str]:
+        return Counter(self.masked(sample, anonymous) for sample in samples)
+
+
+def anonymous(_identifier: str) -> str:
+    """The ``Namer`` that makes all identifiers equal."""
+    return "<new>"
+
+
+def _by_place(samples: Iterable[Sample]) -> dict[Place, list[Sample]]:
+    grouped = defaultdict(list)
+    for sample in samples:
+        grouped[sample.place].append(sample)
+    return grouped
+
+
+def _pieces(samples: Iterable[Sample]) -> set[str]:
+    """Return all that a mask may hide: the whole texts, their UUIDs, and their long words."""
+    pieces = set()
+    for sample in samples:
+        text = _name_ids(sample.text, anonymous)
+        pieces.add(text)
+        pieces.update(_UUID.findall(text))
+        pieces.update(_LONG_WORD.findall(_relative_times(text, sample.time)))
+    return pieces
+
+
+def _name_ids(text: str, name: Namer) -> str:
+    return _GENERATED_ID.sub(lambda match: name(match[0]) if int(match[0]) in GENERATED_IDS else match[0], text)
+
+
+def _relative_times(text: str, now: float) -> str:
+    def relative_timestamp(match: re.Match[str]) -> str:
+        try:
+            moment = datetime.fromisoformat(match[0])
+        except ValueError:
+            return match[0]
+        return _distance(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp() - now)
+
+    text = _TIMESTAMP.sub(relative_timestamp, text)
+    return _UNIX_TIME.sub(lambda match: _distance(int(match["seconds"]) - now), text)
+
+
+def _distance(seconds: float) -> str:
+    hours = round(seconds / SECONDS_PER_HOUR - ROUNDING_BIAS)
+    if hours == 0:
+        return "<now>"
+    if hours % HOURS_PER_DAY == 0:
+        return f"<now{hours // HOURS_PER_DAY:+}d>"
+    return f"<now{hours:+}h>"

@@ -1,0 +1,57 @@
+import sqlite3
+from contextlib import closing
+from dataclasses import dataclass
+from decimal import Decimal
+from types import SimpleNamespace
+
+import pytest
+
+from fencepost.races.values import Leaf, leaves_of
+
+
+@dataclass(slots=True)
+class Receipt:
+    total: Decimal
+
+
+class Private:
+    def __init__(self):
+        self._count = 2
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        (None, {"": "None"}),
+        ([], {"": "[]"}),
+        ({"b": [1, 2], "a": "x"}, {".a": "x", ".b[0]": "1", ".b[1]": "2"}),
+        ({700000001: "x"}, {"[0][0]": "700000001", "[0][1]": "x"}),
+        ({"y", "x"}, {"[0]": "x", "[1]": "y"}),
+        (b'{"price": 1.10}', {".price": "1.10"}),
+        ("[not JSON", {"": "[not JSON"}),
+        (Receipt(Decimal("1.50")), {".total": "1.50"}),
+        (SimpleNamespace(name="ann", _state=object()), {".name": "ann"}),
+        (Private(), {"._count": "2"}),
+        (
+            SimpleNamespace(status_code=409, content=b"sold", request=object()),
+            {".status_code": "409", ".content": "sold"},
+        ),
+        ([KeyError("k")], {"[0]": "KeyError: 'k'"}),
+    ],
+)
+def test_a_value_is_taken_apart(value, expected):
+    assert leaves_of(value) == tuple(Leaf(path, text) for path, text in expected.items())
+
+
+def test_a_cycle_ends():
+    value = [1]
+    value.append(value)
+    assert leaves_of(value) == (Leaf("[0]", "1"), Leaf("[1]", "..."))
+
+
+def test_what_cannot_be_seen_is_marked():
+    assert leaves_of(object()) == (Leaf("", "<object>", is_opaque=True),)
+    with closing(sqlite3.connect(":memory:")) as connection:
+        cursor = connection.execute("SELECT 1")
+        assert leaves_of(cursor) == (Leaf("", "<Cursor>", is_opaque=True),)
+        assert cursor.fetchall() == [(1,)]
