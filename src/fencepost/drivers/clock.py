@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.drivers.base import Interceptor
 from fencepost.failpoints import report_blocked
 from fencepost.patching import like_builtin, patched
+from fencepost.schedules.actor import current_actor
 
 if TYPE_CHECKING:
     import asyncio
@@ -156,6 +157,8 @@ class VirtualClock(Interceptor):
     def _skip_sleep(self, seconds: float, longest_s: float) -> None:
         started = self.now()
         report_blocked()  # a call that sleeps is usually about to retry a lock
+        if actor := current_actor():
+            actor.note_sleep()
         self._real_sleep(min(seconds, longest_s))
         elapsed = self.now() - started  # another client may have advanced the clock, or it may be running
         self.advance(max(0.0, seconds - elapsed))

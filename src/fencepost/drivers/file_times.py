@@ -16,6 +16,7 @@ from fencepost.drivers.base import Interceptor
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.file_trace import record_stat
 from fencepost.patching import audit_hook, like_builtin, patched
+from fencepost.program.file_patch import ignoring_files
 from fencepost.tracing import paused
 
 StatFunction = Callable[..., os.stat_result]
@@ -98,7 +99,8 @@ class FileTimeInterceptor(Interceptor):
         if self._directory is None or not self._was_written or not self._clock.is_frozen or self._is_stamping:
             return
         now_ns = time.time_ns()
-        with patched(self, "_is_stamping", value=True), paused():  # the walk raises `os.scandir` events itself
+        # The walk raises `os.scandir` events itself.
+        with patched(self, "_is_stamping", value=True), paused(), ignoring_files():
             for directory, _, names in os.walk(self._directory):
                 for name in names:
                     self._stamp(f"{directory}/{name}", now_ns)

@@ -1,7 +1,8 @@
 """Reversible monkeypatching for the reproducer runtime, which cannot import the rest of Fencepost."""
 
 import contextlib
-from collections.abc import Iterator
+import sys
+from collections.abc import Iterator, Mapping
 
 
 @contextlib.contextmanager
@@ -17,3 +18,22 @@ def patched_attribute(owner: object, name: str, replacement: object) -> Iterator
             delattr(owner, name)
         else:
             setattr(owner, name, original)
+
+
+@contextlib.contextmanager
+def patched_everywhere(replacements: Mapping[object, object]) -> Iterator[None]:
+    """Replace functions in all loaded modules within the context, so also where ``from os import write`` has run.
+
+    The modules in C that define them keep the originals, which the import system uses.
+    """
+    by_identity = {id(original): replacement for original, replacement in replacements.items()}
+    with contextlib.ExitStack() as stack:
+        for module_name, module in list(sys.modules.items()):
+            if module_name in ("posix", "_io") or not issubclass(type(module), type(sys)):
+                continue
+            namespace = object.__getattribute__(module, "__dict__")  # `vars` would load a lazy module
+            for name, value in list(namespace.items()):
+                if id(value) in by_identity:
+                    namespace[name] = by_identity[id(value)]
+                    stack.callback(namespace.__setitem__, name, value)
+        yield

@@ -1,0 +1,1 @@
+"""The backend for plain files and their locks."""
