@@ -25,17 +25,33 @@ class ActorExited(Exception):
 class ProcessHost(Host):
     """Runs ``function`` in a new fork in each execution. Its result or its exception must be picklable.
 
-    The process lives until all actors have finished, since its exit would release its locks. Then it calls ``on_exit``.
+    The fork first calls ``on_entry``, before any actor has started. It lives until all actors have finished, since its
+    exit would release its locks, and then calls ``on_exit``. Neither is under the control of the scheduler.
     """
 
     _fork: Fork
 
-    def __init__(self, function: Callable[[], object], on_exit: Callable[[], object] | None = None) -> None:
+    def __init__(
+        self,
+        function: Callable[[], object],
+        *,
+        on_entry: Callable[[], object] = lambda: None,
+        on_exit: Callable[[], object] = lambda: None,
+    ) -> None:
         self._function = function
+        self._on_entry = on_entry
         self._on_exit = on_exit
+        self._is_running = False
+        self._has_finished = False
 
-    def start(self, number: int, backends: Sequence[Backend]) -> None:
-        self._fork = Fork(lambda pipe: self._run(Actor(number, _PipeLink(pipe), backends), pipe))
+    def prepare(self, number: int, backends: Sequence[Backend]) -> None:
+        self._fork = Fork(lambda pipe: self._run(number, backends, pipe))
+        self._is_running = True
+        self._has_finished = False
+        self._fork.receive()  # raises the exception of ``on_entry``
+
+    def start(self) -> None:
+        self.send(Command.GO)
 
     def send(self, command: Command) -> None:
         with contextlib.suppress(OSError):  # ``receive`` reports that the process has exited
@@ -45,6 +61,7 @@ class ProcessHost(Host):
         if not self._fork.pipe.poll(timeout_s):
             return None
         stop: Stop | None = self._fork.receive()
+        self._has_finished = isinstance(stop, Finished)
         return stop or Finished(Work(), Outcome(error=ActorExited()))
 
     def hidden_sleep(self) -> Sleep | None:
@@ -64,17 +81,23 @@ class ProcessHost(Host):
         self._fork.kill()
 
     def join(self) -> None:
+        if not self._is_running:
+            return
+        self._is_running = False
         with self._fork:
-            if self._on_exit is not None and not self._fork.pipe.closed:
+            if self._has_finished:
                 self.send(Command.GO)
                 self._fork.pipe.poll(EXIT_TIMEOUT_S)
 
-    def _run(self, actor: Actor, pipe: Connection) -> None:
+    def _run(self, number: int, backends: Sequence[Backend], pipe: Connection) -> None:
         forget_scheduler()
-        actor.run(self._function)
-        _PipeLink(pipe).recv()
-        if self._on_exit is not None:
-            self._on_exit()
+        link = _PipeLink(pipe)
+        self._on_entry()
+        pipe.send("ready")
+        link.recv()
+        Actor(number, link, backends).run(self._function)
+        link.recv()
+        self._on_exit()
 
 
 class _PipeLink:

@@ -8,6 +8,7 @@ import itertools
 import select
 import socket
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -16,6 +17,7 @@ from fencepost.program.resp import data_commands
 from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
 from fencepost.program.statements import kill_before_statement, pause_both_calls
 from fencepost.program.tasks import cancelled
+from fencepost.program.turns import STATEMENT
 
 REDIS_URL = "redis://127.0.0.1:6379"  # only for reproducers from earlier releases, which pass no address
 RESULT_DELAY_S = 0.05  # how long to wait for a result to arrive, and then how long to hold it back
@@ -45,6 +47,17 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
         other()
 
     at_command(call, number, run_other)
+
+
+def statements(reach: Callable[[str], None]) -> AbstractContextManager[None]:
+    """For ``in_turns``, watch the commands to Redis."""
+
+    def hook(packet: Packet) -> bool:
+        if data_commands(packet.data):
+            reach(STATEMENT)
+        return False
+
+    return intercept_packets(hook)
 
 
 def killed(call: Callable[[], object], number: int = 0) -> None:

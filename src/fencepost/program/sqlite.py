@@ -14,6 +14,7 @@ from typing import Any
 from fencepost.program.data_files import DATABASE_NAME, is_data_file
 from fencepost.program.sqlite_patch import connect_with_factory, patch_sqlite
 from fencepost.program.statements import kill_before_statement, pause_both_calls
+from fencepost.program.turns import STATEMENT
 
 
 def before_statement(call: Callable[[], object], number: int, other: Callable[[], object]) -> None:
@@ -33,6 +34,11 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
 
     with tracing_statements(count), tracing_data_files(count):
         call()
+
+
+def statements(reach: Callable[[str], None]) -> contextlib.AbstractContextManager[None]:
+    """For ``in_turns``, watch the SQL statements of the connections that are opened from now on."""
+    return tracing_statements(lambda _statement: reach(STATEMENT))
 
 
 @contextlib.contextmanager

@@ -6,9 +6,11 @@ function from ``fencepost.program`` that injects the fault.
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from string import ascii_lowercase, ascii_uppercase
 
-from fencepost.model.base import Call, Ticket
+from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.model.history import INDETERMINATE
+from fencepost.program.turns import begin_call
 from fencepost.reproducer.calls import CallWriter, Display
 from fencepost.reproducer.handles import Handles
 from fencepost.reproducer.lines import awaits, define_function, finally_running
@@ -50,13 +52,20 @@ class FaultWriter:
         """The operation that suffers the fault."""
         self.rival_lines: list[str] = []
         """The calls of the rivals, which print their outcomes."""
+        self._calls_by_client: dict[int, list[list[str]]] = {event.operation.client: []}
         for rival in event.rivals:
-            self.rival_lines += calls.call(rival.call, rival.result, rival.client, Display(prints=True, actor="B"))
+            letter = ascii_uppercase[max(rival.client, 1)]  # a thread or a task shares the client of the call
+            lines = calls.call(rival.call, rival.result, rival.client, Display(prints=True, actor=letter))
+            self.rival_lines += lines
+            self._calls_by_client.setdefault(rival.client, []).append(lines)
         display = Display(
             prints=True, actor="A" if event.rivals else "", is_wrong=is_wrong, any_error=not (is_wrong or event.rivals)
         )
         self.call_lines = calls.call(event.operation.call, event.operation.result, event.operation.client, display)
         """The call that suffers the fault, which prints its outcome if it had one."""
+        self._calls_by_client[event.operation.client].append(self.call_lines)
+        self.sleep_s = sum(each.call.arguments[0] for each in event.operations if each.call.function == WAIT)
+        """How long the calls sleep in all."""
         self.call_name = calls.names.variable(f"call_{self.function}")
         self.rival_name = calls.names.variable("concurrent_calls")
         self.tools: list[Tool] = []
@@ -140,6 +149,20 @@ class FaultWriter:
     def define_rivals_with_own_handle(self) -> list[str]:
         """Define the rivals like ``define_call_with_own_handle``."""
         return self.define_synchronously(self.rival_name, with_own_handle(self.calls, self.rival_lines, client=1))
+
+    def define_processes(self, *, marks_each_call: bool) -> tuple[dict[int, str], list[str]]:
+        """Define a function for each client, which opens a handle and makes its calls. Also return their names."""
+        names = {}
+        definitions = []
+        for client, calls in sorted(self._calls_by_client.items()):
+            names[client] = self.calls.names.variable(f"process_{ascii_lowercase[client]}")
+            body = []
+            for index, lines in enumerate(calls):
+                if index == 0 or marks_each_call:
+                    body.append(f"{self.use(begin_call)}()")
+                body += lines
+            definitions += self.define_synchronously(names[client], with_own_handle(self.calls, body, client))
+        return names, definitions
 
     def define_synchronously(self, name: str, body: Sequence[str]) -> list[str]:
         """Define an ordinary function, even if its body is asynchronous."""

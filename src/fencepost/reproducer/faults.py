@@ -13,9 +13,14 @@ from fencepost.program.network import cancelled_unanswered
 from fencepost.program.signals import interrupted
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.program.threads import at_once, in_two_threads
+from fencepost.program.turns import CALL, STATEMENT, TURN_TIMEOUT_S, in_turns
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
 from fencepost.reproducer.fault_writer import FaultWriter, Tool
 from fencepost.reproducer.lines import awaits, indented, suppressing_errors
+from fencepost.reproducer.turns import Turn
+from fencepost.text import one_line, shorten
+
+MAX_REQUEST_WIDTH = 60
 
 
 @dataclass(frozen=True)
@@ -128,6 +133,42 @@ class BothPaused:
             ),
             *writer.invoke(tool, self.statement, writer.rival_name, self.rival_statement or 0),
         ]
+
+
+@dataclass(frozen=True)
+class Scheduled:
+    """The call and its rivals take turns, each client in a process of its own. An actor's number is its client's."""
+
+    turns: tuple[Turn, ...]
+
+    def render(self, writer: FaultWriter) -> list[str]:
+        point_names = {turn.point_name for turn in self.turns}
+        handles = writer.no_handles()
+        names, definitions = writer.define_processes(marks_each_call=CALL in point_names)
+        arguments = [_turn_argument(turn, names[turn.actor]) for turn in self.turns]
+        watchers = [writer.storage_tool("statements")] if STATEMENT in point_names else []
+        if watchers:
+            arguments.append(f"watch=[{', '.join(map(writer.use, watchers))}],")
+        if writer.sleep_s:
+            arguments.append(f"timeout_s={writer.sleep_s + TURN_TIMEOUT_S:g},")
+        writer.may_block = False  # the waits must be real
+        return [
+            *handles,
+            *definitions,
+            *writer.comment(
+                "Let the processes take turns. Each runs up to, but not including, the point that is named."
+            ),
+            f"{writer.use(in_turns)}(",
+            *indented(arguments),
+            ")",
+        ]
+
+
+def _turn_argument(turn: Turn, function: str) -> str:
+    line = f"({function}, {turn.point!r}),"
+    if turn.waits:
+        return f"{line}  # it has to wait for a lock before that"
+    return f"{line}  # {shorten(one_line(turn.request), MAX_REQUEST_WIDTH)}" if turn.request else line
 
 
 @dataclass(frozen=True)

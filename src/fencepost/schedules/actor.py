@@ -128,6 +128,13 @@ class Actor:
         """Record that the actor sleeps, which is a sign that it polls."""
         self._work.slept = True
 
+    def mark(self, name: str) -> None:
+        """Record that the actor passes a point at which a reproducer can pause it, such as a ``statement``.
+
+        A reproducer counts the points of each name. So mark all of them, and mark one that is a step within that step.
+        """
+        self._work.marks.append(name)
+
     def stack(self) -> CallStack:
         """Return the lines of the code under test at which the actor is, even if another thread asks."""
         own = call_stack()

@@ -64,6 +64,8 @@ class Action:
     """None if the backend gave none, or if the request is still waiting."""
     wait: Wait | None = None
     """The wait in which the action ended, if any."""
+    marks: list[str] = field(default_factory=list)
+    """The points that it passed; see ``Actor.mark``."""
 
 
 @dataclass(slots=True)

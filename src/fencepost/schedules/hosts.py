@@ -19,8 +19,11 @@ class Sleep(Enum):
 class Host(Protocol):
     """Runs the function of one actor, once in each execution."""
 
-    def start(self, number: int, backends: Sequence[Backend]) -> None:
-        """Start the function under a new ``Actor``. It runs up to its first stop."""
+    def prepare(self, number: int, backends: Sequence[Backend]) -> None:
+        """Create the ``Actor`` for a new execution, before any actor has started."""
+
+    def start(self) -> None:
+        """Start the function. It runs up to its first stop."""
 
     def send(self, command: Command) -> None:
         """Reply to the actor's latest stop."""
@@ -41,4 +44,4 @@ class Host(Protocol):
         """Let an actor that has not finished end by itself, or end it. Do not wait for that."""
 
     def join(self) -> None:
-        """End the execution, once all actors have finished or are abandoned. Afterwards this one does nothing more."""
+        """End the execution, once no actor is in progress. Afterwards this one does nothing more."""

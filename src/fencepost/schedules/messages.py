@@ -28,6 +28,7 @@ class Work:
     accesses: set[Access] = field(default_factory=set)
     response: Response | None = None
     slept: bool = False
+    marks: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)

@@ -34,7 +34,9 @@ class Scheduler:
         actors = [Participant(number, host) for number, host in enumerate(hosts) if only is None or number in only]
         try:
             with scheduling():
-                return _Run(actors, self._backends).execute(choose)
+                for actor in actors:
+                    actor.host.prepare(actor.number, self._backends)
+                return _Run(actors).execute(choose)
         except HiddenWait as wait:
             for host in hosts:
                 host.expect_hidden_wait(wait.site)
@@ -49,16 +51,14 @@ def _end(actors: Sequence[Participant]) -> None:
             actor.host.abandon()
     with contextlib.ExitStack() as stack:  # join all of them, even if one fails
         for actor in actors:
-            if actor.has_started:
-                stack.callback(actor.host.join)
+            stack.callback(actor.host.join)
 
 
 class _Run:
     """One execution."""
 
-    def __init__(self, actors: Sequence[Participant], backends: Sequence[Backend]) -> None:
+    def __init__(self, actors: Sequence[Participant]) -> None:
         self._actors = actors
-        self._backends = backends
         self._execution = Execution()
 
     def execute(self, choose: Chooser) -> Execution:
@@ -95,7 +95,7 @@ class _Run:
 
         if not actor.has_started:
             actor.has_started = True
-            actor.host.start(actor.number, self._backends)
+            actor.host.start()
             # No other actor can see the code before the first request, so both are one step.
             if not isinstance(self._await_stop(actor, action), Paused):
                 return
@@ -131,6 +131,7 @@ class _Run:
         if stop is None:
             return
         action.response = stop.work.response or action.response
+        action.marks += stop.work.marks
         self._step.footprint |= stop.work.accesses
         writes = frozenset(access for access in stop.work.accesses if access.writes)
         if not writes or isinstance(stop, LockBusy):

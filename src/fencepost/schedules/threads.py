@@ -84,6 +84,8 @@ class ThreadHost(Host):
     With ``submit``, the function instead runs in the thread to which that passes a job.
     """
 
+    _actor: Actor
+
     def __init__(self, function: Callable[[], object], submit: Callable[[Job], object] | None = None) -> None:
         self._function = function
         self._own_thread: ActorThread | None = None
@@ -92,7 +94,6 @@ class ThreadHost(Host):
             submit = self._own_thread.submit
         self._submit = submit
         self._link = QueueLink()
-        self._actor: Actor | None = None
         self._backends: Sequence[Backend] = ()
         self._native_id = 0
         self._has_ended = threading.Event()
@@ -104,14 +105,16 @@ class ThreadHost(Host):
         if self._own_thread is not None:
             self._own_thread.close(wait=self._has_ended.is_set())
 
-    def start(self, number: int, backends: Sequence[Backend]) -> None:
+    def prepare(self, number: int, backends: Sequence[Backend]) -> None:
         if not self._has_ended.is_set():
             raise Inconclusive(f"actor {number + 1} is still running from an earlier schedule")
         self._link = QueueLink()
-        self._actor = actor = Actor(number, self._link, backends)
+        self._actor = Actor(number, self._link, backends)
         self._backends = backends
+
+    def start(self) -> None:
         self._has_ended.clear()
-        self._submit(lambda: self._run(actor))
+        self._submit(self._run)
 
     def send(self, command: Command) -> None:
         self._link.commands.put(command)
@@ -129,8 +132,7 @@ class ThreadHost(Host):
         return sleeping.lock_sleep(pid, self._native_id)
 
     def hold_back(self) -> None:
-        if self._actor is not None:
-            self._memory_locks.hold_back(self._actor, has_woken=self._has_woken)
+        self._memory_locks.hold_back(self._actor, has_woken=self._has_woken)
 
     def expect_hidden_wait(self, site: CallSite | None) -> None:
         self._memory_locks.expect(site)
@@ -142,14 +144,15 @@ class ThreadHost(Host):
         self._has_ended.wait(JOIN_TIMEOUT_S)
 
     def _is_active(self) -> bool:
-        if self._actor is None or self._actor.is_in_step or not self._link.stops.empty():
+        if self._actor.is_in_step or not self._link.stops.empty():
             return True
         return any(backend.is_busy() for backend in self._backends)
 
     def _has_woken(self) -> bool:
         return not sleeping.lock_sleep(os.getpid(), self._native_id) or not self._link.stops.empty()
 
-    def _run(self, actor: Actor) -> None:
+    def _run(self) -> None:
+        actor = self._actor
         self._native_id = threading.get_native_id()
         try:
             with self._memory_locks.tracing(actor):

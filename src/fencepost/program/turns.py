@@ -1,0 +1,96 @@
+"""The reproducer tool that makes several processes follow a schedule.
+
+A schedule is a list of turns. In each, one process runs up to a *point*, such as "statement 2": just before the second
+statement of its calls. ``END`` is the end of its calls.
+"""
+
+import contextlib
+import functools
+import multiprocessing
+import os
+import sys
+import traceback
+import warnings
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager
+from multiprocessing.connection import Connection
+
+CALL = "call"
+STATEMENT = "statement"
+END = "end"
+TURN_TIMEOUT_S = 2
+"""A process that has not reached its point by then waits for a lock, so the next turn begins."""
+START_TIMEOUT_S = 60
+
+Watcher = Callable[[Callable[[str], None]], AbstractContextManager[object]]
+"""Within its context, calls the function with the name of each point, just before the process passes it."""
+
+
+class TurnTaker:
+    """The state of a process that takes turns."""
+
+    def __init__(self) -> None:
+        self.pipe: Connection | None = None
+        self.goal = f"{CALL} 1"
+        self.counts: Counter[str] = Counter()
+
+    def reach(self, name: str) -> None:
+        if name != CALL and not self.counts[CALL]:
+            return  # the process is still opening its handle
+        self.counts[name] += 1
+        while self.pipe is not None and self.goal == f"{name} {self.counts[name]}":
+            sys.stdout.flush()
+            self.pipe.send(self.goal)
+            self.goal = self.pipe.recv()
+
+
+TURN_TAKER = TurnTaker()
+
+
+def begin_call() -> None:
+    """Mark the start of a call. Each process waits at its first one until all have opened their handles."""
+    TURN_TAKER.reach(CALL)
+
+
+def in_turns(
+    *turns: tuple[Callable[[], object], str], watch: Sequence[Watcher] = (), timeout_s: float = TURN_TIMEOUT_S
+) -> None:
+    """Run each function in a process of its own. For each turn in order, let its process run up to the given point."""
+    warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
+    pipes = {}
+    processes = []
+    for function in dict.fromkeys(function for function, _ in turns):
+        pipes[function], child_pipe = multiprocessing.Pipe()
+        target = functools.partial(take_turns, function, child_pipe, watch)
+        processes.append(multiprocessing.get_context("fork").Process(target=target))
+        processes[-1].start()
+        child_pipe.close()
+        await_point(pipes[function], f"{CALL} 1", START_TIMEOUT_S)
+
+    for function, point in [*turns, *((function, END) for function in pipes)]:
+        with contextlib.suppress(OSError):  # the process has exited
+            pipes[function].send(point)
+        await_point(pipes[function], point, timeout_s)
+    for process in processes:
+        process.join()
+
+
+def await_point(pipe: Connection, point: str, timeout_s: float) -> None:
+    with contextlib.suppress(EOFError, OSError):  # the process has exited
+        while pipe.poll(timeout_s) and pipe.recv() != point:
+            pass  # it has reached the point of an earlier turn, during which it had to wait
+
+
+def take_turns(function: Callable[[], object], pipe: Connection, watchers: Iterable[Watcher]) -> None:
+    TURN_TAKER.pipe = pipe
+    try:
+        with contextlib.ExitStack() as stack:
+            for watcher in watchers:
+                stack.enter_context(watcher(TURN_TAKER.reach))
+            function()
+    except Exception:  # noqa: BLE001 - it cannot propagate to the parent
+        traceback.print_exc()
+    finally:
+        sys.stdout.flush()
+        os._exit(0)  # do not wait for the threads of a library

@@ -1,0 +1,61 @@
+"""Translates an execution of the scheduler into the turns of ``fencepost.program.turns``."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+
+from fencepost.program.turns import END
+from fencepost.schedules.executions import Action, Execution, Wait
+
+
+@dataclass(frozen=True)
+class Turn:
+    """An actor runs up to a point, or until it has to wait for a lock."""
+
+    actor: int
+    point: str
+    request: str = ""
+    """What the actor is about to do at that point."""
+    waits: bool = False
+
+    @property
+    def point_name(self) -> str:
+        """The point without its number."""
+        return self.point.rpartition(" ")[0]
+
+
+def turns_of(execution: Execution) -> tuple[Turn, ...]:
+    """Return the turns that repeat an execution.
+
+    A reproducer can pause an actor only at a mark. So a switch before an unmarked step moves to the next mark.
+    """
+    actions = execution.actions
+    turns = []
+    for actor, group in groupby(range(len(actions)), key=lambda index: actions[index].actor):
+        *_, last = group
+        later = [(point, action) for index, point, action in _pauses(actions, actor) if index > last]
+        waits = _is_blocked(actions[last])
+        if later:
+            point, action = later[0]
+            turns.append(Turn(actor, point, action.request.text if action.request else "", waits))
+        else:
+            turns.append(Turn(actor, END, waits=waits))
+    return tuple(turns)
+
+
+def _pauses(actions: Sequence[Action], actor: int) -> Iterator[tuple[int, str, Action]]:
+    """Yield each action of an actor before which it can be paused, with its index and its point."""
+    counts: Counter[str] = Counter()
+    was_blocked = False
+    for index, action in enumerate(actions):
+        if action.actor != actor:
+            continue
+        if action.marks and not was_blocked:  # a process continues by itself when it gets a lock
+            yield index, f"{action.marks[0]} {counts[action.marks[0]] + 1}", action
+        counts.update(action.marks)
+        was_blocked = _is_blocked(action)
+
+
+def _is_blocked(action: Action) -> bool:
+    return action.wait not in (None, Wait.POLLING)  # a loop is paused like any other code
