@@ -2,6 +2,7 @@ import subprocess
 import sys
 from dataclasses import replace
 
+import asyncpg.introspection
 import pytest
 
 from fencepost.backends.sql.analyzer import Analyzer
@@ -32,7 +33,7 @@ def understood(sql, analyzer=None):
         ("id = 1 OR kind = 2", "item[id=1] item[kind=2]"),
         ("name = 'it''s; -- fine'", "item[name='it's; -- fine']"),
         ("name = 'a'::varchar", "item[name='a']"),
-        ("id = /* 2 /* nested */ */ 1 -- AND kind = 2", "item[id=1]"),
+        ("id = /* 2 */ 1 -- AND kind = 2", "item[id=1]"),
         ("id = 1 OR stock > 0", "item"),
         ("id IN (1, kind)", "item"),
         ("id NOT IN (1)", "item"),
@@ -273,6 +274,7 @@ def test_the_next_id_of_a_sequence_that_was_not_moved_may_equal_a_literal():
         "EXPLAIN ANALYZE DELETE FROM item",
         "SELECT 'unterminated",
         "SELECT 1 /* unterminated",
+        "SELECT * FROM item /* /* nested */ WHERE id = 1 -- */",
         "SELECT FROM WHERE",
         pytest.param("SELECT " + "(" * 2_000 + "1" + ")" * 2_000, id="deep"),
     ],
@@ -336,6 +338,10 @@ def test_creating_a_table_that_exists_only_reads_the_schema_unless_it_may_go_to_
 )
 def test_what_drivers_send_by_themselves_is_local(sql):
     assert shop_analyzer().effects(sql).is_local
+
+
+def test_the_type_lookup_of_asyncpg_is_introspection():
+    assert understood(asyncpg.introspection.INTRO_LOOKUP_TYPES).is_introspection
 
 
 def test_looking_for_a_table_is_not_local():

@@ -92,7 +92,7 @@ class Analyzer:
         if calls & self._functions or any(map(self.catalog.dialect.opaque_functions.fullmatch, calls)):
             return True
         operators = self.catalog.operators
-        for token in tokens if operators else ():
+        for token in set(tokens) if operators else ():
             # A symbol may be several operators, as in `a<->-1`.
             if token.kind is Kind.SYMBOL and any(operator in token.text for operator in operators):
                 return True

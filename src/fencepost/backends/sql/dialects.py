@@ -12,7 +12,7 @@ def lower(name: str) -> str:
     return name.translate(_LOWER_CASE)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Dialect:
     name: str
     """Its name in sqlglot."""
@@ -25,7 +25,6 @@ class Dialect:
     parameter: str
     operator_character: str
     line_comment: str
-    nests_comments: bool
     locks_table_for_index: bool
     """Whether ``CREATE INDEX IF NOT EXISTS`` keeps writers out even if the index exists."""
     schema_tables: re.Pattern[str]
@@ -46,12 +45,11 @@ _HARMLESS_PG_FUNCTIONS = (
 POSTGRES = Dialect(
     name="postgres",
     ignores_case=False,
-    quoted_name=r'"(?:[^"]|"")+"',
+    quoted_name=r'"(?:[^"]+|"")++"',
     special_string=r"[eE]'(?:[^'\\]|\\.|'')*'|[bBxXnN]'[^']*'|\$(?P<tag>(?:[^\W\d]\w*)?)\$.*?\$(?P=tag)\$",
     parameter=r"\$\d+",
     operator_character=r"[-+*/<>=~!@#%^&|?]",
     line_comment=r"--[^\r\n]*",
-    nests_comments=True,
     locks_table_for_index=True,
     schema_tables=re.compile(
         r"information_schema\.\w+|(pg_catalog\.)?pg_(am|attrdef|attribute|class|collation|constraint|database"
@@ -71,7 +69,6 @@ SQLITE = Dialect(
     parameter=r"\?\d*|[:@$]\w+",
     operator_character=r"[-+*/<>=~!%&|]",
     line_comment=r"--[^\n]*",
-    nests_comments=False,
     locks_table_for_index=False,
     schema_tables=re.compile(r"(main\.)?sqlite_(master|schema)"),
     opaque_functions=re.compile(r"load_extension|pragma_\w+"),

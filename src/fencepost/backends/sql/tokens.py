@@ -1,14 +1,13 @@
 """Splits SQL into statements and tokens. This is much faster than parsing, and enough for all but queries."""
 
 import re
-from collections.abc import Iterator
 from enum import StrEnum, auto
-from functools import cache
+from functools import cache, lru_cache
 from typing import NamedTuple
 
 from fencepost.backends.sql.dialects import Dialect, lower
 
-_COMMENT_DELIMITER = re.compile(r"/\*|\*/")
+_CACHED_TOKENS = 5_000
 
 
 class NotUnderstood(Exception):
@@ -37,66 +36,49 @@ class Token(NamedTuple):
         return self.kind is Kind.WORD or self.kind is Kind.NAME
 
 
-_SEMICOLON = Token(Kind.SYMBOL, ";")
-
-
 def split_statements(sql: str, dialect: Dialect) -> list[list[Token]]:
     """Return the tokens of each statement that is not empty."""
     statements: list[list[Token]] = [[]]
-    for token in _tokenize(sql, dialect):
-        if token == _SEMICOLON:
+    for match in _token_pattern(dialect).finditer(sql):
+        group = match.lastgroup or "invalid"
+        text = match[group]
+        if group == "string":
+            statements[-1].append(Token(Kind.STRING, text[1:-1].replace("''", "'")))
+        elif group == "unknown_value":
+            statements[-1].append(Token(Kind.UNKNOWN_VALUE, ""))
+        elif group == "semicolon":
             statements.append([])
-        else:
-            statements[-1].append(token)
+        elif group != "comment":
+            statements[-1].append(_token(group, text, dialect))
     return [tokens for tokens in statements if tokens]
 
 
 @cache
 def _token_pattern(dialect: Dialect) -> re.Pattern[str]:
-    letter = r"A-Za-z_\x80-\U0010ffff"
+    letter = r"(?:[A-Za-z_]|[^\x00-\x7f])"
     alternatives = (
         rf"(?P<name>{dialect.quoted_name})",
         rf"(?P<unknown_value>{dialect.special_string}|{dialect.parameter})",
-        rf"(?P<word>[{letter}][{letter}0-9$]*)",
+        rf"(?P<word>{letter}(?:[A-Za-z_0-9$]+|{letter})*+)",
         r"(?P<string>'(?:[^']+|'')*+')",
         r"(?P<number>\.?[0-9](?:[eE][+-][0-9]|[\w.])*)",
-        rf"(?P<line_comment>{dialect.line_comment}|\Z)",
-        r"(?P<block_comment>/\*)",
-        rf"(?P<symbol>::|[(),;.:\[\]]|(?:(?!--|/\*){dialect.operator_character})+)",
+        rf"(?P<symbol>::|[(),.:\[\]]|(?:(?!--|/\*){dialect.operator_character})+)",
+        # Whether comments nest depends on the dialect, so one that contains another is not understood.
+        rf"(?P<comment>{dialect.line_comment}|/\*(?:(?!/\*).)*?\*/|\Z)",
+        r"(?P<semicolon>;)",
+        r"(?P<invalid>.)",
     )
-    return re.compile(rf"[ \t\n\r\f]*(?:{'|'.join(alternatives)})", re.DOTALL)
+    return re.compile(rf"[ \t\n\r\f]*+(?:{'|'.join(alternatives)})", re.DOTALL)
 
 
-def _tokenize(sql: str, dialect: Dialect) -> Iterator[Token]:
-    pattern = _token_pattern(dialect)
-    position = 0
-    while position < len(sql):
-        match = pattern.match(sql, position)
-        if match is None or match.lastgroup is None:
+@lru_cache(_CACHED_TOKENS)
+def _token(group: str, text: str, dialect: Dialect) -> Token:
+    match group:
+        case "name":
+            quote = text[-1]
+            return Token(Kind.NAME, dialect.fold(text[1:-1].replace(quote * 2, quote)))
+        case "word":
+            return Token(Kind.WORD, lower(text))
+        case "invalid":
             raise NotUnderstood
-        position = match.end()
-        text = match[match.lastgroup]
-        match match.lastgroup:
-            case "name":
-                quote = text[-1]
-                yield Token(Kind.NAME, dialect.fold(text[1:-1].replace(quote * 2, quote)))
-            case "word":
-                yield Token(Kind.WORD, lower(text))
-            case "string":
-                yield Token(Kind.STRING, text[1:-1].replace("''", "'"))
-            case "block_comment":
-                position = _end_of_comment(sql, position, dialect)
-            case "symbol" | "number" | "unknown_value":
-                yield Token(Kind(match.lastgroup), text)
-
-
-def _end_of_comment(sql: str, start: int, dialect: Dialect) -> int:
-    if not dialect.nests_comments:
-        end = sql.find("*/", start)
-        return len(sql) if end < 0 else end + 2
-    depth = 1
-    for delimiter in _COMMENT_DELIMITER.finditer(sql, start):
-        depth += 1 if delimiter[0] == "/*" else -1
-        if depth == 0:
-            return delimiter.end()
-    raise NotUnderstood
+    return Token(Kind(group), text)

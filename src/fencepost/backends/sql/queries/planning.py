@@ -75,7 +75,9 @@ def plan_query(template: str, schema: Schema) -> tuple[Plan, set[tuple[str, str]
 
 @lru_cache(_CACHED_TREES)
 def _parse(template: str, dialect: str) -> Node:
+    # sqlglot cannot parse these two. The second is in the query with which asyncpg looks up types.
     template = re.sub(r"^replace into ", "insert or replace into ", template)
+    template = template.replace(":: oid [ ]", ":: int [ ]")
     if re.match(r"replace\b", template):  # sqlglot would log a warning
         raise NotUnderstood
     tree: Node = sqlglot.parse_one(template, dialect=dialect)

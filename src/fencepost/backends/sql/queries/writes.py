@@ -190,7 +190,7 @@ def _inserted_rows(insert: exp.Insert, table: Table) -> Iterator[Assignments]:
         return
     is_listed = isinstance(insert.this, exp.Schema)
     names = [name.name for name in insert.this.expressions] if is_listed else _positional_columns(table)
-    if not all(table.column(name) for name in names):  # such as SQLite's rowid
+    if not all(table.column(name) for name in names) or len(set(names)) < len(names):  # SQLite allows both
         raise NotUnderstood
     rows = _literal_rows(insert.expression)
     if rows is None or len(rows) > MAX_REGIONS:

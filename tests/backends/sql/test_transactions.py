@@ -1,0 +1,158 @@
+import pytest
+
+from fencepost.backends.sql.commands import session_effects
+from fencepost.backends.sql.dialects import POSTGRES
+from fencepost.backends.sql.effects import Isolation
+from fencepost.backends.sql.transactions import Completion, Session
+from fencepost.schedules.footprints import OPAQUE, Space
+from tests.backends.sql.shop import shop_analyzer, show
+
+ANALYZER = shop_analyzer()
+UPDATE = "UPDATE item SET stock = 0 WHERE id = 1"
+
+
+def execute(session, *statements, in_transaction=True, **completion):
+    """Return the footprint and the details of the last statement, to which the keywords apply."""
+    for sql in statements[:-1]:
+        session.complete(ANALYZER.effects(sql), Completion(in_transaction=True))
+    return session.complete(ANALYZER.effects(statements[-1]), Completion(in_transaction=in_transaction, **completion))
+
+
+def touched(footprint, space, *, writes=True):
+    return show(access.region for access in footprint if access.space is space and access.writes == writes)
+
+
+def is_step(session, sql):
+    return session.is_step(ANALYZER.effects(sql))
+
+
+def test_a_write_takes_locks_and_its_commit_changes_the_data():
+    session = Session()
+    footprint, details = execute(session, "BEGIN", UPDATE)
+    assert (touched(footprint, Space.LOCK), touched(footprint, Space.DATA)) == ("item[id=1]", "")
+    assert details.in_transaction
+    footprint, details = execute(session, "COMMIT", in_transaction=False)
+    assert (touched(footprint, Space.LOCK), touched(footprint, Space.DATA)) == ("item[id=1]", "item[id=1]")
+    assert (details.in_transaction, details.rolled_back) == (False, False)
+
+
+@pytest.mark.parametrize(
+    ("sql", "completion"),
+    [
+        ("ROLLBACK", {"in_transaction": False}),
+        ("ROLLBACK AND CHAIN", {}),
+        ("ROLLBACK TO SAVEPOINT a", {}),
+        ("COMMIT", {"in_transaction": False, "failed": True}),
+        ("SELECT 1 / 0", {"failed": True}),
+    ],
+)
+def test_locks_are_released_without_a_change_of_data(sql, completion):
+    session = Session()
+    execute(session, "BEGIN", "SAVEPOINT a", UPDATE)
+    assert is_step(session, sql)
+    footprint, _ = execute(session, sql, **completion)
+    assert (touched(footprint, Space.LOCK), touched(footprint, Space.DATA)) == ("item[id=1]", "")
+
+
+@pytest.mark.parametrize(("recovery", "committed"), [((), ""), (("ROLLBACK TO a",), "item[id=1]")])
+def test_a_failed_transaction_commits_only_after_a_rollback_to_a_savepoint(recovery, committed):
+    session = Session()
+    execute(session, "BEGIN", UPDATE, "SAVEPOINT a", "SELECT 1 / 0", failed=True)
+    footprint, details = execute(session, *recovery, "COMMIT", in_transaction=False)
+    assert touched(footprint, Space.DATA) == committed
+    assert details.rolled_back == (not committed)
+
+
+def test_commit_and_chain_commits_and_takes_a_new_snapshot():
+    session = Session()
+    footprint, _ = execute(session, "BEGIN ISOLATION LEVEL REPEATABLE READ", UPDATE, "COMMIT AND CHAIN")
+    assert touched(footprint, Space.DATA) == "item[id=1]"
+    assert is_step(session, "SELECT 1")
+    assert touched(execute(session, "SELECT 1")[0], Space.DATA, writes=False) == "*"
+    assert touched(execute(session, "SELECT 1")[0], Space.DATA, writes=False) == ""
+
+
+SERIALIZABLE_BY_DEFAULT = "SET default_transaction_isolation TO 'SERIALIZABLE'"
+
+
+@pytest.mark.parametrize(
+    ("statements", "expected"),
+    [
+        (["START TRANSACTION READ ONLY, ISOLATION LEVEL /* c */ SERIALIZABLE"], "serializable"),
+        (["BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"], "repeatable read"),
+        (["BEGIN", "SET LOCAL transaction_isolation = 'repeatable read'"], "repeatable read"),
+        (["BEGIN ISOLATION LEVEL SERIALIZABLE", "COMMIT"], "read committed"),
+        (["BEGIN", "SET application_name = 'isolation level serializable'"], "read committed"),
+        (["BEGIN", SERIALIZABLE_BY_DEFAULT], "read committed"),
+        (["BEGIN", SERIALIZABLE_BY_DEFAULT, "COMMIT"], "serializable"),
+        (["BEGIN", SERIALIZABLE_BY_DEFAULT, "ROLLBACK"], "read committed"),
+        (["BEGIN", "SET LOCAL default_transaction_isolation = serializable", "COMMIT"], "read committed"),
+        (["SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ", "COMMIT"], "repeatable read"),
+        ([SERIALIZABLE_BY_DEFAULT, "COMMIT", "RESET ALL", "COMMIT"], "read committed"),
+        ([SERIALIZABLE_BY_DEFAULT, "COMMIT", "RESET ALL", "ROLLBACK TO a", "COMMIT"], "serializable"),
+        (["SELECT set_config('default_transaction_isolation', $1, false)", "COMMIT"], "serializable"),
+    ],
+)
+def test_the_isolation_level_is_followed(statements, expected):
+    _, details = execute(Session(), *statements, UPDATE)
+    assert details.isolation is Isolation(expected)
+
+
+def test_a_session_is_followed_without_a_catalog():
+    session = Session()
+    session.complete(session_effects(SERIALIZABLE_BY_DEFAULT, POSTGRES), Completion(in_transaction=False))
+    assert touched(execute(session, UPDATE)[0], Space.SERIALIZATION) == "*"
+
+
+def test_a_script_runs_at_the_level_that_it_sets():
+    footprint, _ = execute(Session(), f"BEGIN ISOLATION LEVEL SERIALIZABLE; {UPDATE}")
+    assert touched(footprint, Space.SERIALIZATION) == "*"
+
+
+@pytest.mark.parametrize("sql", ["BEGIN", "SELECT 1", "COMMIT", "SAVEPOINT a", "FETCH c", "DISCARD ALL"])
+def test_a_statement_that_no_other_actor_can_notice_is_no_step(sql):
+    session = Session()
+    execute(session, "BEGIN")
+    assert not is_step(session, sql)
+    assert not execute(session, sql)[0]
+
+
+def test_the_end_of_an_opaque_transaction_is_opaque():
+    session = Session()
+    execute(session, "BEGIN", "LOCK item")
+    assert OPAQUE in session.close()
+    assert OPAQUE in execute(session, "FETCH c")[0]
+    assert OPAQUE in execute(session, "ROLLBACK", in_transaction=False)[0]
+    assert OPAQUE not in execute(session, UPDATE)[0]
+
+
+@pytest.mark.parametrize(
+    ("sql", "rows", "expected"),
+    [
+        (UPDATE, 1, "item[id=1]"),
+        (UPDATE, 0, "item item[id=1]"),
+        ("UPDATE item SET stock = 0 WHERE kind = 1", 1, "item item[kind=1]"),
+    ],
+)
+def test_after_a_wait_a_row_may_be_locked_that_no_longer_matches(sql, rows, expected):
+    session = Session()
+    execute(session, "BEGIN")
+    assert touched(session.block(ANALYZER.effects(sql)), Space.WAITS) == "*"
+    execute(session, sql, waited=True, rows=rows)
+    assert touched(session.close(), Space.LOCK) == expected
+
+
+@pytest.mark.parametrize(("rows", "expected"), [(0, ""), (1, ""), (2, "item"), (None, "item")])
+def test_a_result_shows_the_order_of_rows_only_if_it_has_several(rows, expected):
+    footprint, _ = execute(Session(), "SELECT * FROM item", rows=rows)
+    assert touched(footprint, Space.ORDER, writes=False) == expected
+
+
+def test_an_advisory_lock_of_the_session_outlasts_the_transaction():
+    session = Session()
+    execute(session, "SELECT pg_advisory_lock(1)", in_transaction=False)
+    assert touched(session.close(), Space.LOCK) == "advisory locks[key 1=1]"
+    assert is_step(session, "SELECT pg_advisory_unlock_all()")
+    footprint, _ = execute(session, "SELECT pg_advisory_unlock_all()", in_transaction=False)
+    assert touched(footprint, Space.LOCK) == "advisory locks[key 1=1]"
+    assert not session.close()
