@@ -65,6 +65,7 @@ class Actor:
         self.coroutine: object = None
         """The coroutine that this thread awaits, if any. Whoever starts it sets this, so that its lines are known."""
         self.is_in_step = False
+        self.step_count = 0
         self._link = link
         self._backends = backends
         self._work = Work()
@@ -85,6 +86,7 @@ class Actor:
         with self._lock:
             self._catch_up(finished=False)
             self._stop(Paused(self._take_work(), Request(text, self.stack())))
+            self.step_count += 1
             was_in_step = self.is_in_step
             self.is_in_step = True
             try:

@@ -81,11 +81,7 @@ def learning(run: Run, independence: Independence) -> Run:
     """Return a ``Run`` from whose executions the relation learns."""
 
     def run_and_learn(choose: Chooser) -> Execution:
-        try:
-            execution = run(choose)
-        except HiddenWait:
-            independence.reduces = False  # no footprint says which steps take and release that lock
-            raise
+        execution = run(choose)
         independence.learn_from(execution)
         return execution
 

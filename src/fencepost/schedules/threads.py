@@ -4,7 +4,7 @@ import inspect
 import os
 import queue
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any
 
 from fencepost.program.call_sites import CallSite
@@ -164,5 +164,8 @@ class ThreadHost(Host):
         result = self._function()
         if self._own_thread is not None and inspect.iscoroutine(result):
             actor.coroutine = result
-            return self._own_thread.await_here(result)
+            return self._await(result, self._own_thread)
         return result
+
+    def _await(self, coroutine: Coroutine[Any, Any, object], thread: ActorThread) -> object:
+        return thread.await_here(coroutine)
