@@ -30,6 +30,8 @@ class Response:
     refusal: Refusal | None = None
     details: object = None
     """Whatever else the backend knows, such as the rows that a statement reads and writes."""
+    text: str | None = None
+    """Replaces the text of the request, if that was not complete when its step began: parameters may follow later."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -85,6 +85,12 @@ class Participant:
             case _:
                 assert_never(stop)
 
+    def complete_request(self, text: str) -> Request:
+        """Replace the text of the current request, now that its parameters are known."""
+        self.request = Request(text, self.request.stack if self.request else ())
+        self.loops.note_completed(self.request)
+        return self.request
+
     def notice(self, writes: Footprint) -> None:
         """Stop waiting if another actor's writes may have freed the lock, or ended the loop."""
         ends_loop = self.loops.notices(writes)

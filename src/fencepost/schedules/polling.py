@@ -62,6 +62,10 @@ class LoopDetector:
         self.is_retrying = is_polling or slept_since_line
         return is_polling
 
+    def note_completed(self, request: Request) -> None:
+        """Take note of the full text of the latest request. With new parameters, it was no repetition after all."""
+        self._requests.add(request, self._sleeps)
+
     def notices(self, writes: Footprint) -> bool:
         """Return whether these writes of another actor may end the loop. If so, start counting again."""
         if not conflict(frozenset(self._touched), writes):

@@ -124,13 +124,16 @@ class _Run:
     def _record(self, actor: Participant, action: Action, stop: Stop | None) -> None:
         # Failed attempts must not wake each other, or two actors that wait for a third would never let it run.
         was_retrying = actor.loops.is_retrying
+        response = stop.work.response if stop else None
+        if response and response.text and action.request:
+            action.request = actor.complete_request(response.text)
         actor.update(stop)
         action.wait = actor.wait
         if actor.wait is Wait.POLLING and self._execution.polled is None:
             self._execution.polled = actor.request
         if stop is None:
             return
-        action.response = stop.work.response or action.response
+        action.response = response or action.response
         action.marks += stop.work.marks
         self._step.footprint |= stop.work.accesses
         writes = frozenset(access for access in stop.work.accesses if access.writes)
