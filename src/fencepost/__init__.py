@@ -35,6 +35,7 @@ from fencepost.public_tools import (
 if TYPE_CHECKING:
     from fencepost.races.public import RaceFound, RaceWarning, race
     from fencepost.races.reports import Report
+    from fencepost.races.sqlite import sqlite
     from fencepost.schedules.executions import Inconclusive, Refusal
 
 _LAZY = {
@@ -44,6 +45,7 @@ _LAZY = {
     "Refusal": "fencepost.schedules.executions",
     "Report": "fencepost.races.reports",
     "race": "fencepost.races.public",
+    "sqlite": "fencepost.races.sqlite",
 }
 """The module of each name that is imported when it is first used."""
 
@@ -55,6 +57,7 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "Refusal",
     "Report",
     "race",
+    "sqlite",
     # For check files and test suites.
     "Call",
     "LeaseQueue",

@@ -10,11 +10,14 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from random import Random
 
+from fencepost.backends.files.backend import file_backend
+from fencepost.backends.sqlite.backend import scheduled_sqlite
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
+from fencepost.schedules.actor import Backend
 from fencepost.storage import sqlite_files
 from fencepost.storage.base import Dialect, LockUnavailable, Storage
 from fencepost.storage.directory import DirectorySnapshot, Entry, restore_directory, snapshot_directory
@@ -92,6 +95,11 @@ class FileStorage(Storage[DirectorySnapshot]):
         """Do nothing: all files are within the directory."""
 
     # Concurrency
+
+    @contextlib.contextmanager
+    def backends(self, directory: Path) -> Iterator[Sequence[Backend]]:
+        with scheduled_sqlite() as sqlite, file_backend(directory) as files:
+            yield (sqlite, files)
 
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Do nothing: in SQLite, this is a setting of each connection, which ``Instruments.watching`` applies."""

@@ -34,6 +34,11 @@ def anywhere(part: Part, *, writes: bool) -> Access:
     return Access(Space.DATA, Region.of(FILE, part=part.value), writes)
 
 
+def content_of(path: str) -> Region:
+    """Return the content of the file with this absolute path, which has no symbolic links."""
+    return _access([*_components(path), END_OF_PATH], Part.CONTENT, writes=False).region
+
+
 class FileState:
     """Where the file of an argument is just before an operation."""
 

@@ -1,0 +1,140 @@
+"""One connection during one execution: which of its statements are steps, and what they do to its locks."""
+
+import contextlib
+import sqlite3
+import threading
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from fencepost.backends.sqlite.data import Data, everything
+from fencepost.backends.sqlite.locks import LOCKS_BY_KIND, Lock, Locks, lock_access
+from fencepost.backends.sqlite.statements import Kind, Statement
+from fencepost.drivers.sqlite_calls import (
+    RoutedConnection,
+    begins_implicitly,
+    files_of,
+    transaction_control,
+    waits_for_locks,
+)
+from fencepost.drivers.sqlite_library import busy_handler, database_pointer
+from fencepost.schedules.actor import Actor
+from fencepost.schedules.footprints import OPAQUE, Access
+
+_ENDS_TRANSACTION = (Kind.COMMIT, Kind.RELEASE, Kind.ROLLBACK)
+_CERTAINLY_LOCKS = (Kind.WRITE, Kind.BEGIN_IMMEDIATE, Kind.BEGIN_EXCLUSIVE)
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """A call into SQLite, for a statement or for its next rows."""
+
+    key: int
+    """Identifies the statement for as long as it is unfinished."""
+    kind: Kind
+    locks: Lock
+    """Those that it may take."""
+    commits: bool
+    """Whether it may commit by itself."""
+
+
+class Session:
+    """It holds no reference to its connection, which the garbage collector must be able to close."""
+
+    def __init__(self, connection: RoutedConnection, actor: Actor) -> None:
+        self.actor = actor
+        """The one that has used it last."""
+        self.mutex = threading.RLock()
+        """Held during each call. To wait for SQLite's own mutex instead, with the GIL, would be a deadlock."""
+        self.locks = Locks(())
+        self.has_one_database = True
+        """False if it has attached another one, or has temporary tables."""
+        self.find_files(connection)
+        if connection.in_transaction:
+            self._inherit_transaction(connection)
+
+    def find_files(self, connection: RoutedConnection) -> None:
+        paths = files_of(connection)
+        self.locks.files = tuple(path for path in paths if path)
+        self.has_one_database = len(paths) == 1
+
+    def is_step(self, connection: RoutedConnection, statement: Statement) -> bool:
+        """Return whether another actor can tell when a statement is executed."""
+        if not (self.locks.files or connection.fencepost_is_opaque):
+            return False  # in memory
+        if statement.kind in _ENDS_TRANSACTION:
+            return bool(self.locks.held_by_transaction)
+        return statement.kind is not Kind.LOCAL
+
+    def attempt(self, connection: RoutedConnection, key: int, kind: Kind) -> Attempt:
+        locks = LOCKS_BY_KIND.get(kind, Lock.NONE)
+        is_outside = not connection.in_transaction
+        begins = kind is Kind.WRITE and is_outside and begins_implicitly(connection)
+        if begins and str(connection.isolation_level).upper() == "EXCLUSIVE":
+            locks = Lock.ALL
+        autocommits = kind in (Kind.WRITE, Kind.MAY_WRITE) and is_outside and not begins
+        return Attempt(key, kind, locks, commits=autocommits or kind in (Kind.COMMIT, Kind.RELEASE))
+
+    def continuation(self, connection: RoutedConnection, key: int) -> Attempt:
+        """Return the attempt to fetch from a statement. With RETURNING, the last fetch commits."""
+        locks = self.locks.of_statement(key)
+        commits = Lock.RESERVED in locks and not connection.in_transaction
+        return Attempt(key, Kind.WRITE if commits else Kind.READ, locks, commits)
+
+    @contextlib.contextmanager
+    def calling(self, connection: RoutedConnection, attempt: Attempt) -> Iterator[None]:
+        """Let the scheduler decide about each wait for a lock within the context."""
+        actor = self.actor
+        has_timeout = waits_for_locks(connection)
+
+        def should_retry() -> bool:
+            if not has_timeout and attempt.kind is not Kind.LOCAL:
+                return False
+            actor.touch(self._blocked(attempt))
+            return has_timeout and actor.wait_for_lock(can_time_out=True)
+
+        with busy_handler(database_pointer(connection), should_retry):
+            yield
+
+    def succeeded(self, connection: RoutedConnection, attempt: Attempt, data: Data, *, is_batch: bool) -> None:
+        self.locks.ran(attempt.key, attempt.locks, data)
+        has_ended = attempt.kind in (Kind.COMMIT, Kind.ROLLBACK)  # with `autocommit=False`, the next one has begun
+        if has_ended or not connection.in_transaction:
+            self.locks.end_transaction()
+            return
+        self.locks.continue_transaction(attempt.locks)
+        if attempt.kind in _CERTAINLY_LOCKS and self.has_one_database and not is_batch:  # a batch may be empty
+            self.locks.is_writer = True
+
+    def failed(self, connection: RoutedConnection, attempt: Attempt, data: Data, *, was_busy: bool) -> None:
+        kept = attempt.locks
+        if was_busy and self.has_one_database and attempt.kind is not Kind.OPAQUE:
+            self.locks.refused(attempt.key, Lock.ALL if attempt.commits else attempt.locks)
+            kept = Lock.NONE
+        else:
+            self.locks.ran(attempt.key, attempt.locks, data)  # with `OR FAIL`, the rows before the error are kept
+        if not connection.in_transaction:
+            self.locks.end_transaction()
+        else:
+            self.locks.continue_transaction(kept | Lock.PENDING if was_busy and attempt.commits else kept)
+
+    def _blocked(self, attempt: Attempt) -> set[Access]:
+        if attempt.kind is Kind.LOCAL:  # it reads the schema, perhaps of a file that is not attached yet
+            return {lock_access(Lock.PENDING, None, writes=False), lock_access(Lock.RESERVED, None, writes=False)}
+        if attempt.commits or Lock.PENDING in attempt.locks:
+            # It may wait for the readers to leave, and keep new ones out.
+            self.locks.blocked(attempt.key, holds=Lock.ALL, awaits=Lock.ALL)
+        else:
+            holds = Lock.NONE if self.has_one_database else attempt.locks
+            # A writer also keeps readers out if its changes exceed its cache.
+            awaits = Lock.ALL if self.locks.is_writer else Lock.RESERVED | Lock.PENDING
+            self.locks.blocked(attempt.key, holds=holds, awaits=awaits)
+        accesses = self.locks.publish(is_waiting=True)
+        return accesses | {OPAQUE} if attempt.kind is Kind.OPAQUE else accesses
+
+    def _inherit_transaction(self, connection: sqlite3.Connection) -> None:
+        """Assume the worst of a transaction that has begun earlier, unless the connection is always within one."""
+        if transaction_control(connection) is False:
+            self.locks.continue_transaction(Lock.SHARED)
+        else:
+            self.locks.change(everything(writes=True))
+            self.locks.continue_transaction(Lock.ALL)

@@ -1,0 +1,46 @@
+"""``with fencepost.sqlite(path)`` lets ``race`` work on an SQLite database."""
+
+import contextlib
+import os
+import re
+from collections.abc import Iterator
+
+from fencepost.backends.database import Database
+from fencepost.backends.sqlite.backend import scheduled_sqlite
+from fencepost.backends.sqlite.database import SqliteDatabase
+from fencepost.drivers.clock import VirtualClock
+from fencepost.drivers.sqlite import SqliteInterceptor
+from fencepost.errors import ConfigError
+from fencepost.races.current import using
+
+_IN_MEMORY = re.compile(r"|:memory:|file::memory:.*|file:.*[?&](mode=memory|vfs=memdb).*")
+_URL = re.compile(r"file:|sqlite(\+\w+)?://")
+
+
+@contextlib.contextmanager
+def sqlite(path: str | os.PathLike[str]) -> Iterator[str]:
+    """Let ``fencepost.race`` control the SQLite database in this file within the context. Yields its absolute path.
+
+    Open the actors' connections within the block, with ``sqlite3`` or a library that uses it. Each actor runs in a
+    thread of its own, so these connections may be used from any thread. The file needs to exist only once a race
+    begins, and has the same content after it.
+    """
+    with sqlite_database(path) as database, using(database):
+        yield os.path.abspath(path)
+
+
+@contextlib.contextmanager
+def sqlite_database(path: str | os.PathLike[str]) -> Iterator[Database]:
+    """Intercept the connections that are opened within the context, and yield the database in this file."""
+    name = os.fsdecode(path)
+    if _IN_MEMORY.fullmatch(name):
+        raise ConfigError(
+            f"cannot race on the in-memory SQLite database {name!r}, which does not lock as a file does; use a file"
+            ' (for Django\'s test database, set DATABASES["default"]["TEST"]["NAME"] to a path)'
+        )
+    if _URL.match(name):
+        raise ConfigError(f"fencepost.sqlite() got the URL {name!r}; pass the path of the file")
+
+    interceptor = SqliteInterceptor(VirtualClock(), allows_any_thread=True)
+    with interceptor.installed(), scheduled_sqlite() as backend:
+        yield SqliteDatabase(os.path.realpath(name), backend)
