@@ -1,5 +1,6 @@
 """Tests of the installed package. ``tox run -e install`` installs the wheel next to other pytest plugins."""
 
+import importlib.util
 import shutil
 import subprocess
 import sys
@@ -13,6 +14,26 @@ import fencepost
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = Path(fencepost.__file__).parent
+RACE = """
+from urllib.parse import urlsplit
+
+import fencepost
+import pg8000.native
+
+def test_counter(fencepost_postgres):
+    url = urlsplit(fencepost_postgres)
+
+    def run(sql):
+        with pg8000.native.Connection(url.username, url.hostname, url.path[1:], url.port, url.password) as connection:
+            return connection.run(sql)
+
+    def increment():
+        [[count]] = run("SELECT count FROM counter")
+        run(f"UPDATE counter SET count = {count + 1}")
+
+    run("CREATE TABLE counter AS SELECT 0 AS count")
+    fencepost.race(increment, increment)
+"""
 
 
 def run(directory, *command):
@@ -49,12 +70,14 @@ def assert_builds_the_installed_package(requirement, directory):
     assert built == {str(file): file.read_binary() for file in files}
 
 
-def test_the_distribution_has_one_package_and_no_pytest_plugin(tmp_path):
+def test_the_distribution_has_one_package_and_a_pytest_plugin(tmp_path):
     distribution = metadata.distribution("fencepost")
     names = {file.parts[0] for file in distribution.files}
-    assert names == {"fencepost", f"fencepost-{distribution.version}.dist-info", ".."}  # the command is in ../bin
+    metadata_directory = f"fencepost-{distribution.version}.dist-info"
+    command_directory = ".."  # the command is in ../bin
+    assert names - {"__pycache__"} == {"fencepost", "_fencepost_pytest.py", metadata_directory, command_directory}
     assert {"worker.py", "client.py", "worker_postgres.py"} <= {path.name for path in PACKAGE.iterdir()}
-    assert {entry.group for entry in distribution.entry_points} == {"console_scripts"}
+    assert {entry.group for entry in distribution.entry_points} == {"console_scripts", "pytest11"}
     assert "site-packages" in PACKAGE.parts
     assert run_module(tmp_path, "fencepost", "--version").stdout == f"fencepost {distribution.version}\n"
 
@@ -108,6 +131,26 @@ def test_the_tests_of_another_project_are_not_affected(tmp_path):
     assert process.returncode == 0, process.stdout + process.stderr
     assert "--randomly-seed" in process.stdout
     assert "fencepost" not in run_module(tmp_path, "pytest", "--help").stdout
+
+
+def test_the_plugin_offers_its_fixture_without_importing_the_package(tmp_path):
+    (tmp_path / "test_mine.py").write_text("import sys\ndef test_it(): assert 'fencepost' not in sys.modules\n")
+    succeed(tmp_path, sys.executable, "-m", "pytest")
+    assert "fencepost_postgres" in run_module(tmp_path, "pytest", "--fixtures").stdout
+
+
+def test_pytest_does_not_warn_if_the_package_was_imported_first(tmp_path):
+    (tmp_path / "test_mine.py").write_text("def test_it(): pass\n")
+    succeed(tmp_path, sys.executable, "-c", "import fencepost, pytest; exit(pytest.main(['-W', 'error']))")
+
+
+def test_a_race_needs_only_the_extra_without_psycopg(tmp_path):
+    """This environment has the extra ``postgres-server``, and so no driver but pg8000."""
+    (tmp_path / "test_mine.py").write_text(RACE)
+    process = run_module(tmp_path, "pytest")
+    assert "RaceFound" in process.stdout
+    assert "lost update" in process.stdout
+    assert importlib.util.find_spec("psycopg") is None
 
 
 @pytest.mark.parametrize(("return_value", "status"), [("row is not None", 0), ("True", 1)])

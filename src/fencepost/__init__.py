@@ -2,6 +2,8 @@
 
 Every check file and every short reproducer imports this module, so it must stay cheap to import: nothing here may load
 pytest, Hypothesis, asyncio or the driver of a database server.
+
+PYTEST_DONT_REWRITE keeps pytest from warning if this module was imported before it loads the plugin.
 """
 
 import importlib
@@ -33,6 +35,7 @@ from fencepost.public_tools import (
 )
 
 if TYPE_CHECKING:
+    from fencepost.races.postgres import postgres
     from fencepost.races.public import RaceFound, RaceWarning, race
     from fencepost.races.reports import Report
     from fencepost.races.sqlite import sqlite
@@ -44,6 +47,7 @@ _LAZY = {
     "RaceWarning": "fencepost.races.public",
     "Refusal": "fencepost.schedules.executions",
     "Report": "fencepost.races.reports",
+    "postgres": "fencepost.races.postgres",
     "race": "fencepost.races.public",
     "sqlite": "fencepost.races.sqlite",
 }
@@ -56,6 +60,7 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "RaceWarning",
     "Refusal",
     "Report",
+    "postgres",
     "race",
     "sqlite",
     # For check files and test suites.

@@ -10,6 +10,7 @@ from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError
 from fencepost.races import arguments
 from fencepost.races.current import current_database
+from fencepost.races.django import django_database
 from fencepost.races.explanation import Failure
 from fencepost.races.explorer import DEFAULT_BUDGET, Options, explore
 from fencepost.races.oracle import Reason
@@ -121,6 +122,8 @@ def _only_race() -> Iterator[None]:
 def _database() -> contextlib.AbstractContextManager[Database]:
     if (database := current_database()) is not None:
         return contextlib.nullcontext(database)
+    if (of_django := django_database()) is not None:
+        return of_django
     raise Inconclusive(
         "race() has no database: use the fixture fencepost_postgres, `with fencepost.postgres() as url`, "
         "`with fencepost.sqlite(path)`, or pytest-django's fixture transactional_db on PostgreSQL"

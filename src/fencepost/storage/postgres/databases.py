@@ -1,70 +1,91 @@
-"""Creates and drops the databases of one run, and refuses to touch any other."""
+"""Creates and drops the databases of one run, and refuses to touch any other. This works with any DB-API driver."""
 
+import contextlib
+import secrets
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
-import psycopg
-from psycopg import sql
-
+from fencepost.backends.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, identifier, literal
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import SCRATCH_PREFIX
-from fencepost.storage.postgres.server import AdminConnection, PostgresServer
 
+# ruff: noqa: S608 - all names are quoted
+
+MAINTENANCE_DATABASE = "postgres"
 EMPTY_TEMPLATE = "template0"  # unlike template1, it cannot have been changed by the user
 SESSION_END_TIMEOUT_S = 2  # a backend exits shortly after it is signaled, or after its client closes the connection
 FIRST_VERSION_WITH_STRATEGY = 150_000  # PostgreSQL 15 added CREATE DATABASE ... STRATEGY
 
 
+class Server(Protocol):
+    run_name: str
+    """The application name of this run's own sessions, and the prefix of all databases that it creates."""
+
+    def connect(self) -> Any:
+        """Open a DB-API connection to the maintenance database."""
+
+
+def new_run_name() -> str:
+    return f"fencepost_{secrets.token_hex(4)}"
+
+
 class Databases:
     """The databases of one run. Their names begin with the server's ``run_name``."""
 
-    def __init__(self, server: PostgresServer) -> None:
+    def __init__(self, server: Server) -> None:
         self._server = server
 
     def name_for(self, directory: Path) -> str:
         """Return the name of the database that belongs to a directory. It is as unique as the scratch directory."""
         return f"{self._server.run_name}_{directory.parent.name.removeprefix(SCRATCH_PREFIX)}"
 
-    def require_ours(self, connection: psycopg.Connection[Any], name: str) -> None:
+    def require_ours(self, connection: Any, name: str) -> None:
         """Raise ``ConfigError`` unless the connection leads to this database, and this run created it.
 
         Call this before anything is changed. It asks the server, since a connection pooler may pick another database.
         """
-        ((actual,),) = connection.execute("SELECT current_database()").fetchall()
+        with contextlib.closing(connection.cursor()) as cursor:
+            cursor.execute("SELECT current_database()")
+            (actual,) = cursor.fetchone()
         if actual != name or not name.startswith(self._server.run_name):
             raise ConfigError(f"refusing to change database {actual}: this run did not create it")
 
     def create(self, name: str, *, template: str) -> None:
         """Create a database as a copy of ``template``, replacing any that has its name."""
-        with self._server.connect() as connection:
-            self._drop(connection, name)
-            statement = sql.SQL("CREATE DATABASE {} TEMPLATE {}").format(sql.Identifier(name), sql.Identifier(template))
-            if connection.info.server_version >= FIRST_VERSION_WITH_STRATEGY:
-                statement += sql.SQL(" STRATEGY FILE_COPY")  # the default writes every page to the log, which is slower
+        with self._client() as client:
+            self._drop(client, name)
+            statement = f"CREATE DATABASE {identifier(name)} TEMPLATE {identifier(template)}"
+            ((version,),) = client.query("SHOW server_version_num")
+            if int(version) >= FIRST_VERSION_WITH_STRATEGY:
+                statement += " STRATEGY FILE_COPY"  # the default writes every page to the log, which is slower
             try:
-                connection.execute(statement)
-            except psycopg.errors.InsufficientPrivilege as error:
-                raise ConfigError(f"cannot create a database: {error}; use a superuser in the --database URL") from None
+                client.query(statement)
+            except QueryFailed as error:
+                if error.sqlstate != INSUFFICIENT_PRIVILEGE:
+                    raise
+                raise ConfigError(f"cannot create a database: {error}; use a superuser in the server's URL") from None
 
     def drop_with_prefix(self, prefix: str) -> None:
         """Drop all databases whose names begin with ``prefix``."""
-        with self._server.connect() as connection:
-            names = connection.execute("SELECT datname FROM pg_database WHERE starts_with(datname, %s)", [prefix])
-            for (name,) in names.fetchall():
-                self._drop(connection, name)
+        with self._client() as client:
+            names = client.query(f"SELECT datname FROM pg_database WHERE starts_with(datname, {literal(prefix)})")
+            for (name,) in names:
+                self._drop(client, name)
 
     def drop_all(self) -> None:
         """Leave nothing of this run on the server."""
-        with self._server.connect() as connection:
+        with self._client() as client:
             # The session of a check that was killed may still be creating a database, so end it first.
-            connection.execute(
-                "SELECT pg_terminate_backend(pid, %s) FROM pg_stat_activity"
-                " WHERE application_name = %s AND pid <> pg_backend_pid()",
-                [SESSION_END_TIMEOUT_S * 1000, self._server.run_name],
+            client.query(
+                f"SELECT pg_terminate_backend(pid, {SESSION_END_TIMEOUT_S * 1000}) FROM pg_stat_activity"
+                f" WHERE application_name = {literal(self._server.run_name)} AND pid <> pg_backend_pid()"
             )
         self.drop_with_prefix(self._server.run_name)
 
-    def _drop(self, connection: AdminConnection, name: str) -> None:
+    def _client(self) -> contextlib.closing[Client]:
+        return contextlib.closing(Client(self._server.connect))
+
+    def _drop(self, client: Client, name: str) -> None:
         if not name.startswith(self._server.run_name):
             raise ConfigError(f"refusing to drop database {name}: this run did not create it")
-        connection.execute(sql.SQL("DROP DATABASE IF EXISTS {} WITH (FORCE)").format(sql.Identifier(name)))
+        client.query(f"DROP DATABASE IF EXISTS {identifier(name)} WITH (FORCE)")

@@ -1,7 +1,6 @@
 """Fencepost's own connections to a PostgreSQL server, which is either a temporary one or the user's."""
 
 import inspect
-import secrets
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
@@ -11,9 +10,8 @@ import psycopg
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
 from fencepost.guard.rules import guard
+from fencepost.storage.postgres.databases import MAINTENANCE_DATABASE, new_run_name
 from fencepost.storage.server_process import connect_when_ready
-
-MAINTENANCE_DATABASE = "postgres"
 
 
 class AdminConnection(psycopg.Connection[Any]):
@@ -29,8 +27,7 @@ class PostgresServer:
 
     def __init__(self, url: ServerURL, connection_options: Mapping[str, str] | None = None) -> None:
         self.url = url
-        self.run_name = f"fencepost_{secrets.token_hex(4)}"
-        """The application name of this run's own sessions, and the prefix of all databases that it creates."""
+        self.run_name = new_run_name()
         self._connection_options = connection_options or {}
 
     def connect(self, database: str = MAINTENANCE_DATABASE) -> AdminConnection:

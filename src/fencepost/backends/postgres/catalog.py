@@ -1,0 +1,187 @@
+"""Reads the schema from PostgreSQL's system catalogs.
+
+No query here takes a lock on a table of the user's, as ``pg_get_expr`` would. A paused actor may hold that lock.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+
+from fencepost.backends.postgres.client import Query
+from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
+from fencepost.backends.sql.dialects import POSTGRES
+
+# ruff: noqa: S608 - the queries are built from the constants of this module
+
+USER_SCHEMAS = "SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'"
+
+# An aggregate is always marked as immutable. The two libraries have volatile functions that only generate values.
+_IMPURE_FUNCTIONS = f"""
+SELECT oid FROM pg_proc
+WHERE pronamespace IN ({USER_SCHEMAS}) AND (provolatile <> 'i' OR prokind = 'a')
+  AND coalesce(probin, '') !~ '(uuid-ossp|pgcrypto)$'"""
+
+# The defaults, constraints, indexes and types that call such a function, directly or through an operator.
+_CALLERS = f"""
+WITH impure AS ({_IMPURE_FUNCTIONS}), callers AS (
+  SELECT classid, objid FROM pg_depend WHERE refclassid = 'pg_proc'::regclass AND refobjid IN (TABLE impure)
+  UNION
+  SELECT classid, objid FROM pg_depend
+  WHERE refclassid = 'pg_operator'::regclass
+    AND refobjid IN (SELECT oid FROM pg_operator WHERE oprcode::oid IN (TABLE impure))
+), impure_types AS (
+  SELECT contypid FROM callers JOIN pg_constraint ON classid = 'pg_constraint'::regclass AND objid = oid
+  WHERE contypid > 0
+  UNION SELECT oid FROM callers JOIN pg_type ON classid = 'pg_type'::regclass AND objid = oid AND typtype = 'd'
+  UNION SELECT casttarget FROM pg_cast WHERE castfunc IN (TABLE impure)
+)"""
+
+_RELATIONS = f"""
+SELECT c.oid, nspname, relname, relkind::text,
+       relkind = 'p' OR relhassubclass OR relhasrules OR relrowsecurity OR c.oid IN (SELECT inhrelid FROM pg_inherits)
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind IN ('r', 'p', 'v', 'm', 'f', 'S') AND n.oid IN ({USER_SCHEMAS})
+ORDER BY nspname, relname"""
+
+_TABLES_WITH_OPAQUE_WRITES = f"""{_CALLERS}
+SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal
+UNION SELECT adrelid FROM callers JOIN pg_attrdef ON classid = 'pg_attrdef'::regclass AND objid = oid
+UNION SELECT conrelid FROM callers JOIN pg_constraint ON classid = 'pg_constraint'::regclass AND objid = oid
+UNION SELECT indrelid FROM callers JOIN pg_index ON classid = 'pg_class'::regclass AND objid = indexrelid
+UNION SELECT attrelid FROM pg_attribute WHERE atttypid IN (TABLE impure_types)"""
+
+# For each column that draws from a sequence: whether its default computes something from the number.
+_SEQUENCES = """
+SELECT adrelid, adnum, s.oid, adbin::text ~ 'OPEXPR|CASEEXPR'
+FROM pg_attrdef a
+JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = a.oid AND refclassid = 'pg_class'::regclass
+JOIN pg_class s ON s.oid = refobjid AND relkind = 'S'
+UNION ALL
+SELECT refobjid, refobjsubid, s.oid, false
+FROM pg_depend JOIN pg_class s ON classid = 'pg_class'::regclass AND objid = s.oid AND relkind = 'S'
+WHERE deptype = 'i'"""
+
+_COLUMNS = f"""
+SELECT attrelid, attnum, attname, atttypid, coalesce(collisdeterministic, true), NOT attnotnull, attgenerated <> ''
+FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_collation l ON l.oid = attcollation
+WHERE relkind IN ('r', 'p') AND relnamespace IN ({USER_SCHEMAS}) AND attnum > 0 AND NOT attisdropped
+ORDER BY attrelid, attnum"""
+
+# The array has the columns that the index compares as `=` does.
+_INDEXES = f"""
+SELECT indrelid, relname, indisunique OR indisexclusion, indnkeyatts, indpred IS NULL AND indimmediate AND indisvalid,
+       ARRAY(
+         SELECT attname::text
+         FROM generate_series(0, indnkeyatts - 1) AS place
+         JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[place] AND attcollation = indcollation[place]
+         JOIN pg_opclass o ON o.oid = indclass[place] AND opcdefault
+         WHERE NOT indisexclusion
+         ORDER BY place
+       )
+FROM pg_index JOIN pg_class c ON c.oid = indexrelid
+WHERE relnamespace IN ({USER_SCHEMAS})
+ORDER BY relname"""
+
+_FOREIGN_KEYS = """
+SELECT conrelid, conkey, confrelid, confkey, confupdtype NOT IN ('a', 'r') OR confdeltype NOT IN ('a', 'r')
+FROM pg_constraint WHERE contype = 'f' ORDER BY conname"""
+
+_FUNCTIONS = f"SELECT proname FROM pg_proc WHERE oid IN ({_IMPURE_FUNCTIONS})"
+_OPERATORS = f"""{_CALLERS}
+SELECT oprname FROM pg_operator WHERE oprcode::oid IN (TABLE impure)
+UNION SELECT typname FROM pg_type WHERE oid IN (TABLE impure_types)"""
+_SCHEMAS = f"SELECT nspname FROM pg_namespace WHERE oid IN ({USER_SCHEMAS})"
+
+_COMPARISONS = {  # by the OID of the type
+    20: Comparison.INTEGER,
+    21: Comparison.INTEGER,
+    23: Comparison.INTEGER,
+    25: Comparison.TEXT,
+    1043: Comparison.TEXT,
+    2950: Comparison.UUID,
+}
+_TABLE_KINDS = ("r", "p")
+
+
+def read_catalog(query: Query) -> Catalog:
+    """Describe the tables of all schemas but the system's and the temporary ones."""
+    return _Reader(query).read()
+
+
+class _Reader:
+    """Collects the parts of the tables by their OIDs."""
+
+    def __init__(self, query: Query) -> None:
+        self._query = query
+        self._relations = query(_RELATIONS)
+        self._opaque_writes: set[int] = {oid for (oid,) in query(_TABLES_WITH_OPAQUE_WRITES)}
+        self._columns: dict[int, dict[int, Column]] = defaultdict(dict)
+        self._unique_keys: dict[int, list[UniqueKey]] = defaultdict(list)
+        self._indexes: dict[int, set[str]] = defaultdict(set)
+        self._foreign_keys: dict[int, list[ForeignKey]] = defaultdict(list)
+
+    def read(self) -> Catalog:
+        keys = self._table_keys()
+        self._read_columns()
+        self._read_indexes()
+        self._read_foreign_keys(keys)
+        tables = {
+            keys[oid]: Table(
+                name=name,
+                schema=schema,
+                columns=tuple(self._columns[oid].values()),
+                unique_keys=tuple(self._unique_keys[oid]),
+                foreign_keys=tuple(self._foreign_keys[oid]),
+                indexes=frozenset(self._indexes[oid]),
+                has_opaque_writes=oid in self._opaque_writes,
+                is_opaque=is_opaque,
+            )
+            for oid, schema, name, _, is_opaque in self._relations
+            if oid in keys
+        }
+        return Catalog(
+            POSTGRES,
+            tables,
+            views=frozenset(name for oid, _, name, _, _ in self._relations if oid not in keys),
+            schemas=self._names(_SCHEMAS),
+            functions=self._names(_FUNCTIONS),
+            operators=self._names(_OPERATORS),
+        )
+
+    def _names(self, sql: str) -> frozenset[str]:
+        return frozenset(name for (name,) in self._query(sql))
+
+    def _table_keys(self) -> dict[int, str]:
+        tables = [(oid, schema, name) for oid, schema, name, kind, _ in self._relations if kind in _TABLE_KINDS]
+        counts = Counter(name for _, _, name in tables)
+        return {oid: name if counts[name] == 1 else f"{schema}.{name}" for oid, schema, name in tables}
+
+    def _read_columns(self) -> None:
+        sequences = self._read_sequences()
+        for oid, number, name, type_oid, is_deterministic, is_nullable, is_computed in self._query(_COLUMNS):
+            comparison = _COMPARISONS.get(type_oid) if is_deterministic else None
+            sequence = sequences.get((oid, number))
+            self._columns[oid][number] = Column(name, comparison, sequence, is_nullable, is_computed)
+
+    def _read_sequences(self) -> dict[tuple[int, int], str]:
+        """Return the sequence of each column that has one, by the table's OID and the column's number."""
+        names = {oid: f"{schema}.{name}" for oid, schema, name, _, _ in self._relations}
+        sequences = {}
+        for oid, number, sequence, is_derived in self._query(_SEQUENCES):
+            if is_derived:  # different numbers may give the same value
+                self._opaque_writes.add(oid)
+            elif sequence in names:
+                sequences[oid, number] = names[sequence]
+        return sequences
+
+    def _read_indexes(self) -> None:
+        for oid, name, is_unique, length, always_holds, columns in self._query(_INDEXES):
+            self._indexes[oid].add(name)
+            if is_unique:
+                self._unique_keys[oid].append(UniqueKey(tuple(columns), always_holds and len(columns) == length))
+
+    def _read_foreign_keys(self, keys: Mapping[int, str]) -> None:
+        for oid, numbers, parent, parent_numbers, cascades in self._query(_FOREIGN_KEYS):
+            if oid in keys and parent in keys:
+                columns = tuple(self._columns[oid][number].name for number in numbers)
+                parent_columns = tuple(self._columns[parent][number].name for number in parent_numbers)
+                self._foreign_keys[oid].append(ForeignKey(columns, keys[parent], parent_columns, cascades))

@@ -1,0 +1,123 @@
+"""Fencepost's own connection to a database, through whichever DB-API driver is installed."""
+
+import contextlib
+import importlib
+import importlib.util
+import os
+import sys
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from fencepost.errors import ConfigError
+from fencepost.guard.addresses import ServerURL
+from fencepost.text import one_line
+
+Connect = Callable[[], Any]
+"""Opens a DB-API connection that bypasses the proxy."""
+
+Query = Callable[[str], Sequence[tuple[Any, ...]]]
+"""Executes one statement in autocommit mode, and returns its rows."""
+
+INSUFFICIENT_PRIVILEGE = "42501"
+_LIBPQ_DRIVERS = ("psycopg2", "psycopg")
+_PG8000_TLS = {"disable": False, "allow": None, "prefer": None, "require": True}
+
+
+class QueryFailed(Exception):
+    """One of Fencepost's own statements has failed, or its connection has."""
+
+    def __init__(self, error: Exception) -> None:
+        fields = error.args[0] if error.args else None
+        if isinstance(fields, dict):  # pg8000 passes on the fields of the server's message
+            message, sqlstate = fields.get("M", ""), fields.get("C")
+        else:
+            message, sqlstate = str(error), getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+        first_line, _, _ = message.strip().partition("\n")  # the others quote the statement
+        super().__init__(one_line(first_line))
+        self.sqlstate: str | None = sqlstate
+
+
+class Client:
+    """A connection in autocommit mode, which is opened when it is needed. Any thread may use it.
+
+    Statements take no parameters, since the drivers disagree about them. Use ``literal`` and ``identifier``.
+    """
+
+    def __init__(self, connect: Connect, setup: str = "") -> None:
+        self._connect = connect
+        self._setup = setup
+        self._connection: Any = None
+        self._lock = threading.RLock()
+
+    def query(self, sql: str) -> list[tuple[Any, ...]]:
+        """Execute one statement and return its rows, or execute several as one transaction. Raise ``QueryFailed``."""
+        with self._lock:
+            try:
+                return self._execute(sql)
+            except BaseException as error:
+                self.close()  # after Ctrl-C, a driver may be in the middle of a message
+                if isinstance(error, Exception) and not isinstance(error, ConfigError):
+                    raise QueryFailed(error) from None  # the driver's frames would show the password
+                raise
+
+    def close(self) -> None:
+        with self._lock:
+            connection, self._connection = self._connection, None
+            if connection is not None:
+                with contextlib.suppress(Exception):  # pg8000 complains if the connection is broken
+                    connection.close()
+
+    def _execute(self, sql: str) -> list[tuple[Any, ...]]:
+        if self._connection is None:
+            self._connection = self._connect()
+            self._connection.autocommit = True
+            if self._setup:
+                self._execute(self._setup)
+        with contextlib.closing(self._connection.cursor()) as cursor:
+            cursor.execute(sql)
+            return [tuple(row) for row in cursor.fetchall()] if cursor.description else []
+
+
+def literal(value: str | None) -> str:
+    """Quote a value, in a way that does not depend on ``standard_conforming_strings``."""
+    if value is None:
+        return "NULL"
+    return "E'" + value.replace("\\", "\\\\").replace("'", "''") + "'"
+
+
+def identifier(*parts: str) -> str:
+    """Quote a name, which may be qualified."""
+    return ".".join('"' + part.replace('"', '""') + '"' for part in parts)
+
+
+def open_connection(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:
+    """Connect with psycopg2, psycopg or pg8000. Prefer a driver that is imported already."""
+    installed = [name for name in _LIBPQ_DRIVERS if importlib.util.find_spec(name)]
+    if installed:
+        name = next((name for name in installed if name in sys.modules), installed[0])
+        url = replace(url, parameters={**url.parameters, **libpq_options})
+        return importlib.import_module(name).connect(url.text)
+    if importlib.util.find_spec("pg8000"):
+        return _open_with_pg8000(url, libpq_options)
+    raise ConfigError(
+        "Fencepost needs psycopg, psycopg2 or pg8000 for a connection of its own;"
+        " run pip install 'fencepost[postgres-server]'"
+    )
+
+
+def _open_with_pg8000(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:
+    sslmode = libpq_options.get("sslmode") or url.parameters.get("sslmode", "prefer")
+    if url.parameters.keys() - {"sslmode"} or sslmode not in _PG8000_TLS:
+        raise ConfigError("pg8000 does not support the parameters in the server's URL; install psycopg2 or psycopg")
+    endpoint = url.endpoint
+    address = {"unix_sock": endpoint.host} if endpoint.is_unix else {"host": endpoint.host, "port": endpoint.port}
+    return importlib.import_module("pg8000.dbapi").connect(
+        user=url.user or os.environ.get("PGUSER") or os.environ.get("USER"),
+        password=url.password or os.environ.get("PGPASSWORD"),
+        database=url.database,
+        ssl_context=_PG8000_TLS[sslmode],
+        application_name=libpq_options.get("application_name"),
+        **address,
+    )

@@ -1,0 +1,156 @@
+"""Lets ``race`` work on Django's test database. Nothing here imports Django unless the test has done so."""
+
+import contextlib
+import functools
+import importlib
+import os
+import re
+import sys
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from fencepost.backends.database import Database, UncommittedSeed
+from fencepost.backends.postgres.client import identifier
+from fencepost.backends.postgres.database import PostgresDatabase
+from fencepost.errors import ConfigError
+from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
+from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.text import add_secret
+
+ALIAS = "default"
+TEST_PREFIX = "test_"
+USE_A_TRANSACTIONAL_TEST = (
+    "use the fixture transactional_db, @pytest.mark.django_db(transaction=True), or a TransactionTestCase"
+)
+_ADDRESS_OPTIONS = ("host", "hostaddr", "port", "password")
+
+Wrapper = Any
+"""A ``DatabaseWrapper``, which is Django's connection for one alias in one thread."""
+
+
+def django_database() -> contextlib.AbstractContextManager[Database] | None:
+    """Return Django's default database, or None if there is none. Raise unless it is a test database, and in use."""
+    if "django.db" not in sys.modules or not _django("conf").settings.configured:
+        return None
+    wrapper = _django("db").connections[ALIAS]
+    if wrapper.settings_dict["ENGINE"] == "django.db.backends.dummy":
+        return None
+    if wrapper.vendor != "postgresql":
+        raise ConfigError(f"race does not support {wrapper.display_name}; run this test on PostgreSQL")
+    _require_test_database(wrapper)
+    return _postgres_database(wrapper)
+
+
+def _django(module: str) -> Any:
+    return importlib.import_module(f"django.{module}")
+
+
+def _require_test_database(wrapper: Wrapper) -> None:
+    is_under_test = hasattr(_django("core.mail"), "outbox")  # Django's test environment adds this
+    if not (is_under_test and _has_test_name(wrapper.settings_dict)):
+        raise ConfigError(
+            f"refusing to change the database {wrapper.settings_dict['NAME']}, which is not Django's test database;"
+            f" {USE_A_TRANSACTIONAL_TEST}"
+        )
+    try:
+        wrapper.ensure_connection()
+    except (RuntimeError, AssertionError) as error:  # pytest-django and SimpleTestCase block the access
+        raise ConfigError(f"this test may not access the database; {USE_A_TRANSACTIONAL_TEST}") from error
+    if wrapper.in_atomic_block or not wrapper.get_autocommit():
+        raise UncommittedSeed(
+            "the test runs in a transaction, as with the fixture db or in a TestCase, so the actors would not see its"
+            f" rows; {USE_A_TRANSACTIONAL_TEST}, and call race outside of atomic()"
+        )
+
+
+def _has_test_name(settings: Mapping[str, Any]) -> bool:
+    """Return whether the test runner has replaced the name. The clones for parallel tests have a number after it."""
+    name = str(settings["NAME"])
+    if chosen := settings["TEST"]["NAME"]:
+        return re.fullmatch(rf"{re.escape(str(chosen))}(_\d+)?", name) is not None
+    return name.startswith(TEST_PREFIX)
+
+
+@contextlib.contextmanager
+def _postgres_database(wrapper: Wrapper) -> Iterator[Database]:
+    # The driver knows best where it has connected: it also reads the environment, the service file and .pgpass.
+    connection = wrapper.connection
+    info = connection.info
+    given = info.dsn_parameters if hasattr(info, "dsn_parameters") else info.get_parameters()
+    tls = {name: given[name] for name in TLS_SETTINGS if given.get(name)}
+    upstream = ServerAddress(info.host, info.port, **tls)
+    password = info.password or ""
+    add_secret(password)
+    role = wrapper.settings_dict["OPTIONS"].get("assume_role")
+    parameters = wrapper.get_connection_params() | {"host": info.host, "port": info.port}
+    connect = functools.partial(_connect, wrapper.Database, parameters, role)
+
+    with PostgresProxy(upstream) as proxy, _redirected(wrapper, proxy.address, password), _watching_connections():
+        yield PostgresDatabase(proxy, connect)
+
+
+def _connect(driver: Any, parameters: Mapping[str, Any], role: str | None) -> Any:
+    connection = driver.connect(**parameters)
+    connection.autocommit = True
+    if role:
+        with connection.cursor() as cursor:
+            cursor.execute(f"SET ROLE {identifier(role)}")
+    return connection
+
+
+@contextlib.contextmanager
+def _redirected(wrapper: Wrapper, address: ServerAddress, password: str) -> Iterator[None]:
+    """Make new connections go to the proxy. The wrappers of all threads share one dictionary of settings."""
+    settings = wrapper.settings_dict
+    original = {name: settings[name] for name in ("HOST", "PORT", "PASSWORD", "OPTIONS")}
+    options = {name: value for name, value in settings["OPTIONS"].items() if name not in _ADDRESS_OPTIONS}
+    if "PGHOSTADDR" in os.environ or "service" in options:
+        options["hostaddr"] = ""  # libpq would prefer it to the host
+    _disconnect(wrapper)
+    try:
+        settings.update(HOST=address.host, PORT=address.port, PASSWORD=password, OPTIONS=options)
+        yield
+    finally:
+        settings.update(original)
+        _disconnect(wrapper)
+
+
+def _disconnect(wrapper: Wrapper) -> None:
+    wrapper.close()
+    if wrapper.settings_dict["OPTIONS"].get("pool"):
+        wrapper.close_pool()
+
+
+@contextlib.contextmanager
+def _watching_connections() -> Iterator[None]:
+    """Refuse new connections to other databases. In the end, close those that any thread has opened to the proxy."""
+    opened: set[Wrapper] = set()
+    refusals: list[ConfigError] = []
+
+    def on_connection(connection: Wrapper, **_: object) -> None:
+        if connection.alias == ALIAS:
+            opened.add(connection)
+            return
+        connection.close()
+        refusal = ConfigError(f"race controls only the database {ALIAS!r}, but {connection.alias!r} is used, too")
+        refusals.append(refusal)
+        raise refusal
+
+    signal = _django("db.backends.signals").connection_created
+    signal.connect(on_connection)
+    try:
+        yield
+    finally:
+        signal.disconnect(on_connection)
+        for wrapper in opened:
+            _close_for_other_thread(wrapper)
+        if refusals:  # an actor may have caught it, and whatever else the race has found is a consequence
+            raise refusals[0] from None
+
+
+def _close_for_other_thread(wrapper: Wrapper) -> None:
+    wrapper.inc_thread_sharing()
+    try:
+        wrapper.close()
+    finally:
+        wrapper.dec_thread_sharing()
