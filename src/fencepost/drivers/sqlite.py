@@ -18,8 +18,6 @@ from fencepost.drivers.sqlite_library import database_pointer, set_busy_timeout
 from fencepost.failpoints import Failpoint, FailpointKind, announce
 from fencepost.patching import patched
 from fencepost.program.sqlite_patch import FACTORY_POSITION, patch_sqlite
-from fencepost.program.turns import STATEMENT
-from fencepost.schedules.actor import current_actor
 from fencepost.traces import Statement
 from fencepost.tracing import record
 
@@ -114,8 +112,6 @@ class SqliteInterceptor(Interceptor):
             set_busy_timeout(database, self.lock_timeout_ms or 0)
             if match := _SETS_TIMEOUT.search(statement):
                 watch.has_own_timeout = match["positive"] is not None
-        if actor := current_actor():
-            actor.mark(STATEMENT)
         announce(Failpoint(FailpointKind.STATEMENT, statement))
         record(Statement(statement))
 
