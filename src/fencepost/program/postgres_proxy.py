@@ -11,10 +11,12 @@ import shutil
 import socket
 import tempfile
 import threading
+import weakref
 from socket import SocketType
 from typing import Self
 
 from fencepost.program.postgres_address import ServerAddress
+from fencepost.program.postgres_cancel import replace_blocking_cancel
 from fencepost.program.postgres_channel import poll_socket
 from fencepost.program.postgres_relay import ConnectionRelay, ProxyObserver
 from fencepost.program.postgres_session import ProxySession
@@ -22,6 +24,7 @@ from fencepost.program.postgres_sockets import PROXY_SOCKETS
 
 PROXY_THREAD_NAME = "fencepost proxy"
 MAX_SOCKET_DIRECTORY_BYTES = 70  # the whole path of a Unix socket must fit into 107
+OPEN_PROXIES: "weakref.WeakSet[PostgresProxy]" = weakref.WeakSet()
 
 
 class PostgresProxy:
@@ -62,6 +65,7 @@ class PostgresProxy:
             self._acceptor = threading.Thread(target=self._accept_all, name=PROXY_THREAD_NAME, daemon=True)
             self._acceptor.start()
             self._cleanup = cleanup.pop_all()
+        OPEN_PROXIES.add(self)
 
     def __enter__(self) -> Self:
         return self
@@ -123,6 +127,7 @@ class PostgresProxy:
                 self._stop_listening()  # otherwise clients would wait forever
 
     def _accept(self) -> None:
+        replace_blocking_cancel(cancel_behind_proxy)  # by now, the client's driver has been imported
         with PROXY_SOCKETS.no_fork():
             client, _ = self._listener.accept()
             PROXY_SOCKETS.add(client)
@@ -138,6 +143,17 @@ class PostgresProxy:
     def _forget(self, relay: ConnectionRelay) -> None:
         with contextlib.suppress(ValueError):  # a session may be closed twice
             self._relays.remove(relay)
+
+
+def cancel_behind_proxy(port: int, backend_pid: int) -> bool:
+    """Cancel the statement of this connection, if it leads to a proxy of this process. Return whether it does."""
+    for proxy in list(OPEN_PROXIES):
+        for session in proxy.sessions:
+            if proxy.address.port == port and session.backend_pid == backend_pid:
+                with contextlib.suppress(OSError):  # a server that is down has nothing to cancel
+                    session.cancel()
+                return True
+    return False
 
 
 def private_socket_directory(parent: str | os.PathLike[str] | None) -> str:

@@ -11,7 +11,6 @@ from fencepost.program.postgres_channel import SessionEnded, wait_until_readable
 from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
 from fencepost.program.postgres_requests import PreparedStatement, WireRequest
 from fencepost.program.postgres_session import ProxySession, send_cancel_request
-from fencepost.program.postgres_sockets import peer_user_id
 from fencepost.program.postgres_wire import (
     CANCEL_REQUEST,
     GSS_REQUEST,
@@ -25,6 +24,7 @@ from fencepost.program.postgres_wire import (
     parse_startup_parameters,
     query_message,
 )
+from fencepost.program.socket_peers import peer_user_id
 
 AUTHENTICATION_OK = 0
 AUTHENTICATION_SASL = 10

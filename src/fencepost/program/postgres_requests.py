@@ -1,5 +1,6 @@
 """Groups the messages of a client into requests, each of which concerns at most one statement."""
 
+from collections import deque
 from dataclasses import dataclass, field
 
 from fencepost.program.postgres_wire import (
@@ -13,6 +14,7 @@ from fencepost.program.postgres_wire import (
 
 READY_REQUESTS = (FromClient.QUERY, FromClient.FUNCTION_CALL, FromClient.SYNC)
 """The server responds to these with ReadyForQuery."""
+REMEMBERED_DESCRIPTIONS = 8
 COPY_MESSAGES = (FromClient.COPY_DATA, FromClient.COPY_DONE, FromClient.COPY_FAIL)
 
 
@@ -39,6 +41,8 @@ class SessionNames:
 
     statements: dict[bytes, PreparedStatement] = field(default_factory=dict)
     portals: dict[bytes, BoundPortal] = field(default_factory=dict)
+    described: deque[PreparedStatement] = field(default_factory=lambda: deque(maxlen=REMEMBERED_DESCRIPTIONS))
+    """The statements whose types the client has asked for most recently, the latest first."""
 
 
 class WireRequest:
@@ -103,6 +107,7 @@ class WireRequest:
                 self._names.portals[self._portal_name] = self.portal
             case FromServer.PARAMETER_DESCRIPTION:
                 self.statement.parameter_types = FieldReader(response.body).integers(4)
+                self._names.described.appendleft(self.statement)
             case FromServer.ROW_DESCRIPTION:
                 self.statement.column_types = parse_column_types(response.body)
 
@@ -122,10 +127,10 @@ class WireRequest:
     def _parse(self, reader: FieldReader) -> None:
         self._statement_name = reader.string()
         self.statement = PreparedStatement(self._decode(reader.string()), reader.integers(4))
-        previous = self._names.statements.get(self._statement_name)
-        # Without its cache, asyncpg parses a statement twice, and asks for the types only the first time.
-        if previous and previous.sql == self.statement.sql and not self.statement.parameter_types:
-            self.statement = previous
+        if not self.statement.parameter_types:
+            # Without its cache, asyncpg parses a statement twice, and asks for the types only the first time.
+            same = (described for described in self._names.described if described.sql == self.statement.sql)
+            self.statement = next(same, self.statement)
 
     def _bind(self, reader: FieldReader) -> None:
         self._portal_name = reader.string()

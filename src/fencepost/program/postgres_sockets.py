@@ -8,8 +8,6 @@ import contextlib
 import os
 import socket
 import ssl
-import struct
-import sys
 import threading
 import weakref
 from collections.abc import Iterator
@@ -21,7 +19,6 @@ from fencepost.program.postgres_wire import TLS_REQUEST, WireMessage
 CONNECT_TIMEOUT_S = 30
 OPTIONAL_TLS_MODES = ("allow", "prefer")
 VERIFYING_TLS_MODES = ("verify-ca", "verify-full")
-TCP_TABLE_READS = 3  # the kernel may skip a line if the table changes while it is read
 
 
 class ProxySockets:
@@ -130,34 +127,3 @@ def tls_context(address: ServerAddress) -> ssl.SSLContext:
         key = address.sslkey or os.path.expanduser("~/.postgresql/postgresql.key")
         context.load_cert_chain(certificate, key, password="")  # without a password, OpenSSL might prompt for one
     return context
-
-
-def peer_user_id(connection: socket.socket) -> int | None:
-    """Return the user who owns the other end of a local connection, or None if that cannot be shown."""
-    if connection.family == socket.AF_UNIX:
-        credentials = struct.Struct("iII")  # struct ucred
-        _pid, uid, _gid = credentials.unpack(
-            connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, credentials.size)
-        )
-        return int(uid)
-    with contextlib.suppress(OSError):
-        ends = [tcp_table_address(*connection.getpeername()), tcp_table_address(*connection.getsockname())]
-        for _ in range(TCP_TABLE_READS):
-            if (owner := tcp_socket_owner(ends)) is not None:
-                return owner
-    return None
-
-
-def tcp_table_address(host: str, port: int) -> str:
-    return f"{int.from_bytes(socket.inet_aton(host), sys.byteorder):08X}:{port:04X}"
-
-
-def tcp_socket_owner(ends: list[str]) -> int | None:
-    """Look up the socket with this local and remote address; see proc_net(5)."""
-    with open("/proc/net/tcp", encoding="ascii") as table:
-        for line in table:
-            columns = line.split()
-            # A socket that has been closed has no inode, and seems to belong to root.
-            if columns[1:3] == ends and columns[9] != "0":
-                return int(columns[7])
-    return None
