@@ -7,7 +7,6 @@ scheduler looks for such a wait, but never whether there is one. So the same cho
 import contextlib
 import time
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 
 from fencepost.schedules.actor import Backend, scheduling
 from fencepost.schedules.executions import Action, Execution, HiddenWait, Inconclusive, Step, Wait
@@ -136,8 +135,6 @@ class _Run:
             return
         action.response = response or action.response
         action.marks += stop.work.marks
-        if action.request and action.response and action.response.text:
-            action.request = replace(action.request, text=action.response.text)
         self._step.footprint |= stop.work.accesses
         writes = frozenset(access for access in stop.work.accesses if access.writes)
         if not writes or isinstance(stop, LockBusy):
