@@ -1,0 +1,122 @@
+"""Explores programs on PostgreSQL twice, by brute force and with the reduction, to see whether an outcome is lost.
+
+For a longer campaign than the tests run::
+
+    python -m tests.backends.sql.comparison FIRST_SEED COUNT
+"""
+
+import contextlib
+import sys
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+import psycopg
+
+import fencepost
+from fencepost.backends.database import Seed
+from fencepost.races.current import current_database
+from fencepost.schedules.executions import Execution
+from fencepost.schedules.footprints import Footprint, Space
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.scheduler import Scheduler
+from fencepost.schedules.search import Search
+from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.threads import ThreadHost
+from tests.backends.sql.programs import SCHEMA, Program, random_programs
+
+BUDGET = 10_000
+
+
+class BrokenIndependence(Independence):
+    """A relation that overlooks all conflicts in one space."""
+
+    def __init__(self, overlooked: Space) -> None:
+        super().__init__()
+        self._overlooked = overlooked
+
+    def are_dependent(self, one: Footprint, other: Footprint) -> bool:
+        return super().are_dependent(self._visible(one), self._visible(other))
+
+    def _visible(self, footprint: Footprint) -> Footprint:
+        return frozenset(access for access in footprint if access.space is not self._overlooked)
+
+
+@dataclass
+class Exploration:
+    outcomes: set[object]
+    """Each is what all statements have returned, and the final rows."""
+    schedules: int
+
+
+@dataclass
+class Laboratory:
+    seed: Seed
+    connections: list[psycopg.Connection[Any]]
+
+    def explore(self, programs: Sequence[Program], independence: Independence) -> Exploration:
+        exploration = Exploration(set(), 0)
+        with contextlib.ExitStack() as stack:
+            hosts = [
+                ThreadHost(partial(program.run, db)) for program, db in zip(programs, self.connections, strict=False)
+            ]
+            for host in hosts:
+                stack.callback(host.close)
+            search = Search(partial(self._run, hosts), independence, budget=BUDGET)
+            for execution in search:
+                exploration.outcomes.add(self._take_outcome(execution))
+                exploration.schedules += 1
+        if not search.coverage.complete:
+            raise RuntimeError(f"the budget is too small for {programs}")
+        return exploration
+
+    def _run(self, hosts: list[ThreadHost], choose: Chooser) -> Execution:
+        return Scheduler([self.seed.backend]).run(hosts, choose)
+
+    def _take_outcome(self, execution: Execution) -> object:
+        """Read the rows without their generated ids, and restore them."""
+        contents = self.seed.read(self.seed.contents)
+        self.seed.restore([key for key, rows in contents.items() if rows != self.seed.contents[key]])
+        for outcome in execution.outcomes.values():
+            if outcome.error:
+                raise outcome.error
+        rows: Counter[object] = Counter()
+        for key, table in self.seed.catalog.tables.items():
+            for row in contents[key]:
+                cells = zip(table.columns, row, strict=True)
+                rows[key, *(value for column, value in cells if not column.sequence)] += 1
+        return tuple(outcome.value for outcome in execution.outcomes.values()), frozenset(rows.items())
+
+
+@contextlib.contextmanager
+def laboratory() -> Iterator[Laboratory]:
+    with fencepost.postgres() as url, contextlib.ExitStack() as stack:
+        connect = partial(psycopg.connect, url, autocommit=True, prepare_threshold=None)
+        connections = [stack.enter_context(connect()) for _ in range(3)]
+        connections[0].execute(SCHEMA)
+        with current_database().seed() as seed:
+            yield Laboratory(seed, connections)
+
+
+def main(first_seed: int, count: int) -> int:
+    totals: Counter[str] = Counter()
+    with laboratory() as lab:
+        for seed in range(first_seed, first_seed + count):
+            programs = random_programs(seed)
+            expected = lab.explore(programs, Independence(reduces=False))
+            found = lab.explore(programs, Independence())
+            totals["programs"] += 1
+            totals["with several outcomes"] += len(expected.outcomes) > 1
+            totals["schedules by brute force"] += expected.schedules
+            totals["reduced schedules"] += found.schedules
+            totals["with different outcomes"] += found.outcomes != expected.outcomes
+            if found.outcomes != expected.outcomes:
+                print(f"seed {seed}: {len(expected.outcomes - found.outcomes)} outcomes are lost", *programs, sep="\n")
+    print(", ".join(f"{number} {name}" for name, number in totals.items()))
+    return totals["with different outcomes"]
+
+
+if __name__ == "__main__":
+    sys.exit(bool(main(*map(int, sys.argv[1:]))))

@@ -1,0 +1,97 @@
+"""The reduction must lose no outcome that brute force finds on a real server, and must still reduce."""
+
+import pytest
+
+from fencepost.schedules.footprints import Space
+from fencepost.schedules.independence import Independence
+from tests.backends.sql.comparison import BrokenIndependence, laboratory
+from tests.backends.sql.programs import Program, random_programs
+
+
+@pytest.fixture(scope="module")
+def lab():
+    with laboratory() as lab:
+        yield lab
+
+
+def transaction(*statements, level="read committed"):
+    return Program(statements, level)
+
+
+def autocommit(*statements):
+    return Program(statements, level=None)
+
+
+def update(key, table="item"):
+    return f"UPDATE {table} SET value = value + 1 WHERE id = {key}"
+
+
+def read(key, table="item"):
+    return f"SELECT value FROM {table} WHERE id = {key}"
+
+
+def enqueue(value, queue=1):
+    return f"INSERT INTO job (queue, value) VALUES ({queue}, {value}) RETURNING id"
+
+
+# Brute force takes seconds for the seeds that are left out.
+@pytest.mark.parametrize("seed", sorted(set(range(16)) - {6, 9, 11}))
+def test_a_random_program_has_the_outcomes_of_brute_force(lab, seed):
+    programs = random_programs(seed)
+    assert lab.explore(programs, Independence()).outcomes == lab.explore(programs, Independence(reduces=False)).outcomes
+
+
+NEEDS = {
+    "a read and a commit": (Space.DATA, [autocommit(read(1)), transaction(update(1))]),
+    "a snapshot": (Space.DATA, [transaction("SELECT 1", read(1), level="repeatable read"), transaction(update(1))]),
+    "a row lock": (Space.LOCK, [transaction(f"{read(1)} FOR UPDATE"), autocommit(f"{read(1)} FOR SHARE NOWAIT")]),
+    "an advisory lock": (Space.LOCK, [transaction("SELECT pg_try_advisory_xact_lock(1)")] * 2),
+    "the order of ids": (
+        Space.ORDER,
+        [transaction(enqueue(1)), transaction(enqueue(2), "SELECT value FROM job ORDER BY id")],
+    ),
+    "the order of rows": (Space.ORDER, [transaction(update(1)), transaction(update(2), "SELECT id FROM item")]),
+    "a shared sequence": (
+        Space.ORDER,
+        [
+            transaction("INSERT INTO other_job (value) VALUES (1)"),
+            transaction(enqueue(2), "SELECT id < OWN FROM other_job"),
+        ],
+    ),
+    "rows that an update brings together": (
+        Space.ORDER,
+        [
+            transaction(enqueue(1)),
+            transaction(
+                enqueue(2, queue=2),
+                "UPDATE job SET queue = 1 WHERE id = OWN",
+                "SELECT value FROM job WHERE queue = 1 ORDER BY id",
+            ),
+        ],
+    ),
+    "the victim of a deadlock": (
+        Space.WAITS,
+        # A search finishes even an execution that it deems redundant. So the loss shows only in a race that follows.
+        [transaction(update(1), update(2)), autocommit("BEGIN", update(2), update(1), "COMMIT", read(1))],
+    ),
+    "the victim of a write skew": (
+        Space.SERIALIZATION,
+        [
+            transaction(read(1), update(1, "note"), level="serializable"),
+            transaction(read(1, "note"), update(1), level="serializable"),
+        ],
+    ),
+    "a trigger": (Space.UNKNOWN, [autocommit(read(1, "note")), transaction("INSERT INTO log VALUES (1)")]),
+    "a table lock": (Space.UNKNOWN, [transaction(read(1)), transaction("LOCK item NOWAIT")]),
+}
+
+
+@pytest.mark.parametrize(("space", "programs"), NEEDS.values(), ids=NEEDS)
+def test_the_comparison_catches_a_relation_that_overlooks(lab, space, programs):
+    expected = lab.explore(programs, Independence(reduces=False)).outcomes
+    assert lab.explore(programs, Independence()).outcomes == expected
+    assert lab.explore(programs, BrokenIndependence(space)).outcomes < expected
+
+
+def test_each_space_is_shown_to_be_needed():
+    assert {space for space, _ in NEEDS.values()} == set(Space)
