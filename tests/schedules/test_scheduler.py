@@ -15,7 +15,7 @@ from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import Search
 from fencepost.schedules.strategies import replay, serial
 from fencepost.schedules.threads import ThreadHost
-from tests.schedules.memory import LockTimeout, Memory
+from tests.schedules.memory import LockTimeout, Memory, data
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork.*:DeprecationWarning")
 
@@ -136,6 +136,19 @@ class TestLocksInMemory:
         assert values == {2}
         assert waits_in(executions) == {Wait.HIDDEN}
         assert coverage.complete
+
+    def test_what_an_actor_did_before_it_waited_is_recorded(self, memory):
+        lock = threading.Lock()
+
+        def write_then_lock():
+            memory.put("y", 1)
+            with lock:
+                increment(memory)
+
+        _, executions, _ = explore(memory, write_then_lock, write_then_lock)
+        assert Wait.HIDDEN in waits_in(executions)
+        for execution in executions:
+            assert sum(data("y", writes=True) in step.footprint for step in execution.steps) == 2
 
     def test_a_race_outside_of_a_pool_is_still_found(self, memory):
         pool = queue.Queue()

@@ -78,6 +78,11 @@ class Actor:
         """False once the actor has finished, or the execution has been abandoned."""
         return self._is_controlled
 
+    @property
+    def is_in_backend(self) -> bool:
+        """Whether a backend is at work for it. If its thread sleeps then, it does not wait for another actor."""
+        return self.is_in_step or self._is_catching_up
+
     # For backends
 
     @contextlib.contextmanager

@@ -121,7 +121,7 @@ class SharedLoopHost(ThreadHost):
             if self._is_held_back:
                 self._is_held_back = False
                 yield from asyncio.to_thread(actor.pause_after_hidden_wait).__await__()
-            elif self._loop.has_contention and actor.step_count > paused_after and not actor.is_in_step:
+            elif self._loop.has_contention and actor.step_count > paused_after and not actor.is_in_backend:
                 # The coroutine may take a lock next, and another actor must be able to get that first.
                 yield from asyncio.to_thread(self._pause).__await__()
                 paused_after = actor.step_count

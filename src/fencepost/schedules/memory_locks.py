@@ -61,7 +61,7 @@ class MemoryLocks:
             return
 
         def trace_line(frame: FrameType, event: str, _argument: object) -> Any:
-            if event == "line" and not actor.is_in_step and self._must_pause(frame):
+            if event == "line" and not actor.is_in_backend and self._must_pause(frame):
                 with actor.step(PAUSE_TEXT):
                     pass
             return trace_line

@@ -64,9 +64,9 @@ class Participant:
         match stop:
             case None:
                 self.wait = Wait.HIDDEN
-                self.request = None
             case Woken():
                 self.wait = Wait.HIDDEN
+                self.request = None
             case Paused():
                 self.request = stop.request
                 self.wait = Wait.POLLING if self.loops.is_polling(stop.request) else None

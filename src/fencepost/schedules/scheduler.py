@@ -192,7 +192,9 @@ class _Run:
         return False
 
     def _wake(self, actor: Participant, stop: Stop) -> None:
-        if isinstance(stop, Woken):
+        if isinstance(stop, Woken):  # only now does it report what it did before it fell asleep
+            last_action = [action for action in self._execution.actions if action.actor == actor.number][-1]
+            self._record(actor, last_action, stop)
             self._resume(actor)
             return
         action = Action(actor.number, None)  # a process is not held back, so it has reached its next stop already

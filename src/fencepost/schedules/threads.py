@@ -144,7 +144,7 @@ class ThreadHost(Host):
         self._has_ended.wait(JOIN_TIMEOUT_S)
 
     def _is_active(self) -> bool:
-        if self._actor.is_in_step or not self._link.stops.empty():
+        if self._actor.is_in_backend or not self._link.stops.empty():
             return True
         return any(backend.is_busy() for backend in self._backends)
 
