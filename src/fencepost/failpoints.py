@@ -1,7 +1,8 @@
 """Failpoints: the points within a call at which a fault can be injected or another client can run.
 
 Interceptors ``announce`` each failpoint just before it happens. Techniques listen with ``on_failpoint`` or
-``at_failpoint``. The listener's action runs in the thread of the call, so the call is paused until the action returns.
+``at_failpoint``. The call is paused until the listener's action returns. The action runs in the thread of the call or,
+for PostgreSQL, in the thread of the proxy that holds back the statement.
 """
 
 import itertools
@@ -58,6 +59,7 @@ class Listener:
 # context along. It is not a `threading.local`, because all threads without a listener of their own share the default.
 _default_listener = Listener()
 _listener_by_thread: dict[int, Listener] = {}
+_deferred_errors: list[Exception] = []
 
 
 def current_listener() -> Listener:
@@ -83,13 +85,8 @@ def is_listening() -> bool:
 def announce(failpoint: Failpoint) -> None:
     """Report that the calling thread has reached a failpoint, and run the listener's action."""
     listener = current_listener()
-    if failpoint.text in listener.recent_texts:
-        listener.repeats += 1
-        if listener.repeats > MAX_REPEATS:
-            report_blocked()
-    else:
-        listener.recent_texts.append(failpoint.text)
-        listener.repeats = 0
+    if _is_polling(listener, failpoint.text):
+        report_blocked()
 
     action = listener.on_failpoint
     if action is None:
@@ -100,6 +97,50 @@ def announce(failpoint: Failpoint) -> None:
             action(failpoint)
     finally:
         listener.on_failpoint = action
+
+
+def announce_for(thread: int | None, failpoint: Failpoint, pattern: str) -> None:
+    """Report, from a proxy's thread, that another thread has reached a failpoint. None stands for the default listener.
+
+    ``pattern`` is the text without the values that change while a call polls. The other thread cannot catch an error of
+    the action, so that is deferred.
+    """
+    listener = _default_listener if thread is None else _listener_by_thread.get(thread, _default_listener)
+    # A coroutine does not wait for the action, and may change its listener meanwhile. So mute this thread instead.
+    bind_listener()
+    try:
+        with paused():
+            if _is_polling(listener, pattern) and (on_polling := listener.on_blocked):
+                on_polling()
+            if action := listener.on_failpoint:
+                action(failpoint)
+    except Exception as error:  # noqa: BLE001 - `raise_deferred` raises it
+        defer(error)
+    finally:
+        del _listener_by_thread[get_ident()]
+
+
+def defer(error: Exception) -> None:
+    """Keep an error of a proxy's thread until the current call of the code under test has ended."""
+    _deferred_errors.append(error)
+
+
+def raise_deferred() -> None:
+    """Raise the first error that was deferred since the last time, if there is one."""
+    if _deferred_errors:
+        error = _deferred_errors[0]
+        _deferred_errors.clear()
+        raise error
+
+
+def _is_polling(listener: Listener, text: str) -> bool:
+    """Note a failpoint, and return whether too many in a row have not been new."""
+    if text in listener.recent_texts:
+        listener.repeats += 1
+    else:
+        listener.recent_texts.append(text)
+        listener.repeats = 0
+    return listener.repeats > MAX_REPEATS
 
 
 def reach(hook_name: str) -> None:

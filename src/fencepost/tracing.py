@@ -4,6 +4,8 @@ Like ``program.call_sites``, this module avoids Python functions of the standard
 """
 
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar, Token
 from threading import get_ident
 from time import monotonic_ns
@@ -11,6 +13,7 @@ from typing import Self
 
 from fencepost.kinds import Trigger
 from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, raising_stack
+from fencepost.program.threads import PREEMPTED_THREADS
 from fencepost.traces import Access, CallTrace, Event, InjectedFault, Milestone
 
 NO_THREAD = -1
@@ -27,7 +30,7 @@ class Recording:
     That includes the accesses of the tasks and threads that work for the call, as far as they can be attributed to it.
     """
 
-    __slots__ = ("_thread", "_token", "coroutine", "is_active", "paused_in", "trace")
+    __slots__ = ("_token", "coroutine", "is_active", "paused_in", "thread", "trace")
 
     _token: Token["Recording | None"]
 
@@ -38,7 +41,8 @@ class Recording:
         """The coroutine of the call, if it has one."""
         self.paused_in: int | None = None
         """The thread in which Fencepost is holding up the call. Its accesses in the meantime are not the call's."""
-        self._thread = get_ident()
+        self.thread = get_ident()
+        """The thread that makes the call."""
 
     def __enter__(self) -> Self:
         self.start()
@@ -73,7 +77,7 @@ class Recording:
     def stack(self) -> CallStack:
         """Return the stack of the current code. In a thread that works for the call, continue with that of the call."""
         own = call_stack()
-        if get_ident() == self._thread:
+        if get_ident() == self.thread:
             return own or self.position()
         return own + self.position()
 
@@ -81,7 +85,7 @@ class Recording:
         """Return where the call is, while some other code runs: a driver's thread, or a signal handler."""
         if getattr(self.coroutine, "cr_await", None) is not None:
             return awaiting_stack(self.coroutine)
-        frame = sys._current_frames().get(self._thread)  # noqa: SLF001 - documented
+        frame = sys._current_frames().get(self.thread)  # noqa: SLF001 - documented
         return call_stack(frame) if frame else ()
 
 
@@ -110,13 +114,29 @@ def current_recording() -> Recording | None:
     thread = get_ident()
     if any(recording.paused_in == thread for recording in _active):
         return None
-    candidates = [recording for recording in _active if recording.paused_in is None]
-    candidates = [recording for recording in candidates if recording.trace.ended_ns is None] or candidates
+    return waiting_recording()
+
+
+def waiting_recording() -> Recording | None:
+    """Return the recording of the only call that can be waiting for another thread, or None if that is not certain."""
+    candidates = [each for each in _active if each.paused_in is None]
+    candidates = [each for each in candidates if each.trace.ended_ns is None] or candidates
+    candidates = [each for each in candidates if each.thread not in PREEMPTED_THREADS] or candidates
     if len(candidates) == 1:
         return candidates[0]
     for recording in candidates:
         recording.trace.is_complete = False
     return None
+
+
+@contextmanager
+def working_for(recording: Recording | None) -> Iterator[None]:
+    """Make this the current recording of a thread that serves many calls, within the context."""
+    token = _current.set(recording)
+    try:
+        yield
+    finally:
+        _current.reset(token)
 
 
 def is_recording() -> bool:

@@ -11,6 +11,7 @@ import time
 
 import apsw
 import asyncpg.connect_utils
+import pg8000.core
 import psycopg
 import psycopg2
 import pytest
@@ -18,10 +19,10 @@ import pytest
 from fencepost.errors import ConfigError
 from fencepost.guard import environment, installed
 from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
-from fencepost.guard.imports import when_imported
 from fencepost.guard.policy import ALLOW_HOSTS, Policy
 from fencepost.guard.rules import guard
 from fencepost.patching import patched
+from fencepost.program.imports import when_imported
 from tests.guard.support import REDIS_DELETE, listener
 
 PATCHED_OWNERS = (
@@ -34,6 +35,7 @@ PATCHED_OWNERS = (
     psycopg.AsyncConnection,
     psycopg2,
     asyncpg.connect_utils,
+    pg8000.core.CoreConnection,
 )
 
 

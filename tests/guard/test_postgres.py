@@ -96,6 +96,15 @@ def test_another_database_of_the_given_server_is_refused_in_a_call(driver, shop,
     assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
 
 
+def test_the_address_of_the_proxy_does_not_lead_to_another_database(shop, tmp_path):
+    text = f"""{JOBS}
+def wipe(con): psycopg.connect(con.info.dsn, dbname="shop", autocommit=True).execute("DELETE FROM orders")
+"""
+    run = check(tmp_path, text, "-k", "answers", "--database", shop.text)
+    assert run.returncode == EXIT_UNKNOWN
+    assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
+
+
 def test_collecting_tests_leaves_the_database_alone(shop, tmp_path):
     (tmp_path / "mine.py").write_text(WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\n" + JOBS)
     (tmp_path / "test_mine.py").write_text("import fencepost\ntest_mine = fencepost.checks('mine.py')\n")
@@ -232,29 +241,33 @@ def test_a_locale_that_is_not_installed_does_not_matter(tmp_path, monkeypatch):
     assert check(tmp_path, JOBS, "-k", "answers").returncode == EXIT_VALID
 
 
-@pytest.mark.parametrize(
-    ("driver", "text"),
-    [
-        (
-            "psycopg2",
-            JOBS.replace("psycopg.connect(url, autocommit=True)", "_cursor(url)").replace("psycopg", "psycopg2"),
-        ),
-        (
-            "apsw",
-            JOBS.replace("psycopg.connect(url, autocommit=True)", "apsw.Connection(url)").replace("psycopg", "apsw"),
-        ),
-    ],
-    ids=["psycopg2", "apsw"],
-)
-def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, text, tmp_path):
-    text += """
-def _cursor(url):
-    con = psycopg2.connect(url)
-    con.autocommit = True
-    return con.cursor()
+UNSEEN = {
+    "apsw": """
+import apsw
+def open(path):
+    con = apsw.Connection(path)
+    con.execute("CREATE TABLE IF NOT EXISTS jobs (name text)")
+    return con
 def put(con): [con.execute("INSERT INTO jobs VALUES ('a')") for _ in "12"]
-def left(con): return (con.execute("SELECT count(*) FROM jobs") or con).fetchone()[0]
-"""
+def left(con): return con.execute("SELECT count(*) FROM jobs").fetchone()[0]
+""",
+    "pg8000": """
+import pg8000.native, socket, urllib.parse
+def open(url):
+    parts = urllib.parse.urlsplit(url)
+    own_socket = socket.create_connection((parts.hostname, parts.port))  # this bypasses the proxy
+    con = pg8000.native.Connection(parts.username, database=parts.path[1:], password=parts.password, sock=own_socket)
+    con.run("CREATE TABLE IF NOT EXISTS jobs (name text)")
+    return con
+def put(con): [con.run("INSERT INTO jobs VALUES ('a')") for _ in "12"]
+def left(con): return con.run("SELECT count(*) FROM jobs")[0][0]
+""",
+}
+
+
+@pytest.mark.parametrize("driver", UNSEEN)
+def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, tmp_path):
+    text = UNSEEN[driver]
     run = check(tmp_path, text, "-k", "answers or kill and put")
     assert run.returncode == EXIT_UNKNOWN
     assert f"cannot intercept the statements of {driver}" in run.stdout

@@ -8,8 +8,8 @@ import pytest
 
 from fencepost.errors import ConfigError
 from fencepost.guard import installed
-from fencepost.guard.imports import when_imported
 from fencepost.guard.policy import Policy
+from fencepost.program.imports import when_imported
 from tests.guard.support import REDIS_DELETE
 
 ANY_LOOPBACK_PORT = ("127.0.0.1", 0)

@@ -13,7 +13,7 @@ from fencepost.reproducer.standalone import standalone
 TOOL_NAMES = [
     name for name in fencepost.__all__ if name != "did" and ".program." in getattr(fencepost, name).__module__
 ]
-STORAGE_MODULES = {"sqlite", "postgres", "network"}
+STORAGE_MODULES = {"sqlite", "postgres", "postgres_admin", "postgres_faults", "network"}
 
 
 @pytest.mark.parametrize("name", ["worker", "did", "LeaseQueue"])

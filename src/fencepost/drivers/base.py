@@ -11,7 +11,7 @@ class Interceptor(Protocol):
 
     - Importing its module and constructing it patch nothing.
     - It calls ``failpoints.announce`` before an operation takes effect, in the thread that makes the call, and in the
-      same order each time that the same call starts from the same state.
+      same order each time that the same call starts from the same state. A proxy calls ``announce_for`` instead.
     - It never lets a call block silently on another client, since that client may be paused at a failpoint. The wait
       either times out or calls ``failpoints.report_blocked``.
     - Fencepost's own use of the storage is not announced.

@@ -23,12 +23,6 @@ class Instruments:
         self.clock = VirtualClock()
         self.file_times = FileTimeInterceptor(self.clock)
         self.sqlite = SqliteInterceptor(self.clock)
-        self.counts_prepares = True
-        """Whether the failpoint of a prepared statement comes before it is prepared, or else before it is executed.
-
-        Preparing already takes locks, so other clients must get their turn earlier. A lost response, however, is of
-        interest only for the execution.
-        """
 
     @contextmanager
     def installed(self) -> Iterator[None]:

@@ -1,121 +1,203 @@
-"""What the interceptors of psycopg and asyncpg share: announcing statements, and keeping the server's clock in step.
+"""Makes each statement that any driver sends to PostgreSQL a failpoint.
 
-The clock of Fencepost's own server is frozen at Python's time. But PostgreSQL also uses it to measure waits, for a lock
-or in ``pg_sleep``. So it runs during such a wait, and Python's clock then catches up. It also runs while several
-processes send statements, since no two of them may act at the same instant.
+The guard sends each connection through a proxy in the process that opens it. The code in this module runs in that
+proxy's threads, while the client waits in its driver.
 """
 
 import contextlib
-import os
 import re
-import select
+import sys
 from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Protocol
 
-import psutil
-
-from fencepost.drivers.clock import VirtualClock
-from fencepost.drivers.server_clock import ServerClock
+from fencepost.drivers.base import Interceptor
+from fencepost.drivers.polling import POLL_INTERVAL_S
+from fencepost.drivers.postgres_clock import PostgresClock
 from fencepost.errors import ConfigError
-from fencepost.failpoints import Failpoint, FailpointKind, announce
+from fencepost.failpoints import Failpoint, FailpointKind, announce_for, defer
+from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.guard.rules import guard
+from fencepost.patching import patched
+from fencepost.program.moments import PYTHON_DRIVER_WAITS
+from fencepost.program.postgres_address import server_address
+from fencepost.program.postgres_exchange import Exchange
+from fencepost.program.postgres_numbering import commits_automatically, is_statement
+from fencepost.program.postgres_relay import ProxyObserver
+from fencepost.program.postgres_routing import ProcessProxies
+from fencepost.program.postgres_session import ProxySession
+from fencepost.program.turns import COMMIT
+from fencepost.schedules.actor import current_actor
 from fencepost.traces import Statement
-from fencepost.tracing import record
+from fencepost.tracing import Recording, waiting_recording, working_for
 
-# The time between a statement and whatever comes before and after it: PostgreSQL's resolution.
-TICK_NS = 1000
+LOCK_NOT_AVAILABLE = "55P03"
+LOCK_TIMEOUT_MESSAGE = "canceling statement due to lock timeout"  # as PostgreSQL words it
 
-_NOW = r"(\b(now|(clock|statement|transaction)_timestamp)\s*\(\s*\)|\b(current_|local)(timestamp|time|date)\b)"
-# Merely storing the time is harmless. Comparing it, or computing a deadline from it, needs a clock that can be set.
-_COMPUTES_WITH_TIME = re.compile(rf"[-+<>]\s*=?\s*{_NOW}|{_NOW}\s*[-+<>]", re.IGNORECASE)
+_PSYCOPG2_REQUESTS = ("execute", "executemany", "callproc", "commit", "rollback", "copy_expert", "copy_from", "copy_to")
+_NUMBER = re.compile(r"\d+")
 
-
-class HasFileno(Protocol):
-    """A socket, or a connection of psycopg."""
-
-    def fileno(self) -> int:
-        """Return the file descriptor."""
+Poll = Callable[[], None]
 
 
-@dataclass(frozen=True, slots=True)
-class Session:
-    """Both ends of a connection of the code under test."""
+class ExchangeScheduler(Protocol):
+    """The part of the PostgreSQL backend that decides when each exchange runs."""
 
-    socket: HasFileno | None
-    """None if the driver has already dropped its socket."""
-    backend_pid: int
+    def connecting(self, session: ProxySession) -> None:
+        """Take note that a client logs in."""
 
-    def is_blocked(self) -> bool:
-        """Return whether the backend waits for a lock or a timer: it sleeps, but has not sent a result."""
-        if self.socket is None:
-            return False
-        try:
-            if psutil.Process(self.backend_pid).status() != psutil.STATUS_SLEEPING:
-                return False
-        except (psutil.NoSuchProcess, ProcessLookupError):  # the latter if the backend exits during the read
-            return False
-        readable, _, _ = select.select([self.socket], [], [], 0)
-        return not readable
+    def connected(self, session: ProxySession) -> None:
+        """Take note that it has done so."""
+
+    def exchange(self, exchange: Exchange, around: AbstractContextManager[Poll]) -> None:
+        """Complete the exchange within ``around``, and poll while the server has not responded."""
+
+    def disconnected(self, session: ProxySession) -> None:
+        """Close the session, once that is the turn of its actor."""
 
 
-class StatementMonitor:
-    """Follows the statements that the code under test sends to PostgreSQL, with whichever driver."""
+@dataclass(frozen=True)
+class _Scheduling:
+    scheduler: ExchangeScheduler
+    waits_for_lock: Callable[[ProxySession], bool]
 
-    def __init__(self, python_clock: VirtualClock, server_clock: ServerClock | None) -> None:
-        self.last_session: Session | None = None
+
+class PostgresInterceptor(Interceptor, ProxyObserver):
+    """Follows the statements of the code under test: announces them, records them, and keeps the clocks in step."""
+
+    def __init__(self, clock: PostgresClock) -> None:
+        self.last_session: ProxySession | None = None
         """The session that is about to send a statement, or that sent the last one. Connection faults apply to it."""
-        self._python_clock = python_clock
-        self._server_clock = server_clock
-        self._check_pid: int | None = None  # the process that runs the check; any other is one of its forks
-
-    def announce(self, session: Session, statement: str | None, *, begins_transaction: bool = False) -> None:
-        """Announce the failpoint before a statement. Raise ``ConfigError`` if it needs a clock that cannot be set.
-
-        ``statement`` is None for a request without SQL. ``begins_transaction`` says that the driver sends an implicit
-        BEGIN along with the statement.
-        """
-        self.last_session = session
-        announce(Failpoint(FailpointKind.REQUEST, statement or "a request without SQL"))
-        if statement is None:
-            return
-        if begins_transaction:
-            record(Statement("BEGIN"))
-        record(Statement(statement))
-        if self._server_clock is None and self._python_clock.is_frozen and _COMPUTES_WITH_TIME.search(statement):
-            raise ConfigError(
-                "a statement computes with the server's current time, but Fencepost cannot control the clock of this "
-                "server; run without --database, on x86-64 Linux with the 'postgres' extra installed"
-            )
+        self._clock = clock
+        self._proxies = ProcessProxies(self)
+        self._scheduling: _Scheduling | None = None
+        self._unanswered: set[ProxySession] = set()
+        self._about_to_commit: set[ProxySession] = set()
 
     @contextlib.contextmanager
-    def running(self, session: Session) -> Iterator[Callable[[], None]]:
-        """Keep both clocks in step while a statement runs. Yield a function to poll until the result arrives."""
-        python_clock = self._python_clock
-        server_clock = self._server_clock
-        if server_clock is None or not python_clock.is_frozen:
-            yield lambda: None
-            return
+    def installed(self) -> Iterator[None]:
+        """Let the guard send connections through the proxy within the context."""
+        with guard.proxying(self._start_proxy):
+            yield
+        self._proxies.close()
 
-        python_clock.advance(TICK_NS / 1e9)
-        if os.getpid() == self._check_pid:
-            server_clock.freeze()
-        elif not server_clock.lead_ns():  # otherwise another fork already started the clock
-            server_clock.run_since(python_clock.real_ns())
-        started_ns = python_clock.real_ns()
+    def scheduled(
+        self, scheduler: ExchangeScheduler, waits_for_lock: Callable[[ProxySession], bool]
+    ) -> AbstractContextManager[None]:
+        """Pass all exchanges to a scheduler within the context. The server must not limit lock waits meanwhile.
 
-        def run_clock_if_blocked() -> None:
-            if session.is_blocked():
-                server_clock.run_since(started_ns)
+        A statement that belongs to no actor then gets its lock timeout from the proxy.
+        """
+        return patched(self, "_scheduling", _Scheduling(scheduler, waits_for_lock))
 
+    def lose_response(self, session: ProxySession) -> None:
+        """Break the connection once the server has executed the session's current statement, or else its next one."""
+        self._unanswered.add(session)
+
+    def is_busy(self) -> bool:
+        """Return whether this process has sent a request that the server has not completed."""
+        for proxy in self._proxies.running:
+            proxy.raise_observer_error()
+        return any(proxy.is_busy() for proxy in self._proxies.running)
+
+    # The observer of the proxy
+
+    def connecting(self, session: ProxySession) -> None:
+        """Check the database once more, since a subprocess or another driver may have learned the proxy's address."""
+        if guard.storage is not None:
+            database = session.parameters.get("database") or session.parameters.get("user", "")
+            guard.check_database(ServerKind.POSTGRES, guard.storage.endpoint, database=database)
+        if scheduling := self._scheduling:
+            scheduling.scheduler.connecting(session)
+
+    def connected(self, session: ProxySession) -> None:
+        if scheduling := self._scheduling:
+            scheduling.scheduler.connected(session)
+
+    def exchange(self, exchange: Exchange) -> None:
+        if scheduling := self._scheduling:
+            scheduling.scheduler.exchange(exchange, around=self._following(exchange))
+        else:
+            with self._following(exchange) as poll:
+                while not exchange.wait(POLL_INTERVAL_S):
+                    poll()
+        if exchange.executes and exchange.session in self._unanswered:
+            exchange.session.close()
+
+    def disconnected(self, session: ProxySession) -> None:
+        self._unanswered.discard(session)
+        self._about_to_commit.discard(session)
+        if scheduling := self._scheduling:
+            scheduling.scheduler.disconnected(session)
+        else:
+            session.close()
+
+    @contextlib.contextmanager
+    def _following(self, exchange: Exchange) -> Iterator[Poll]:
+        """Announce and record an exchange that is sent within the context."""
+        recording = waiting_recording()
+        if exchange.is_first and is_statement(exchange):
+            self._announce(exchange, recording)
+        if exchange.executes:  # only now are the parameters known
+            _record(exchange, recording)
+        with self._clock.running(exchange) as run_clock_if_blocked, self._marking_commit(exchange):
+            yield lambda: self._poll(exchange, run_clock_if_blocked)
+        if not exchange.executes and exchange.result.error:
+            _record(exchange, recording)
+
+    @contextlib.contextmanager
+    def _marking_commit(self, exchange: Exchange) -> Iterator[None]:
+        """Mark each automatic commit that a reproducer counts: in its own step, or else after its statement."""
+        actor = current_actor()
+        session = exchange.session
+        if actor and exchange.is_automatic_commit and session in self._about_to_commit:
+            self._about_to_commit.remove(session)
+            actor.mark(COMMIT)
+        is_counted = actor is not None and commits_automatically(exchange)
+        yield
+        if actor and is_counted and exchange.result.error is None:
+            if exchange.result.in_transaction:
+                self._about_to_commit.add(session)
+            else:
+                actor.mark(COMMIT)
+
+    def _announce(self, exchange: Exchange, recording: Recording | None) -> None:
+        self.last_session = exchange.session
+        failpoint = Failpoint(FailpointKind.REQUEST, exchange.text)
+        pattern = _NUMBER.sub("", exchange.sql)  # psycopg2 puts the parameters, such as the time, into the SQL
+        with working_for(recording):
+            announce_for(recording.thread if recording else None, failpoint, pattern)
         try:
-            yield run_clock_if_blocked
-        finally:
-            if python_clock.is_frozen:  # an abandoned statement gets here only when it is garbage collected
-                python_clock.advance((server_clock.lead_ns() + TICK_NS) / 1e9)
+            self._clock.require_control(exchange.sql)
+        except ConfigError as error:
+            defer(error)
 
-    def freeze_clock(self) -> None:
-        """Freeze the server's clock again. Only the process of the check calls this, once its forks are idle."""
-        self._check_pid = os.getpid()
-        if self._server_clock is not None and self._python_clock.is_frozen:
-            self._python_clock.advance(self._server_clock.lead_ns() / 1e9)
-            self._server_clock.freeze()
+    def _poll(self, exchange: Exchange, run_clock_if_blocked: Poll) -> None:
+        scheduling = self._scheduling
+        if scheduling is None or not scheduling.waits_for_lock(exchange.session):
+            run_clock_if_blocked()
+        elif current_actor() is None:  # the lock wait of an actor takes no time, and is the scheduler's to end
+            exchange.cancel_as(LOCK_NOT_AVAILABLE, LOCK_TIMEOUT_MESSAGE)
+
+    def _start_proxy(self, storage: ServerURL) -> Endpoint:
+        server = server_address(storage.text)
+        if not storage.endpoint.is_unix:
+            server = server._replace(host=storage.endpoint.host)  # `hostaddr` overrides the host
+        proxy = self._proxies.address_for(server)
+        return Endpoint(proxy.host, proxy.port)
+
+
+def is_driver_return(function: object) -> bool:
+    """Return whether a driver has received a result if this function returns. asyncpg has no such function."""
+    if any(function is stand_in for stand_in in PYTHON_DRIVER_WAITS.values()):
+        return True
+    psycopg2 = sys.modules.get("psycopg2.extensions")
+    if psycopg2 is None or getattr(function, "__name__", "") not in _PSYCOPG2_REQUESTS:
+        return False
+    return isinstance(getattr(function, "__self__", None), psycopg2.connection | psycopg2.cursor)
+
+
+def _record(exchange: Exchange, recording: Recording | None) -> None:
+    if recording is not None and is_statement(exchange):
+        recording.add(Statement(exchange.text), recording.position())

@@ -5,6 +5,8 @@ import time
 from dataclasses import dataclass
 from struct import Struct
 
+from fencepost.failpoints import raise_deferred
+
 _RECORD = Struct("d256p?")  # the fields of ``Activity``; a longer call is truncated
 _EMPTY_RECORD = bytes(_RECORD.size)
 
@@ -29,7 +31,10 @@ class ActivityMonitor:
         self._memory = mmap.mmap(-1, _RECORD.size)
 
     def running(self, call: str, *, on_reused_handle: bool = False) -> "_Running":
-        """Return a context within which this call is the current activity. Contexts may be nested."""
+        """Return a context within which this call is the current activity. Contexts may be nested.
+
+        At its end, the context raises any error that a proxy's thread has met on behalf of the call.
+        """
         record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle)
         return _Running(self._memory, record)
 
@@ -61,3 +66,4 @@ class _Running:
 
     def __exit__(self, *_: object) -> None:
         self._memory[:] = self._outer_record
+        raise_deferred()

@@ -7,6 +7,7 @@ from typing import Any
 import psycopg
 
 from fencepost.exercises.rows import Row, Rows, RowsUnavailable
+from fencepost.guard.rules import guard
 from fencepost.storage.postgres.server import AdminConnection
 from fencepost.storage.postgres.storage import Postgres
 
@@ -23,7 +24,8 @@ class PostgresRows(Rows):
         self._storage = storage
         self._columns = columns
         # A query with server-side parameters cannot hold several statements, so let psycopg bind them.
-        self._connection = AdminConnection.connect(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
+        with guard.trusted():
+            self._connection = AdminConnection.connect(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
         self._select_all = "SELECT " + ", ".join(_rows_as_json(table, names) for table, names in columns.items())
 
     def close(self) -> None:

@@ -1,8 +1,8 @@
 """Keep the code under test away from databases that Fencepost does not own, and report its other connections.
 
 There are three layers. ``environment`` points the usual variables at Fencepost's own storage, which also covers
-subprocesses. ``sockets`` watches the connections of Python's sockets. ``drivers`` watches the database drivers that
-connect in C. The last two ask ``rules`` whether a connection is allowed.
+subprocesses. ``sockets`` watches the connections of Python's sockets. ``drivers`` watches the connect functions of
+database drivers, and sends PostgreSQL's through a proxy. The last two ask ``rules`` whether a connection is allowed.
 
 This guards against mistakes. It is not a sandbox: ``docs/safety.md`` lists what it cannot see.
 """

@@ -2,27 +2,17 @@
 
 import contextlib
 import functools
-import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from itertools import zip_longest
 from typing import Any
 
 from fencepost.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
-from fencepost.guard.imports import when_imported
 from fencepost.guard.rules import guard
 from fencepost.notices import Topic, post
 from fencepost.patching import patched
-
-_LIBPQ_VARIABLES = {
-    "host": "PGHOST",
-    "hostaddr": "PGHOSTADDR",
-    "port": "PGPORT",
-    "service": "PGSERVICE",
-    "dbname": "PGDATABASE",
-    "user": "PGUSER",
-}
-"""The connection parameters that decide where libpq connects, and the variables that it reads if they are missing."""
+from fencepost.program.imports import when_imported
+from fencepost.program.postgres_connect import Destination, Detour, intercept_connects
 
 _MYSQL_POSITIONAL = ("host", "user", "password", "database", "port", "unix_socket")
 """The order of the positional parameters of a MySQL connection."""
@@ -32,9 +22,7 @@ _MYSQL_POSITIONAL = ("host", "user", "password", "database", "port", "unix_socke
 def guarded() -> Iterator[None]:
     """Check the connections of these drivers within the context, whenever they are imported."""
     with (
-        when_imported("psycopg", _guard_psycopg),
-        when_imported("psycopg2", _guard_psycopg2),
-        when_imported("asyncpg.connect_utils", _guard_asyncpg),
+        intercept_connects(_check_postgres),
         when_imported("MySQLdb.connections", functools.partial(_guard_mysql, "mysqlclient")),
         when_imported("mariadb.connections", functools.partial(_guard_mysql, "mariadb")),
         when_imported("mysql.connector.connection_cext", _guard_mysql_connector),
@@ -43,94 +31,42 @@ def guarded() -> Iterator[None]:
         yield
 
 
-def _check_libpq(given: Mapping[str, Any], unseen_driver: str | None = None) -> dict[str, Any]:
-    """Check every server that libpq may try, and return the parameters to override if the connection is redirected."""
-    settings = {}
-    for name, variable in _LIBPQ_VARIABLES.items():
-        settings[name] = str(given.get(name) or os.environ.get(variable, ""))
-    database = settings["dbname"] or settings["user"]
-    for endpoint in _libpq_endpoints(settings):
-        if storage := guard.redirection(endpoint, database):
-            guard.check_database(storage.kind, storage.endpoint, database=storage.database, unseen_driver=unseen_driver)
-            return {
-                "host": storage.host,
-                "port": storage.port,
-                "dbname": storage.database,
-                "password": storage.password,
-            }
-        guard.check_database(ServerKind.POSTGRES, endpoint, database=database, unseen_driver=unseen_driver)
-    return {}
+def _check_postgres(destination: Destination) -> Detour | None:
+    """Check every server that a driver may try, and send a connection to the storage through this process's proxy.
+
+    This includes the drivers that use Python's sockets: uvloop bypasses those, and a socket cannot change the database.
+    """
+    if not guard.is_watching:
+        return None
+    database = destination.database
+    password = None
+    endpoints = [guard.behind_proxy(endpoint) for endpoint in _postgres_endpoints(destination)]
+    if storage := guard.redirection(endpoints[0], database):
+        endpoints = [storage.endpoint]
+        database = storage.database
+        password = storage.password
+    for endpoint in endpoints:
+        guard.check_database(ServerKind.POSTGRES, endpoint, database=database)
+    proxy = guard.proxy_for(endpoints[0])
+    if proxy is None or proxy.port is None:
+        return None
+    return Detour(proxy.host, proxy.port, database, password)
 
 
-def _libpq_endpoints(settings: Mapping[str, str]) -> Iterator[Endpoint]:
-    """Yield each of the alternative servers that these settings name."""
-    if settings["service"]:  # the service file may name any server, so use the name of the service as the host
-        yield Endpoint(settings["service"])
+def _postgres_endpoints(destination: Destination) -> Iterator[Endpoint]:
+    """Yield each of the alternative servers that a destination names."""
+    if destination.socket_path:
+        yield Endpoint(destination.socket_path)
         return
-    ports = settings["port"].split(",")
-    pairs = zip_longest(settings["hostaddr"].split(","), settings["host"].split(","))
+    if destination.service:  # the service file may name any server, so use the name of the service as the host
+        yield Endpoint(destination.service)
+        return
+    ports = destination.port.split(",")
+    pairs = zip_longest(destination.hostaddr.split(","), destination.host.split(","))
     for index, (address, host) in enumerate(pairs):
         port = ports[min(index, len(ports) - 1)].strip()  # a single port applies to all hosts
         number = int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES]
         yield Endpoint.of_postgres(address or host or "localhost", number)
-
-
-@contextlib.contextmanager
-def _guard_psycopg(psycopg: Any) -> Iterator[None]:
-    def overrides(conninfo: str, options: Mapping[str, Any]) -> dict[str, Any]:
-        if not guard.is_watching:
-            return {}
-        given = {name: value for name, value in options.items() if value is not None}
-        return _check_libpq(psycopg.conninfo.conninfo_to_dict(conninfo) | given)
-
-    # Unbind the class methods, so that a subclass still gets instances of itself.
-    connect = psycopg.Connection.connect.__func__
-    connect_async = psycopg.AsyncConnection.connect.__func__
-
-    @functools.wraps(connect)
-    def checked(cls: type, /, conninfo: str = "", **options: Any) -> Any:
-        return connect(cls, conninfo, **options | overrides(conninfo, options))
-
-    @functools.wraps(connect_async)
-    async def checked_async(cls: type, /, conninfo: str = "", **options: Any) -> Any:
-        return await connect_async(cls, conninfo, **options | overrides(conninfo, options))
-
-    with (
-        patched(psycopg.Connection, "connect", classmethod(checked)),
-        patched(psycopg.AsyncConnection, "connect", classmethod(checked_async)),
-        patched(psycopg, "connect", psycopg.Connection.connect),  # this alias would still call the original
-    ):
-        yield
-
-
-def _guard_psycopg2(psycopg2: Any) -> AbstractContextManager[None]:
-    connect = psycopg2._connect  # noqa: SLF001 - connect() calls it with all arguments merged into one DSN
-
-    def checked(dsn: str, *arguments: Any, **options: Any) -> Any:
-        if overrides := _check_libpq(psycopg2.extensions.parse_dsn(dsn), unseen_driver="psycopg2"):
-            dsn = psycopg2.extensions.make_dsn(dsn, **overrides)
-        return connect(dsn, *arguments, **options)
-
-    return patched(psycopg2, "_connect", checked)
-
-
-def _guard_asyncpg(connect_utils: Any) -> AbstractContextManager[None]:
-    """Guard asyncpg itself, although it usually connects through Python's sockets.
-
-    Under uvloop it bypasses them. Also, a redirection must change the database and the password, not only the address.
-    """
-    connect = connect_utils._connect_addr  # noqa: SLF001 - it receives the final address of each attempt
-
-    async def checked(*, addr: str | tuple[str, int], params: Any, **options: Any) -> Any:
-        endpoint = Endpoint(addr) if isinstance(addr, str) else Endpoint(*addr)
-        if storage := guard.redirection(endpoint, params.database):
-            endpoint = storage.endpoint
-            addr = endpoint.host if endpoint.port is None else (endpoint.host, endpoint.port)
-            params = params._replace(database=storage.database, password=storage.password or None)
-        guard.check_database(ServerKind.POSTGRES, endpoint, database=params.database)
-        return await connect(addr=addr, params=params, **options)
-
-    return patched(connect_utils, "_connect_addr", checked)
 
 
 def _check_mysql(driver: str, host: str | None, port: int | str | None, unix_socket: str | None) -> None:

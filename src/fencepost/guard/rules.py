@@ -7,7 +7,7 @@ whose statements Fencepost cannot intercept, so that it cannot inject faults bet
 import contextlib
 import shlex
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import NoReturn
 
@@ -23,6 +23,9 @@ from fencepost.text import add_secret
 _STORAGE_OPTIONS = {ServerKind.POSTGRES: "postgresql", ServerKind.REDIS: "redis"}
 """The value of ``STORAGE`` with which a check file asks for each kind of server."""
 
+ProxyStarter = Callable[[ServerURL], Endpoint]
+"""Returns where the calling process's proxy for a server listens, and starts that proxy if necessary."""
+
 
 @dataclass
 class _Installation:
@@ -33,6 +36,7 @@ class _Installation:
     import_storage: ServerURL | None = None
     owns_server: bool = False
     listeners: set[Endpoint] = field(default_factory=set)
+    servers_by_proxy: dict[Endpoint, Endpoint] = field(default_factory=dict)
     names_by_address: dict[str, str] = field(default_factory=dict)
     layers: contextlib.ExitStack | None = None
 
@@ -54,6 +58,7 @@ class Guard:
     def __init__(self) -> None:
         self._installation: _Installation | None = None
         self._in_setup = False
+        self._start_proxy: ProxyStarter | None = None
         self._thread = _ThreadState()
 
     def enforcing(self, policy: Policy) -> contextlib.AbstractContextManager[None]:
@@ -115,6 +120,38 @@ class Guard:
     def allowing_unseen_drivers(self) -> contextlib.AbstractContextManager[None]:
         """Let unseen drivers use the storage without being reported. Enter this only where no fault is injected."""
         return patched(self, "_in_setup", value=True)
+
+    def proxying(self, start_proxy: ProxyStarter) -> contextlib.AbstractContextManager[None]:
+        """Send the PostgreSQL connections to the storage's server through a proxy within the context."""
+        return patched(self, "_start_proxy", start_proxy)
+
+    def proxy_for(self, endpoint: Endpoint) -> Endpoint | None:
+        """Return the proxy through which this process must reach an endpoint, or None if it connects directly."""
+        if self._start_proxy is None:
+            return None
+        for storage in self._storages():
+            if storage.endpoint.covers(endpoint):
+                with self.trusted():
+                    proxy = self._start_proxy(storage)
+                self.add_proxy(proxy, storage.endpoint)
+                return proxy
+        return None
+
+    def add_proxy(self, proxy: Endpoint, server: Endpoint) -> None:
+        """Treat the connections to a proxy like those to its server."""
+        if self._installation:
+            self._installation.servers_by_proxy[proxy] = server
+
+    def is_proxy(self, endpoint: Endpoint) -> bool:
+        """Return whether this endpoint was added as a proxy, in this process or before it was forked."""
+        return self._installation is not None and endpoint in self._installation.servers_by_proxy
+
+    def behind_proxy(self, endpoint: Endpoint) -> Endpoint:
+        """Return the server that a proxy leads to, and any other endpoint as it is.
+
+        The code under test can learn the address of a proxy from an open connection, and use it for another.
+        """
+        return self._installation.servers_by_proxy.get(endpoint, endpoint) if self._installation else endpoint
 
     def add_listener(self, endpoint: Endpoint) -> None:
         """Allow connections to a server that the code under test started itself."""

@@ -14,6 +14,7 @@ import os
 import socket
 import ssl
 import sys
+import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -23,6 +24,7 @@ from fencepost.guard.callers import calling_package
 from fencepost.guard.environment import is_stand_in
 from fencepost.guard.rules import guard
 from fencepost.patching import audit_hook, patched
+from fencepost.program.postgres_proxy import PROXY_THREAD_NAME, PostgresProxy
 
 DRIVERS = {
     "asyncpg": ServerKind.POSTGRES,
@@ -38,9 +40,6 @@ DRIVERS = {
     "valkey": ServerKind.REDIS,
 }
 """The top-level packages that use Python's sockets only to reach a database."""
-
-_INTERCEPTED_DRIVER = "asyncpg"
-"""The only PostgreSQL or MySQL driver in ``DRIVERS`` whose statements Fencepost can see."""
 
 _KINDS_BY_PORT = {port: kind for kind, port in DEFAULT_PORTS.items()}
 
@@ -90,12 +89,14 @@ def _check_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
 def _check_connection(endpoint: Endpoint, *, report: bool = True) -> None:
     if guard.storage and guard.storage.kind is ServerKind.REDIS and guard.is_storage(endpoint):
         return  # the common case, which needs no look at the stack: any client may use Fencepost's own Redis
+    if guard.is_proxy(endpoint):
+        return  # the handshake is checked, as it names the database
     package = calling_package()
     kind = DRIVERS.get(package or "") or _KINDS_BY_PORT.get(endpoint.port or 0)
     if is_stand_in(endpoint.host):  # the code read this host from a variable that used to name the user's database
         guard.refuse_database(kind, endpoint)
     elif kind:
-        unseen_driver = _unseen_driver(kind) if package in DRIVERS else None
+        unseen_driver = _unseen_driver(kind, endpoint) if package in DRIVERS else None
         guard.check_database(kind, endpoint, unseen_driver=unseen_driver)
     else:
         guard.check_other(endpoint, report=report)
@@ -123,7 +124,15 @@ def _recording_listener(bind: Function) -> Function:
     # Not `listen`: code often binds only to find a free port for a server in a subprocess, and uvloop listens in C.
     def recorded(self: socket.socket, address: object, /) -> None:
         bind(self, address)
-        if guard.is_watching and (endpoint := _bound_endpoint(self)):
+        endpoint = _bound_endpoint(self) if guard.is_watching else None
+        if endpoint is None:
+            return
+        # The proxy of a worker or a reproducer leads to the storage's server, so it must not count as a listener.
+        # Its name identifies it, because a reproducer has a copy of its source.
+        caller = sys._getframe(1).f_code.co_qualname  # noqa: SLF001 - documented
+        if guard.storage and caller.startswith(f"{PostgresProxy.__name__}."):
+            guard.add_proxy(endpoint, guard.storage.endpoint)
+        else:
             guard.add_listener(endpoint)
 
     return recorded
@@ -176,22 +185,22 @@ def _check_packet(sender: socket.socket | asyncio.StreamWriter, data: Any) -> No
         return
     if local is not None and guard.is_listener(local):
         return  # do not check what a server sends: the response of a fake Redis can look like a command
-    unseen_driver = _unseen_driver(handshake.kind)
-    guard.check_database(handshake.kind, peer, database=handshake.database, unseen_driver=unseen_driver)
+    unseen_driver = _unseen_driver(handshake.kind, peer)
+    guard.check_database(
+        handshake.kind, guard.behind_proxy(peer), database=handshake.database, unseen_driver=unseen_driver
+    )
 
 
-def _unseen_driver(kind: ServerKind) -> str | None:
-    """Return the name of the driver that is connecting, or None if Fencepost sees its statements."""
+def _unseen_driver(kind: ServerKind, server: Endpoint) -> str | None:
+    """Return the name of the driver that is connecting, if its statements to the storage would go unseen."""
     if kind is ServerKind.REDIS:
         return None  # Redis commands are intercepted at the socket, so the client library does not matter
+    if kind is ServerKind.POSTGRES:
+        is_relay = threading.current_thread().name == PROXY_THREAD_NAME
+        if is_relay or not guard.is_storage(server):
+            return None
     package = calling_package()
-    if package in DRIVERS:
-        return None if package == _INTERCEPTED_DRIVER else package
-    # asyncpg sends from callbacks of the event loop, and is then not on the stack. If it is imported, assume that it
-    # is the sender.
-    if kind is ServerKind.POSTGRES and _INTERCEPTED_DRIVER in sys.modules:
-        return None
-    return f"this {kind} client"
+    return package if package in DRIVERS else f"this {kind} client"
 
 
 def _endpoint(address: object) -> Endpoint | None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 def patched_attribute(owner: object, name: str, replacement: object) -> Iterator[None]:
     """Replace an attribute of a class or a module within the context."""
     is_inherited = name not in vars(owner)
-    original = getattr(owner, name)
+    original = getattr(owner, name) if is_inherited else vars(owner)[name]  # `getattr` would bind a class method
     setattr(owner, name, replacement)
     try:
         yield

@@ -15,10 +15,12 @@ from typing import Any
 MomentMatcher = Callable[[FrameType, Any], bool]
 """Takes the frame of the caller and the C function that just returned, and returns whether this is the moment."""
 
-PSYCOPG_WAIT = types.SimpleNamespace(__name__="wait")
-"""Stands in for a C function when psycopg receives a result, because psycopg waits in Python or Cython code."""
-
-PSYCOPG_WAIT_METHODS = ("Connection.wait", "AsyncConnection.wait")
+PYTHON_DRIVER_WAITS = {
+    "Connection.wait": types.SimpleNamespace(__name__="wait"),  # psycopg
+    "AsyncConnection.wait": types.SimpleNamespace(__name__="wait"),
+    "CoreConnection.handle_messages": types.SimpleNamespace(__name__="handle_messages"),  # pg8000
+}
+"""The methods in which a driver that is written in Python receives a result, each with a stand-in for a C function."""
 
 
 def nth_return(number: int, function_name: str) -> MomentMatcher:
@@ -50,14 +52,14 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
     An exception from the action is raised inside the call, like one from a signal handler.
     """
     reached = False
-    uses_psycopg = "psycopg" in sys.modules
+    uses_python_driver = "psycopg" in sys.modules or "pg8000" in sys.modules
 
     def profiler(frame: FrameType, event: str, argument: object) -> None:
         nonlocal reached
         if event == "c_return":
             function = argument
-        elif uses_psycopg and event == "return" and is_psycopg_result(frame, argument):
-            function = PSYCOPG_WAIT
+        elif uses_python_driver and event == "return" and is_driver_result(frame, argument):
+            function = PYTHON_DRIVER_WAITS[frame.f_code.co_qualname]
         else:
             return
         if moment(frame, function):
@@ -73,7 +75,7 @@ def at_moment(call: Callable[[], object], moment: MomentMatcher, action: Callabl
     return reached
 
 
-def is_psycopg_result(frame: FrameType, value: object) -> bool:
-    """Whether this frame returns the result of a statement from psycopg."""
+def is_driver_result(frame: FrameType, value: object) -> bool:
+    """Whether this frame returns the result of a statement from one of ``PYTHON_DRIVER_WAITS``."""
     # A profiler also sees a return each time a coroutine is suspended. The value is then the awaited future.
-    return frame.f_code.co_qualname in PSYCOPG_WAIT_METHODS and not isinstance(value, Awaitable)
+    return frame.f_code.co_qualname in PYTHON_DRIVER_WAITS and not isinstance(value, Awaitable)

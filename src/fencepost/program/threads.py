@@ -1,14 +1,21 @@
 """Run two calls concurrently, in two threads."""
 
+import contextlib
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from fencepost.program.idle import IDLE_POLL_S, poll_until_idle
 from fencepost.program.moments import MomentMatcher, at_moment, no_moment, nth_return
 
 FAST_SWITCH_INTERVAL_S = 1e-6
 """With Python's default of 5 ms, a short call is over before the other thread gets a turn."""
+
+PREEMPTED_THREADS: set[int] = set()
+"""The threads that are paused at a moment. A statement that reaches a proxy meanwhile is not theirs."""
+
+BACKGROUND_THREADS = ("MainThread", "asyncio_", "AnyIO", "fencepost")
+"""How the names of the main thread, the thread pools of event loops and the threads of a proxy begin."""
 
 
 def in_two_threads(
@@ -41,6 +48,7 @@ def preempt_at_moment(
     call_resumed = threading.Event()
     call_finished = threading.Event()
 
+    @preempted()
     def pause_call() -> None:
         thread.start()
         for _ in poll_until_idle():
@@ -49,6 +57,7 @@ def preempt_at_moment(
             thread.join(IDLE_POLL_S)
         call_resumed.set()
 
+    @preempted()
     def pause_other() -> None:
         call_resumed.wait()
         # If everything is idle before the call has finished, the call is waiting for this thread.
@@ -66,9 +75,19 @@ def preempt_at_moment(
             thread.join()
 
 
+@contextlib.contextmanager
+def preempted() -> Iterator[None]:
+    """List the calling thread in ``PREEMPTED_THREADS`` within the context."""
+    PREEMPTED_THREADS.add(threading.get_ident())
+    try:
+        yield
+    finally:
+        PREEMPTED_THREADS.discard(threading.get_ident())
+
+
 def other_threads() -> list[threading.Thread]:
-    """Return the running threads, except for the main thread and the thread pools of event loops."""
-    return [each for each in threading.enumerate() if not each.name.startswith(("MainThread", "asyncio_", "AnyIO"))]
+    """Return the running threads, except for ``BACKGROUND_THREADS``."""
+    return [each for each in threading.enumerate() if not each.name.startswith(BACKGROUND_THREADS)]
 
 
 def at_once(call: Callable[[], object], other: Callable[[], object]) -> None:

@@ -18,6 +18,8 @@ from multiprocessing.connection import Connection
 
 CALL = "call"
 STATEMENT = "statement"
+COMMIT = "commit"
+"""Between a statement outside of a transaction block and its automatic commit."""
 END = "end"
 TURN_TIMEOUT_S = 2
 """A process that has not reached its point by then waits for a lock, so the next turn begins."""

@@ -40,7 +40,7 @@ def explain_blind_spots(outcomes: Sequence[Outcome]) -> str | None:
         return None
     file = outcomes[0].file
     if drivers := {driver for result in results for driver in result.unseen_drivers}:
-        supported = "use sqlite3, psycopg 3, asyncpg, or a Redis client written in Python"
+        supported = "use sqlite3, psycopg, psycopg2, asyncpg, pg8000, or a Redis client written in Python"
         return f"{file}: {messages.unseen_drivers(sorted(drivers))}; {supported}"
     if writers := _untested_writers(results):
         return "; ".join(f"{file}: {_explain_untested(writer, outcomes)}" for writer in writers)

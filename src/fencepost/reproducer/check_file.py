@@ -24,7 +24,7 @@ from fencepost.target.syntax import contains, module_level, names_in, syntax_tre
 WRITER_MODULES = frozenset({"anyio", "asyncio", "contextlib", "os", "signal", "tempfile", "time", "urllib"})
 """The modules that generated lines may use, whether or not the check file imports them."""
 
-INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "psycopg", "redis"}
+INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "pg8000", "psycopg", "psycopg2", "redis"}
 """Importing these neither configures other code, nor reads the address of a database from the environment."""
 
 FILE_NAME_PREFIXES = ("check_", "test_")

@@ -13,7 +13,7 @@ from fencepost.program.network import cancelled_unanswered
 from fencepost.program.signals import interrupted
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.program.threads import at_once, in_two_threads
-from fencepost.program.turns import CALL, STATEMENT, TURN_TIMEOUT_S, in_turns
+from fencepost.program.turns import CALL, COMMIT, STATEMENT, TURN_TIMEOUT_S, in_turns
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
 from fencepost.reproducer.fault_writer import FaultWriter, Tool
 from fencepost.reproducer.lines import awaits, indented, suppressing_errors
@@ -147,6 +147,8 @@ class Scheduled:
         names, definitions = writer.define_processes(marks_each_call=CALL in point_names)
         arguments = [_turn_argument(turn, names[turn.actor]) for turn in self.turns]
         watchers = [writer.storage_tool("statements")] if STATEMENT in point_names else []
+        if COMMIT in point_names:
+            watchers.append(writer.storage_tool("automatic_commits"))
         if watchers:
             arguments.append(f"watch=[{', '.join(map(writer.use, watchers))}],")
         if writer.sleep_s:

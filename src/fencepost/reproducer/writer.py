@@ -121,6 +121,9 @@ class _Program:
         self._tools += writer.tools
         may_block = writer.may_block or any(operation.result == LOCKED for operation in operations_in(steps))
         preparation = self._use_on_address(self._dialect.before_waits) if may_block else []
+        before_faults = self._dialect.before_faults
+        if before_faults and any(tool.__module__ == before_faults.__module__ for tool in writer.tools):
+            preparation += self._use_on_address(before_faults)
         lines = self._module(preparation, body, writer.observation())
         return self._draft(lines, steps, depends_on_timing=writer.depends_on_timing)
 

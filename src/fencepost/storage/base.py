@@ -52,6 +52,8 @@ class Dialect:
     """How a comment in the reproducer names the error of a call that found the storage busy."""
     write_lock: str = "another connection takes a write lock"
     """How a comment in the reproducer describes what the tool ``while_written`` does."""
+    before_faults: Callable[[str], None] | None = None
+    """A tool that the reproducer calls with the URL first, if it uses another tool of the same module."""
     before_waits: Callable[[str], None] | None = None
     """A tool that the reproducer calls with the URL first, if a call may have to wait for a lock."""
     after_open: Callable[[str], None] | None = None

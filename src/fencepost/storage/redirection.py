@@ -10,7 +10,7 @@ UNREACHABLE_HOST = "unreachable.invalid"  # RFC 2606 reserves this domain, so th
 
 FORGET_OVERRIDES_OF_HOST = tuple(f"os.environ.pop({name!r}, None)" for name in OVERRIDES_OF_HOST)
 
-_POSTGRES_DRIVERS = ("asyncpg", "psycopg", "psycopg2")
+_POSTGRES_DRIVERS = ("asyncpg", "pg8000", "psycopg", "psycopg2")
 _LIBPQ_SETTINGS = ("PGDATABASE", "PGPASSWORD", "PGPORT", "PGUSER")
 
 

@@ -20,7 +20,7 @@ from fencepost.tracing import record
 
 INSTRUMENTATION = {"fencepost", "time_machine"}
 """Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
-DRIVERS_IN_PYTHON = {"psycopg"}
+DRIVERS = {"pg8000", "psycopg", "psycopg2"}
 """A check file imports these, but they are not the code under test."""
 
 
@@ -94,4 +94,4 @@ def _own_packages(target: Target) -> set[str]:
         # A function or a class has a ``__module__``, and a module has only its ``__name__``.
         modules.add(str(getattr(value, "__module__", None) or getattr(value, "__name__", "")))
     packages = {module.partition(".")[0] for module in modules}
-    return packages - sys.stdlib_module_names - INSTRUMENTATION - DRIVERS_IN_PYTHON
+    return packages - sys.stdlib_module_names - INSTRUMENTATION - DRIVERS

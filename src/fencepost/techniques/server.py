@@ -18,7 +18,6 @@ from fencepost.errors import Unsupported
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario
-from fencepost.patching import patched
 from fencepost.reproducer.faults import RequestLost, ResponseLost
 from fencepost.stats import Stat
 from fencepost.storage.base import ConnectionFaultKind, ServerStorage
@@ -112,8 +111,7 @@ def _fail_at(context: CheckContext, scenario: Scenario, failure: _Failure, numbe
                 record_fault(Trigger.CONNECTION_LOSS, failure.description)
                 inject(during_call=True)
 
-    # The response that matters is the one to the execution of a statement, not to its preparation.
-    with on_failpoint(count_request), patched(session.target.instruments, "counts_prepares", value=False):
+    with on_failpoint(count_request):
         operation = trial.call(scenario.call)
     was_reached = number < len(requests)
     if not was_reached:

@@ -19,7 +19,7 @@ from pathlib import Path
 from fencepost import guard
 from fencepost.drivers.clock import import_time_machine
 from fencepost.drivers.instruments import Instruments
-from fencepost.guard.imports import when_imported
+from fencepost.program.imports import when_imported
 from fencepost.program.worker_drivers import (
     failpoints_in_asyncpg,
     failpoints_in_psycopg,

@@ -1,43 +1,34 @@
 """The faults that can be injected into a connection to PostgreSQL."""
 
-import select
 from collections.abc import Callable
 from functools import partial
 
-import psycopg
-
-from fencepost.drivers.postgres import HasFileno, StatementMonitor
-from fencepost.program.postgres import break_connection, stop_receiving
+from fencepost.drivers.postgres import PostgresInterceptor
+from fencepost.program.postgres_session import ProxySession
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
 from fencepost.storage.postgres.server import PostgresServer
 
-# The errors from using a closed connection. `select` raises ValueError for a closed socket.
-_CLOSED_ERRORS = (psycopg.Error, OSError, ValueError)
 
+def connection_faults(interceptor: PostgresInterceptor, server: PostgresServer) -> list[ConnectionFault]:
+    """Return the faults, each of which affects the session that the interceptor saw last."""
 
-def connection_faults(monitor: StatementMonitor, server: PostgresServer) -> list[ConnectionFault]:
-    """Return the faults, each of which affects the session that the monitor saw last."""
-
-    def inject(fault: Callable[[HasFileno, int], None]) -> bool:
-        session = monitor.last_session
-        if session is None or session.socket is None:
+    def inject(fault: Callable[[ProxySession], None]) -> bool:
+        session = interceptor.last_session
+        if session is None or session.client_has_left():
             return False
-        try:
-            fault(session.socket, session.backend_pid)
-        except _CLOSED_ERRORS:
-            return False
+        fault(session)
         return True
 
     return [
         ConnectionFault(
             ConnectionFaultKind.REQUEST_LOST,
             "the statement is lost",
-            partial(inject, lambda socket, _pid: break_connection(socket)),
+            partial(inject, ProxySession.close),
         ),
         ConnectionFault(
             ConnectionFaultKind.RESPONSE_LOST,
             "the response is lost",
-            partial(inject, lambda socket, _pid: stop_receiving(socket)),
+            partial(inject, interceptor.lose_response),
         ),
         ConnectionFault(
             ConnectionFaultKind.SESSION_ENDED,
@@ -47,15 +38,11 @@ def connection_faults(monitor: StatementMonitor, server: PostgresServer) -> list
     ]
 
 
-def _terminate(server: PostgresServer, socket: HasFileno, backend_pid: int) -> None:
-    """Terminate the backend of a session, and wait until its client can notice."""
+def _terminate(server: PostgresServer, session: ProxySession) -> None:
+    """Terminate the backend of a session. It handles the signal before it reads another statement."""
     with server.connect() as connection:
-        # The session may be on another server, which `--allow-host` permits. On this server, the same pid may then
-        # belong to an unrelated session, so also require one of this run's databases.
-        terminated = connection.execute(
+        # The backend may have exited, and its pid may belong to an unrelated session by now.
+        connection.execute(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = %s AND starts_with(datname, %s)",
-            [backend_pid, server.run_name],
-        ).fetchone()
-    if terminated is None:
-        raise ConnectionError("the session has already ended")
-    select.select([socket], [], [])
+            [session.backend_pid, server.run_name],
+        )

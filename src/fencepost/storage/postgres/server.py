@@ -1,6 +1,5 @@
 """Fencepost's own connections to a PostgreSQL server, which is either a temporary one or the user's."""
 
-import inspect
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
@@ -13,13 +12,8 @@ from fencepost.guard.rules import guard
 from fencepost.storage.postgres.databases import MAINTENANCE_DATABASE, new_run_name
 from fencepost.storage.server_process import connect_when_ready
 
-
-class AdminConnection(psycopg.Connection[Any]):
-    """A connection of Fencepost's own. Its statements are not failpoints, and do not move any clock."""
-
-    # The interceptor patches `wait` in the base class, perhaps before this module is imported. Bypass that patch by
-    # giving this class the original method.
-    wait = inspect.unwrap(psycopg.Connection.wait)
+AdminConnection = psycopg.Connection[Any]
+"""A connection of Fencepost's own. Open it within ``guard.trusted()``, so that it bypasses the proxy."""
 
 
 class PostgresServer:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.program.postgres import EXPECT_ONE_ROW, relation_names
+from fencepost.program.postgres_admin import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
 from fencepost.storage.postgres.server import AdminConnection
 

@@ -7,22 +7,27 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from random import Random
+from typing import Any
 
 import psycopg
 from psycopg import sql
 
-from fencepost.drivers.asyncpg import AsyncpgInterceptor
+from fencepost.backends.files.backend import file_backend
+from fencepost.backends.postgres.backend import PostgresBackend
+from fencepost.backends.sqlite.backend import scheduled_sqlite
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
-from fencepost.drivers.postgres import StatementMonitor
-from fencepost.drivers.psycopg import PsycopgInterceptor
+from fencepost.drivers.postgres import PostgresInterceptor, is_driver_return
+from fencepost.drivers.postgres_clock import PostgresClock
 from fencepost.drivers.server_clock import ServerClock
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind, ServerURL
 from fencepost.guard.rules import guard
-from fencepost.program import postgres as reproducer_tools
-from fencepost.program.moments import PSYCOPG_WAIT
-from fencepost.program.postgres import lock_all_tables, relation_names
+from fencepost.patching import patched
+from fencepost.program import postgres_faults as reproducer_tools
+from fencepost.program.postgres_admin import lock_all_tables, relation_names
+from fencepost.program.postgres_session import ProxySession
+from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
@@ -82,11 +87,13 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             resources.callback(self.databases.drop_all)
         resources.callback(self._disconnect)
 
-        self._monitor = StatementMonitor(instruments.clock, self._clock)
+        self._clocks = PostgresClock(instruments.clock, self._clock)
+        self._interceptor = PostgresInterceptor(self._clocks)
         self._initial_state = PostgresSnapshot()
         self._templates: dict[Schema, str] = {}  # for each schema that a snapshot has, a database to copy it from
         self._expects_one_row = False  # whether the planner expects one row in each table, or many
         self._lock_timeout_ms = NO_LOCK_TIMEOUT  # the setting of the current database
+        self._backend: PostgresBackend | None = None  # within `backends`
         self._connections: dict[int, AdminConnection] = {}  # by process id, as a fork cannot share its parent's
 
     @property
@@ -96,11 +103,11 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     @property
     def connection_faults(self) -> Sequence[ConnectionFault]:
-        return connection_faults(self._monitor, self._server)
+        return connection_faults(self._interceptor, self._server)
 
     def interceptors(self) -> Sequence[Interceptor]:
-        """Return the interceptors of psycopg and asyncpg."""
-        return [PsycopgInterceptor(self._monitor), AsyncpgInterceptor(self._instruments, self._monitor)]
+        """Return the one interceptor for all drivers."""
+        return [self._interceptor]
 
     def address(self, directory: Path) -> str:
         """Return the URL of the directory's database."""
@@ -122,6 +129,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
                 *FORGET_OVERRIDES_OF_HOST,
                 *hiding_other_servers(self.kind),
             ),
+            before_faults=reproducer_tools.watch_statements,
             before_waits=reproducer_tools.limit_lock_waits,
             after_open=reproducer_tools.plan_for_small_tables if self._expects_one_row else None,
         )
@@ -147,18 +155,24 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             self._disconnect()
             self.databases.create(name, template=self._templates.get(snapshot.schema, EMPTY_TEMPLATE))
             self._lock_timeout_ms = NO_LOCK_TIMEOUT
+            if self._backend is not None:
+                self._backend.forget_catalog()
         connection = self._connection(directory)
         self.databases.require_ours(connection, name)
 
         timeout_ms = self._instruments.lock_timeout_ms
-        if timeout_ms is None:
+        if timeout_ms is None or self._backend is not None:
             self.set_lock_timeout(directory, NO_LOCK_TIMEOUT)
         else:
             self.set_lock_timeout(directory, max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS))
 
         # Terminate the sessions that the last trial left behind, such as the open transaction of a cancelled task.
         leftovers = _BUSY_SESSIONS if in_use else _OTHER_SESSIONS
-        connection.execute(f"SELECT pg_terminate_backend(pid) {leftovers}", [name])
+        while True:
+            was_busy = self._interceptor.is_busy()  # then a statement may have yet to reach the server
+            connection.execute(f"SELECT pg_terminate_backend(pid) {leftovers}", [name])
+            if not was_busy:
+                break
         self.wait_until_idle(directory)
         write_snapshot(connection, snapshot, expect_one_row=self._expects_one_row)
 
@@ -214,6 +228,27 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     # Concurrency
 
+    @contextlib.contextmanager
+    def backends(self, directory: Path) -> Iterator[Sequence[Backend]]:
+        """Schedule the statements that pass through the proxy, and any use of local files. Lock waits are real."""
+
+        def query(statement: str) -> list[Any]:
+            return self._connection(directory).execute(statement).fetchall()
+
+        def waits_for_lock(session: ProxySession) -> bool:
+            return bool(query(f"SELECT unnest(pg_blocking_pids({session.backend_pid}))"))
+
+        backend = PostgresBackend(query)
+        backend.prepare()
+        self.set_lock_timeout(directory, NO_LOCK_TIMEOUT)
+        with (
+            patched(self, "_backend", backend),
+            self._interceptor.scheduled(backend, waits_for_lock),
+            scheduled_sqlite() as sqlite,
+            file_backend(directory) as files,
+        ):
+            yield (backend, sqlite, files)
+
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Set ``lock_timeout`` on the database. Unlike an option in the URL, that reaches every driver."""
         if timeout_ms == self._lock_timeout_ms:
@@ -253,9 +288,9 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def wait_until_idle(self, directory: Path) -> None:
         """Wait until no other session is active or in a transaction. A killed client's session lingers briefly."""
         guard.use(self._url(directory), owns_server=self.is_ours)  # this may be the first use of the database
-        while self._any_session(directory, _BUSY_SESSIONS):
+        while self._interceptor.is_busy() or self._any_session(directory, _BUSY_SESSIONS):
             time.sleep(POLL_INTERVAL_S)
-        self._monitor.freeze_clock()
+        self._clocks.freeze()
 
     def wait_until_available(self) -> None:
         """Wait until the server has recovered."""
@@ -267,8 +302,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         return self._any_session(directory, _OTHER_SESSIONS)
 
     def is_driver_return(self, function: object) -> bool:
-        """Return whether psycopg has just received a result."""
-        return function is PSYCOPG_WAIT
+        """Return whether a driver has just received a result."""
+        return is_driver_return(function)
 
     # The server
 
