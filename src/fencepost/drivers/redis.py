@@ -1,6 +1,7 @@
 """Makes each packet of commands to Redis a failpoint. It patches Python's sockets, so any client library works."""
 
 import _socket
+import functools
 import mmap
 import socket
 import sys
@@ -34,6 +35,10 @@ class WatchedServer:
     """Runs after each failpoint, just before the commands are sent."""
 
 
+PacketSender = Callable[[socket.socket, bytes, Callable[[], None]], bool]
+"""Takes a connection, a packet, and the function that announces it. Returns True if it has announced and sent it."""
+
+
 class RedisInterceptor(Interceptor):
     """Intercepts the packets to one server. Packets to any other server are left to the guard."""
 
@@ -41,6 +46,8 @@ class RedisInterceptor(Interceptor):
         self.server: WatchedServer | None = None
         self.last_connection: socket.socket | None = None
         """The connection that is about to send a packet, or that sent the last one. Connection faults apply to it."""
+        self.sender: PacketSender | None = None
+        """Is offered each packet first."""
         self._discards_result = False  # applies only to the packet that is about to be sent
         self._last_packet_has_commands = False  # as opposed to a mere handshake
         self._send_methods: tuple[object, ...] = ()
@@ -101,10 +108,10 @@ class RedisInterceptor(Interceptor):
         data = server.confine(packet.connection, packet.data)
         commands = data_commands(data)
         self._last_packet_has_commands = bool(commands)
+        if self.sender is not None and self.sender(packet.connection, data, functools.partial(_announce, commands)):
+            return True
         if commands:
-            announce(Failpoint(FailpointKind.REQUEST, _describe(commands)))
-            for command in commands:
-                record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="replace") for word in command)))
+            _announce(commands)
             server.sync_clock()
             data = with_short_timeouts(data)
 
@@ -120,7 +127,14 @@ def send_unintercepted(connection: socket.socket, data: bytes) -> None:
     send_all(connection, data, _socket.socket.send)  # both patch `socket.socket`; this is its base class in C
 
 
-def _describe(commands: list[RedisCommand]) -> str:
+def _announce(commands: list[RedisCommand]) -> None:
+    announce(Failpoint(FailpointKind.REQUEST, describe_commands(commands)))
+    for command in commands:
+        record(Command(tuple(word[:MAX_FAILPOINT_BYTES].decode(errors="replace") for word in command)))
+
+
+def describe_commands(commands: list[RedisCommand]) -> str:
+    """Return the beginning of a packet, as a report shows it."""
     words = [word[:MAX_FAILPOINT_BYTES] for command in commands for word in command]
     return b" ".join(words)[:MAX_FAILPOINT_BYTES].decode(errors="replace")
 

@@ -9,27 +9,27 @@ SHORT_TIMEOUT_MS = 10
 _TIMEOUT_FIRST = (b"BLMPOP", b"BZMPOP")
 _TIMEOUT_LAST = (b"BLPOP", b"BRPOP", b"BRPOPLPUSH", b"BLMOVE", b"BZPOPMIN", b"BZPOPMAX")
 # These have an option `BLOCK <milliseconds>`. Each value is the index of the command's first option.
-_STREAM_READS = {
+STREAM_READS = {
     b"XREAD": 1,
     b"XREADGROUP": 4,  # after GROUP <group> <consumer>, either of which may be called "block"
 }
-_NO_TIMEOUT = re.compile(rb"0*\.?0*")
+NO_TIMEOUT = re.compile(rb"0*\.?0*")
 
 
 def with_short_timeouts(packet: bytes) -> bytes:
     """Return the same commands with short timeouts. A timeout of 0, which means forever, is kept."""
     commands, _ = split_commands(packet)
     for command in commands:
-        index = _timeout_index(command)
-        if index is None or _NO_TIMEOUT.fullmatch(command[index]):
+        index = timeout_index(command)
+        if index is None or NO_TIMEOUT.fullmatch(command[index]):
             continue
-        is_in_milliseconds = command[0].upper() in _STREAM_READS
+        is_in_milliseconds = command[0].upper() in STREAM_READS
         timeout = SHORT_TIMEOUT_MS if is_in_milliseconds else SHORT_TIMEOUT_MS / 1000
         command[index] = str(timeout).encode()
     return encode_commands(*commands)
 
 
-def _timeout_index(command: RedisCommand) -> int | None:
+def timeout_index(command: RedisCommand) -> int | None:
     """Return which word of a blocking command is its timeout, or None for any other command."""
     name = command[0].upper()
     if len(command) == 1:  # the server will reject it
@@ -38,8 +38,8 @@ def _timeout_index(command: RedisCommand) -> int | None:
         return 1
     if name in _TIMEOUT_LAST:
         return len(command) - 1
-    if name in _STREAM_READS:
-        for index in range(_STREAM_READS[name], len(command) - 1):
+    if name in STREAM_READS:
+        for index in range(STREAM_READS[name], len(command) - 1):
             option = command[index].upper()
             if option == b"STREAMS":  # the rest are keys and ids
                 break

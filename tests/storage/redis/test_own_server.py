@@ -7,11 +7,11 @@ import redis
 
 from fencepost.drivers.clock import START, VirtualClock
 from fencepost.drivers.instruments import Instruments
+from fencepost.drivers.redis_connection import RedisError
 from fencepost.errors import ConfigError
 from fencepost.storage import server_process
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.redis import Redis
-from fencepost.storage.redis.connection import RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
 
 

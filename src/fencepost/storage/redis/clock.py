@@ -4,10 +4,10 @@ import re
 import time
 
 from fencepost.drivers.clock import VirtualClock
+from fencepost.drivers.redis_connection import AdminConnection
 from fencepost.drivers.server_clock import ServerClock
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
-from fencepost.storage.redis.connection import AdminConnection
 
 JUMP_S = 2  # more than the real time between two commands, plus the rounding of TIME to whole seconds
 CATCH_UP_TIMEOUT_S = 10
@@ -31,6 +31,12 @@ class ClockSync:
             self._server_clock.run_since(self._python_clock.real_ns())
             if self._detect_jump():  # every process must wait, even if another one already set the clock
                 self._wait_until_caught_up(self._server_clock)
+
+    def freeze(self) -> None:
+        """Stop the server's clock at Python's time until the next ``sync``, if it can be set."""
+        self.sync()
+        if self._server_clock is not None and self._python_clock.is_frozen:
+            self._server_clock.freeze()
 
     def _detect_jump(self) -> bool:
         """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""

@@ -8,13 +8,17 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from random import Random
 
+from fencepost.backends.files.backend import file_backend
+from fencepost.backends.redis.backend import RedisBackend
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.redis import RedisInterceptor, WatchedServer
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
 from fencepost.guard.rules import guard
+from fencepost.patching import patched
 from fencepost.program import network as reproducer_tools
+from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.redirection import hiding_other_servers
@@ -174,6 +178,21 @@ class Redis(ServerStorage[RedisSnapshot]):
             self._external_server.give_back_unused()
 
     # Concurrency
+
+    @contextlib.contextmanager
+    def backends(self, directory: Path) -> Iterator[Sequence[Backend]]:
+        """Yield the backend for Redis, and those for the files that a target may keep as well."""
+        if self._acquired is None:
+            self._acquire(directory)
+        redis = RedisBackend(self._server.url, self._clock_sync)
+        with (
+            contextlib.closing(redis),
+            patched(self._interceptor, "sender", redis.send),
+            # A client loads a script when it is missing. Each execution must repeat the steps of the earlier ones.
+            patched(self, "_forgets_scripts", self.is_ours),
+            file_backend(directory) as files,
+        ):
+            yield (redis, files)
 
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Do nothing: Redis has no locks."""

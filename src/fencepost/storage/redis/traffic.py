@@ -4,10 +4,10 @@ import sys
 from collections.abc import Sequence
 
 from fencepost.drivers.redis import RedisInterceptor
+from fencepost.drivers.redis_connection import AdminConnection
 from fencepost.errors import Unsupported
 from fencepost.notices import Topic, post
 from fencepost.program.resp import encode_commands
-from fencepost.storage.redis.connection import AdminConnection
 
 _STATISTICS = ("INFO", "stats")
 _CLIENTS_BY_MODULE = {

@@ -1,0 +1,1 @@
+"""The backend for Redis, with any client that uses Python's sockets."""
