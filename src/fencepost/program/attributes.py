@@ -26,14 +26,14 @@ def patched_everywhere(replacements: Mapping[object, object]) -> Iterator[None]:
 
     The modules in C that define them keep the originals, which the import system uses.
     """
-    by_identity = {id(original): replacement for original, replacement in replacements.items()}
+    types = {type(original) for original in replacements}  # other values may not be hashable
     with contextlib.ExitStack() as stack:
         for module_name, module in list(sys.modules.items()):
             if module_name in ("posix", "_io") or not issubclass(type(module), type(sys)):
                 continue
             namespace = object.__getattribute__(module, "__dict__")  # `vars` would load a lazy module
             for name, value in list(namespace.items()):
-                if id(value) in by_identity:
-                    namespace[name] = by_identity[id(value)]
+                if type(value) in types and value in replacements:
+                    namespace[name] = replacements[value]
                     stack.callback(namespace.__setitem__, name, value)
         yield

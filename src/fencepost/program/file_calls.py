@@ -6,7 +6,8 @@ flushed. A lock counts on any file.
 
 import fcntl
 import os
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Iterable
 from enum import Enum
 from typing import Any, NamedTuple
 
@@ -167,20 +168,32 @@ def lock_file_call(name: str, function: Callable[..., Any], file: Any, command: 
     )
 
 
-def is_on_data(call: FileCall, directories: tuple[str, ...]) -> bool:
-    """Return whether the call is a lock, or concerns a file within one of ``directories`` that is not code.
+class DataDirectories:
+    """Tells the files in these directories from all others, and from code."""
 
-    The directories themselves always exist, at a depth that differs between a check and its reproducer. So looking
-    them up does not count, but listing them does.
-    """
-    if call.verb in (FileVerb.FLOCK, FileVerb.LOCKF):
-        return True
-    prefixes = tuple(f"{directory}/" for directory in directories)
-    for file in call.files:
-        path = os.path.normpath(file.path())
-        if path in directories:
-            if call.verb not in (FileVerb.STAT, FileVerb.CREATE):
-                return True
-        elif path.startswith(prefixes) and not path.endswith((".py", ".pyc")):
-            return not any(prefix.startswith(f"{path}/") for prefix in prefixes)
-    return False
+    def __init__(self, directories: Iterable[str]) -> None:
+        absolute = [os.path.abspath(directory) for directory in directories]
+        self._prefixes = tuple(f"{directory}/" for directory in (*absolute, *map(os.path.realpath, absolute)))
+        # Libraries may be installed in the temporary directory. They read their own files only when first used.
+        libraries = [f"{os.path.abspath(entry)}/" for entry in sys.path]
+        self._libraries = tuple(library for library in libraries if not self._has_directory_in(library))
+
+    def are_used_by(self, call: FileCall) -> bool:
+        """Return whether the call concerns a data file, or locks any file."""
+        if call.verb in (FileVerb.FLOCK, FileVerb.LOCKF):
+            return True
+        return any(self._is_data(os.path.normpath(file.path()), call.verb) for file in call.files)
+
+    def _is_data(self, path: str, verb: FileVerb) -> bool:
+        prefix = f"{path}/"
+        if (
+            not prefix.startswith(self._prefixes)
+            or prefix.startswith(self._libraries)
+            or path.endswith((".py", ".pyc"))
+        ):
+            return False
+        # The directories themselves always exist, at a depth that differs between a check and its reproducer.
+        return verb not in (FileVerb.STAT, FileVerb.CREATE) or not self._has_directory_in(prefix)
+
+    def _has_directory_in(self, prefix: str) -> bool:
+        return any(directory.startswith(prefix) for directory in self._prefixes)

@@ -7,6 +7,7 @@ import gc
 import io
 import os
 import sys
+import tempfile
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -14,15 +15,18 @@ from typing import Any
 from fencepost.program.attributes import patched_everywhere
 from fencepost.program.file_calls import (
     OS_FILE_FUNCTIONS,
+    DataDirectories,
+    FileArgument,
     FileCall,
     FileVerb,
     file_arguments,
-    is_on_data,
     lock_file_call,
     os_file_call,
 )
 from fencepost.program.file_objects import CompleteScan, FileHook, HookedFile, buffered_file, flags_of_mode
 
+# A reference in a class, a closure or a default argument bypasses the replacements, but not these audit events.
+AUDITED_FILE_LOCKS = {"fcntl.flock": FileVerb.FLOCK, "fcntl.lockf": FileVerb.LOCKF}
 AUDITED_FILE_CHANGES = ("os.link", "os.mkdir", "os.remove", "os.rename", "os.rmdir", "os.truncate")
 
 
@@ -70,6 +74,16 @@ def intercept_files(hook: FileHook, directories: Iterable[str]) -> Iterator[None
             patch.is_active = False
 
 
+def file_operations(reach: Callable[[str], None]) -> contextlib.AbstractContextManager[None]:
+    """For ``in_turns``, watch the files in the working directory and in the temporary directory."""
+
+    def hook(call: FileCall) -> Any:
+        reach(call.verb.value)
+        return call.run()
+
+    return intercept_files(hook, (os.getcwd(), tempfile.gettempdir()))
+
+
 def ignore_files_during_collection(phase: str, _info: object) -> None:
     """The garbage collector closes forgotten files at moments that no schedule repeats."""
     FILE_PATCH_THREAD.ignoring += 1 if phase == "start" else -1
@@ -81,8 +95,7 @@ class FilePatch:
     def __init__(self, hook: FileHook, directories: Iterable[str]) -> None:
         self.is_active = False
         self._hook = hook
-        absolute = [os.path.abspath(directory) for directory in directories]
-        self._directories = (*absolute, *map(os.path.realpath, absolute))
+        self._directories = DataDirectories(directories)
         self._real_open = io.open
 
     def replacements(self) -> dict[Any, Any]:
@@ -112,7 +125,9 @@ class FilePatch:
             return
         if event == "mmap.__new__" or (event == "open" and not FILE_PATCH_THREAD.is_opening):
             self._execute(FileCall(FileVerb.OPEN_UNSEEN, file_arguments({"path": arguments[0]}), lambda: None))
-        elif event in AUDITED_FILE_CHANGES:  # through a reference in a class or in a default argument
+        elif event in AUDITED_FILE_LOCKS:
+            self._execute(FileCall(AUDITED_FILE_LOCKS[event], (FileArgument(arguments[0]),), lambda: None))
+        elif event in AUDITED_FILE_CHANGES:
             call = os_file_call(event.removeprefix("os."), arguments, {}, lambda: None)
             if call is not None:
                 self._execute(call)
@@ -130,7 +145,7 @@ class FilePatch:
         if not self.is_active or FILE_PATCH_THREAD.ignoring:
             return False
         with ignoring_files():
-            return is_on_data(call, self._directories)
+            return self._directories.are_used_by(call)
 
     def _execute(self, call: FileCall) -> Any:
         is_intercepted = self._is_intercepted(call)

@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from signal import Signals
 
+from fencepost.program.file_calls import FileVerb
+from fencepost.program.file_patch import file_operations
 from fencepost.program.forks import beside_a_copy, copied_within, in_a_copy
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.signals import interrupted
@@ -149,6 +151,8 @@ class Scheduled:
         watchers = [writer.storage_tool("statements")] if STATEMENT in point_names else []
         if COMMIT in point_names:
             watchers.append(writer.storage_tool("automatic_commits"))
+        if point_names & {verb.value for verb in FileVerb}:
+            watchers.append(file_operations)
         if watchers:
             arguments.append(f"watch=[{', '.join(map(writer.use, watchers))}],")
         if writer.sleep_s:

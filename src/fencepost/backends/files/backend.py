@@ -71,6 +71,7 @@ class FileBackend(Backend):
             self._locked.forget_closed()
 
     def _execute_for(self, actor: Actor, call: FileCall) -> Any:
+        actor.mark(call.verb.value)
         if call.attempt is None:
             return self._attempt(actor, call)
         while True:

@@ -10,6 +10,7 @@ from random import Random
 
 from fencepost.backends.files.backend import file_backend
 from fencepost.backends.redis.backend import RedisBackend
+from fencepost.backends.sqlite.backend import scheduled_sqlite
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.redis import RedisInterceptor, WatchedServer
@@ -190,9 +191,10 @@ class Redis(ServerStorage[RedisSnapshot]):
             patched(self._interceptor, "sender", redis.send),
             # A client loads a script when it is missing. Each execution must repeat the steps of the earlier ones.
             patched(self, "_forgets_scripts", self.is_ours),
+            scheduled_sqlite() as sqlite,
             file_backend(directory) as files,
         ):
-            yield (redis, files)
+            yield (redis, sqlite, files)
 
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Do nothing: Redis has no locks."""
