@@ -32,18 +32,21 @@ class _State:
 class PreemptionBounding:
     """Iterates over executions, those with fewer preemptions first. Raises ``Diverged`` like ``Dpor``."""
 
-    def __init__(self, run: Run, independence: Independence, max_preemptions: int | None = None) -> None:
+    def __init__(
+        self, run: Run, independence: Independence, max_preemptions: int | None = None, *, min_preemptions: int = 0
+    ) -> None:
         self.completed_bound: int | None = None
         """All schedules with up to this many preemptions have been explored, or equivalent ones."""
         self.is_complete = False
         """Whether that holds for any number of preemptions."""
         self._run = run
         self._independence = independence
+        self._min_preemptions = min_preemptions
         self._max_preemptions = max_preemptions
         self._was_cut_short = False
 
     def __iter__(self) -> Iterator[Execution]:
-        bound = 0
+        bound = self._min_preemptions
         while not self.is_complete and (self._max_preemptions is None or bound <= self._max_preemptions):
             self._was_cut_short = False
             for execution in self._depth_first(bound):

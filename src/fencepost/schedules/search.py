@@ -88,22 +88,32 @@ def learning(run: Run, independence: Independence) -> Run:
     return run_and_learn
 
 
-def simplest(run: Run, independence: Independence, failing: Execution, fails: Callable[[Execution], bool]) -> Execution:
-    """Return the failing execution with the fewest preemptions, then the fewest waits, then the fewest steps.
+def simplest(
+    run: Run,
+    independence: Independence,
+    failing: Execution,
+    fails: Callable[[Execution], bool],
+    *,
+    min_preemptions: int = 0,
+) -> Execution:
+    """Return the failing execution with the fewest preemptions, and then with the fewest waits.
 
-    ``fails`` is called right after each candidate has run. The search ends after ``SHRINK_BUDGET`` candidates.
+    ``fails`` is called right after each candidate has run. The search ends after ``SHRINK_BUDGET`` candidates. If the
+    serial orders are known to pass, ``min_preemptions`` can be 1.
     """
-    candidates = PreemptionBounding(learning(run, independence), independence, failing.preemptions)
+    if _complexity(failing) <= (min_preemptions, 0):
+        return failing
+    run = learning(run, independence)
+    candidates = PreemptionBounding(run, independence, failing.preemptions, min_preemptions=min_preemptions)
     with contextlib.suppress(HiddenWait):  # the failure stands, although it may not be the simplest
         for execution in islice(candidates, SHRINK_BUDGET):
             if _complexity(execution) < _complexity(failing) and fails(execution):
                 failing = execution
-            preemptions, waits, _ = _complexity(failing)
-            if execution.preemptions > preemptions or (execution.preemptions == preemptions and waits == 0):
+            if _complexity(failing) <= (execution.preemptions, 0):
                 break
     return failing
 
 
-def _complexity(execution: Execution) -> tuple[int, int, int]:
+def _complexity(execution: Execution) -> tuple[int, int]:
     waits = sum(action.wait is not None for action in execution.actions)
-    return (execution.preemptions, waits, len(execution.steps))
+    return (execution.preemptions, waits)
