@@ -44,14 +44,16 @@ ORDER BY nspname, relname"""
 
 _TABLES_WITH_OPAQUE_WRITES = f"""{_CALLERS}
 SELECT tgrelid FROM pg_trigger WHERE NOT tgisinternal
+UNION SELECT conrelid FROM pg_constraint WHERE 'd' IN (confupdtype, confdeltype)  -- SET DEFAULT
 UNION SELECT adrelid FROM callers JOIN pg_attrdef ON classid = 'pg_attrdef'::regclass AND objid = oid
 UNION SELECT conrelid FROM callers JOIN pg_constraint ON classid = 'pg_constraint'::regclass AND objid = oid
 UNION SELECT indrelid FROM callers JOIN pg_index ON classid = 'pg_class'::regclass AND objid = indexrelid
 UNION SELECT attrelid FROM pg_attribute WHERE atttypid IN (TABLE impure_types)"""
 
-# For each column that draws from a sequence: whether its default computes something from the number.
+# For each column that draws from a sequence: whether its default computes something from the number. The tree of a
+# plain one has nothing but constants and calls of nextval (1574) and of the casts from bigint (480, 714).
 _SEQUENCES = """
-SELECT adrelid, adnum, s.oid, adbin::text ~ 'OPEXPR|CASEEXPR'
+SELECT adrelid, adnum, s.oid, adbin::text ~ '[{](?!CONST |FUNCEXPR :funcid (1574|480|714) )'
 FROM pg_attrdef a
 JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = a.oid AND refclassid = 'pg_class'::regclass
 JOIN pg_class s ON s.oid = refobjid AND relkind = 'S'
