@@ -3,10 +3,11 @@
 import contextlib
 import functools
 import importlib
+import inspect
 import os
 import re
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.backends.database import Database, UncommittedSeed
@@ -15,6 +16,7 @@ from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.errors import ConfigError
 from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
 from fencepost.program.postgres_proxy import PostgresProxy
+from fencepost.races.sqlite import sqlite_database
 from fencepost.text import add_secret
 
 ALIAS = "default"
@@ -30,15 +32,44 @@ Wrapper = Any
 
 def django_database() -> contextlib.AbstractContextManager[Database] | None:
     """Return Django's default database, or None if there is none. Raise unless it is a test database, and in use."""
-    if "django.db" not in sys.modules or not _django("conf").settings.configured:
+    if not _is_django_in_use():
         return None
     wrapper = _django("db").connections[ALIAS]
     if wrapper.settings_dict["ENGINE"] == "django.db.backends.dummy":
         return None
-    if wrapper.vendor != "postgresql":
-        raise ConfigError(f"race does not support {wrapper.display_name}; run this test on PostgreSQL")
+    if wrapper.vendor not in ("postgresql", "sqlite"):
+        name = "MySQL or MariaDB" if wrapper.vendor == "mysql" else wrapper.vendor
+        raise ConfigError(f"race does not support {name}; run this test on PostgreSQL or SQLite")
     _require_test_database(wrapper)
-    return _postgres_database(wrapper)
+    return _postgres_database(wrapper) if wrapper.vendor == "postgresql" else _sqlite_database(wrapper)
+
+
+def as_request(actor: Callable[[], object]) -> Callable[[], object]:
+    """Give an async actor its own thread and connection for the ORM, as ASGI gives to each request.
+
+    Otherwise ``sync_to_async`` would run the queries of all actors in one thread, where a paused one blocks the rest.
+    """
+    if not _is_django_in_use():
+        return actor
+
+    def call() -> object:
+        result = actor()
+        return _in_own_context(result) if inspect.iscoroutine(result) else result
+
+    return call
+
+
+async def _in_own_context(coroutine: Awaitable[object]) -> object:
+    asgiref = importlib.import_module("asgiref.sync")
+    async with asgiref.ThreadSensitiveContext():
+        try:
+            return await coroutine
+        finally:
+            await asgiref.sync_to_async(_django("db").connections.close_all)()
+
+
+def _is_django_in_use() -> bool:
+    return "django.db" in sys.modules and bool(_django("conf").settings.configured)
 
 
 def _django(module: str) -> Any:
@@ -47,7 +78,7 @@ def _django(module: str) -> Any:
 
 def _require_test_database(wrapper: Wrapper) -> None:
     is_under_test = hasattr(_django("core.mail"), "outbox")  # Django's test environment adds this
-    if not (is_under_test and _has_test_name(wrapper.settings_dict)):
+    if not (is_under_test and _has_test_name(wrapper)):
         raise ConfigError(
             f"refusing to change the database {wrapper.settings_dict['NAME']}, which is not Django's test database;"
             f" {USE_A_TRANSACTIONAL_TEST}"
@@ -63,12 +94,20 @@ def _require_test_database(wrapper: Wrapper) -> None:
         )
 
 
-def _has_test_name(settings: Mapping[str, Any]) -> bool:
-    """Return whether the test runner has replaced the name. The clones for parallel tests have a number after it."""
-    name = str(settings["NAME"])
-    if chosen := settings["TEST"]["NAME"]:
-        return re.fullmatch(rf"{re.escape(str(chosen))}(_\d+)?", name) is not None
-    return name.startswith(TEST_PREFIX)
+def _has_test_name(wrapper: Wrapper) -> bool:
+    """Return whether the test runner has replaced the name. It adds a number to those of parallel tests."""
+    name = str(wrapper.settings_dict["NAME"])
+    if chosen := wrapper.settings_dict["TEST"]["NAME"]:
+        stem, suffix = os.path.splitext(chosen) if wrapper.vendor == "sqlite" else (chosen, "")
+        return re.fullmatch(rf"{re.escape(stem)}(_\d+)?{re.escape(suffix)}", name) is not None
+    return bool(wrapper.is_in_memory_db()) if wrapper.vendor == "sqlite" else name.startswith(TEST_PREFIX)
+
+
+@contextlib.contextmanager
+def _sqlite_database(wrapper: Wrapper) -> Iterator[Database]:
+    wrapper.close()  # only new connections are intercepted
+    with sqlite_database(wrapper.settings_dict["NAME"]) as database, _watching_connections():
+        yield database
 
 
 @contextlib.contextmanager
@@ -123,7 +162,7 @@ def _disconnect(wrapper: Wrapper) -> None:
 
 @contextlib.contextmanager
 def _watching_connections() -> Iterator[None]:
-    """Refuse new connections to other databases. In the end, close those that any thread has opened to the proxy."""
+    """Refuse new connections to other databases. In the end, close those that any thread has opened meanwhile."""
     opened: set[Wrapper] = set()
     refusals: list[ConfigError] = []
 

@@ -10,7 +10,7 @@ from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError
 from fencepost.races import arguments
 from fencepost.races.current import current_database
-from fencepost.races.django import django_database
+from fencepost.races.django import as_request, django_database
 from fencepost.races.explanation import Failure
 from fencepost.races.explorer import DEFAULT_BUDGET, Options, explore
 from fencepost.races.oracle import Reason
@@ -133,4 +133,4 @@ def _database() -> contextlib.AbstractContextManager[Database]:
 @contextlib.contextmanager
 def _hosts(actors: Sequence[Callable[[], object]]) -> Iterator[list[Host]]:
     with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(contextlib.closing(ThreadHost(actor))) for actor in actors]
+        yield [stack.enter_context(contextlib.closing(ThreadHost(as_request(actor)))) for actor in actors]
