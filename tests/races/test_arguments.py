@@ -1,5 +1,6 @@
 """The usual mistakes in a call of ``race``, which are caught before it needs a database."""
 
+import asyncio
 import subprocess
 import sys
 
@@ -53,7 +54,7 @@ def test_coroutines_in_place_of_their_functions_cause_no_second_warning():
     ("options", "error", "message"),
     [
         ({"check": False}, TypeError, "check is False, not a function"),
-        ({"check": coroutine_function}, TypeError, "check is a coroutine function"),
+        ({"loop": "main"}, TypeError, "loop must be an event loop"),
         ({"check": generator}, TypeError, "check is a generator function"),
         ({"check": redeem}, TypeError, "it must take nothing, or the results of all 2 actors"),
         ({"reset": redeem}, TypeError, "reset has the parameters"),
@@ -69,6 +70,17 @@ def test_coroutines_in_place_of_their_functions_cause_no_second_warning():
 def test_bad_options(options, error, message):
     with pytest.raises(error, match=message):
         fencepost.race(actor, actor, **options)
+
+
+def test_the_loop_must_run_in_another_thread():
+    async def race_on_own_loop():
+        fencepost.race(actor, actor, loop=asyncio.get_running_loop())
+
+    with asyncio.Runner() as runner:
+        with pytest.raises(ValueError, match="loop is not running"):
+            fencepost.race(actor, actor, loop=runner.get_loop())
+        with pytest.raises(ValueError, match="loop runs in this thread"):
+            runner.run(race_on_own_loop())
 
 
 def test_without_a_database_there_is_no_verdict():

@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
-from itertools import permutations
+from itertools import chain, pairwise, permutations
 
 from fencepost.backends.sql.effects import Regions
 from fencepost.kinds import Kind
@@ -15,6 +15,7 @@ from fencepost.races.observations import ACTOR_NAMES, Observation, serial_order
 from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import Refusal
+from fencepost.text import listed
 
 _RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=[\s(]*("?\w+"?\.)?"?\1\b', re.IGNORECASE | re.DOTALL)
 _UPDATE = re.compile(r"\bUPDATE\b.*\bSET\b", re.IGNORECASE | re.DOTALL)
@@ -84,12 +85,13 @@ _Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
 
 def conclude(observation: Observation, verdict: Verdict) -> Conclusion:
     execution = observation.execution
+    by_actor = [statements_of(execution, actor) for actor in observation.results]
     if verdict.problem is Problem.DEADLOCK:
-        names = " and ".join(ACTOR_NAMES[actor] for actor in execution.deadlocked)
-        return Conclusion(Anomaly.DEADLOCK, f"{names} would wait forever, for a lock that no actor releases")
+        names = listed([ACTOR_NAMES[actor] for actor in execution.deadlocked])
+        aborted = [each for each in chain(*by_actor) if each.ended > each.began and each.response.error]
+        return Conclusion(Anomaly.DEADLOCK, f"{names} would wait forever for a lock", aborted)
     if order := serial_order(execution):
         return Conclusion(Anomaly.SERIAL_FAILURE, f"it fails even without concurrency, as {describe_order(order)}")
-    by_actor = [statements_of(execution, actor) for actor in observation.results]
     if conclusion := _mishandled_refusal(by_actor, verdict):
         return conclusion
     rules: list[_Rule] = [_overwrite, _write_skew, _read_skew, _check_then_act, _intermediate_read]
@@ -97,7 +99,19 @@ def conclude(observation: Observation, verdict: Verdict) -> Conclusion:
         for mine, theirs in permutations(by_actor, 2):
             if conclusion := rule(mine, theirs):
                 return conclusion
-    return Conclusion(Anomaly.UNKNOWN, "the actors interfere with each other")
+    return _interruption(by_actor)
+
+
+def _interruption(by_actor: list[list[Statement]]) -> Conclusion:
+    """Point to the first place where one actor runs within another. The simplest failure has few of them."""
+    statements = sorted(chain(*by_actor), key=lambda statement: statement.began)
+    for before, intruder in pairwise(statements):
+        later = [each for each in by_actor[before.actor] if each.began > before.began]
+        if intruder.actor != before.actor and later:
+            me, other = ACTOR_NAMES[before.actor], ACTOR_NAMES[intruder.actor]
+            sentence = f"the outcome is incorrect if {other} runs between two statements of {me}"
+            return Conclusion(Anomaly.UNKNOWN, sentence, [later[0], before])
+    return Conclusion(Anomaly.UNKNOWN, "the outcome is incorrect if the actors run concurrently")
 
 
 def _mishandled_refusal(by_actor: list[list[Statement]], verdict: Verdict) -> Conclusion | None:
@@ -153,8 +167,8 @@ def _write_skew(mine: list[Statement], theirs: list[Statement]) -> Conclusion | 
             if there.write.committed > back.write.committed:
                 continue  # it is reported for the actor that commits last
             me, other = _names(there)
-            tables = " and ".join(dict.fromkeys([there.table, back.table]))
-            sentence = f"{me} and {other} both read {tables} and write to it, and neither sees the other's write"
+            tables = listed(sorted({there.table, back.table}))
+            sentence = f"{me} and {other} each read what the other writes to {tables}, and neither sees that write"
             anomaly = Anomaly.PREDICATE_WRITE_SKEW if there.is_phantom or back.is_phantom else Anomaly.WRITE_SKEW
             return Conclusion(anomaly, sentence, [back.write, there.read, back.read, there.write])
     return None

@@ -1,5 +1,7 @@
 """Validates the arguments of ``fencepost.race``, before anything runs."""
 
+import asyncio
+import contextlib
 import inspect
 from collections.abc import Callable, Collection, Sequence
 
@@ -27,13 +29,13 @@ def validate_actors(actors: Sequence[object]) -> None:
 
 
 def validate_check(check: object, actor_count: int) -> None:
-    function = _plain_function("check", check)
+    function = _function("check", check)
     count = actor_count if takes_arguments(function) else 0
     _require_arguments("check", function, count, f"it must take nothing, or the results of all {actor_count} actors")
 
 
 def validate_reset(reset: object) -> None:
-    _require_arguments("reset", _plain_function("reset", reset), 0, "pass `lambda: f(...)`")
+    _require_arguments("reset", _function("reset", reset), 0, "pass `lambda: f(...)`")
 
 
 def validate_tolerate(tolerate: object) -> None:
@@ -53,6 +55,17 @@ def validate_count(name: str, value: object, minimum: int) -> None:
         raise ValueError(f"{name} must be at least {minimum}, not {value}")
 
 
+def validate_loop(loop: object) -> None:
+    usage = "write `await asyncio.to_thread(fencepost.race, ..., loop=asyncio.get_running_loop())`"
+    if not isinstance(loop, asyncio.AbstractEventLoop):
+        raise TypeError(f"loop must be an event loop, not {_shown(loop)}")
+    if not loop.is_running():
+        raise ValueError(f"loop is not running: {usage}")
+    with contextlib.suppress(RuntimeError):  # no loop runs in this thread
+        if asyncio.get_running_loop() is loop:
+            raise ValueError(f"loop runs in this thread, so race() would block it: {usage}")
+
+
 def _function(name: str, value: object) -> Callable[..., object]:
     if not callable(value):
         shown = "a coroutine" if inspect.iscoroutine(value) else _shown(value)
@@ -60,12 +73,6 @@ def _function(name: str, value: object) -> Callable[..., object]:
     if inspect.isgeneratorfunction(value) or inspect.isasyncgenfunction(value):
         raise TypeError(f"{name} is a generator function, so calling it runs none of its code: iterate in a function")
     return value
-
-
-def _plain_function(name: str, value: object) -> Callable[..., object]:
-    if inspect.iscoroutinefunction(value):
-        raise TypeError(f"{name} is a coroutine function: it must be a plain function, which may call asyncio.run()")
-    return _function(name, value)
 
 
 def _require_arguments(name: str, function: Callable[..., object], count: int, remedy: str) -> None:

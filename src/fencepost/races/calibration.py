@@ -1,11 +1,12 @@
 """Runs each serial order until it repeats itself, and makes sure that the actors are fit for a race."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import permutations
 
 from fencepost.races.executor import Executor
 from fencepost.races.observations import ACTOR_NAMES, Observation
 from fencepost.races.oracle import Order, describe_order
+from fencepost.races.statements import statements_of
 from fencepost.races.values import error_text
 from fencepost.schedules.executions import Diverged, Inconclusive
 from fencepost.schedules.strategies import require_repeated
@@ -35,12 +36,14 @@ class Calibration:
             self._require_statements(actor, observations)
         self._executor.require_no_unseen_writes()
 
-    def warning(self) -> str | None:
-        """Return a warning if the actors have written something only once, so that no race can involve that write."""
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning for each write that no race can involve, because it is not repeated or not committed."""
         later, _ = self.pairs[tuple(self._executor.actors)]
         if tables := sorted(self._warm_up.changed_tables - later.changed_tables):
-            return f"only the first run changed {listed(tables)}, so that write was not explored: {REPETITION_HELP}"
-        return None
+            yield f"only the first run changed {listed(tables)}, so that write was not explored: {REPETITION_HELP}"
+        for actor in self._executor.actors:
+            if any(_abandons_writes(observation, actor) for observation, _ in self.pairs.values()):
+                yield f"actor {ACTOR_NAMES[actor]} returns without committing its writes, so no other actor sees them"
 
     def _repeat(self, order: Order) -> tuple[Observation, Observation]:
         earlier = self._executor.observe_serially(order)
@@ -85,3 +88,8 @@ def not_repeated(detail: str) -> Inconclusive:
 
 def _has_statements(observation: Observation, actor: int) -> bool:
     return any(step.actor == actor and step.action.request and step.footprint for step in observation.execution.steps)
+
+
+def _abandons_writes(observation: Observation, actor: int) -> bool:
+    statements = statements_of(observation.execution, actor)
+    return observation.error_of(actor) is None and any(each.is_abandoned and each.effects.writes for each in statements)

@@ -67,9 +67,6 @@ class Invariant:
         return None
 
     def _require_acceptance(self, value: object) -> None:
-        if inspect.iscoroutine(value):
-            value.close()
-            raise TypeError("check returned a coroutine: it must be a plain function, which may call asyncio.run()")
         if value is not True and value is not None:
             raise TypeError(
                 f"check returned {shorten(repr(value), VALUE_WIDTH)}: it must return True or False, or use assert"

@@ -2,9 +2,10 @@
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
 
 from fencepost.diagnostics import Difference
-from fencepost.races.normalization import MaskedRow, State
+from fencepost.races.normalization import NAMED, MaskedRow, State
 from fencepost.races.observations import ACTOR_NAMES, RAISED, Observation
 from fencepost.races.oracle import SerialOracle
 from fencepost.text import listed
@@ -20,9 +21,9 @@ def difference_of(observation: Observation, oracle: SerialOracle, refused: Colle
     absent = f" without {listed([ACTOR_NAMES[actor] for actor in refused])}" if refused else ""
     same_results = [state for state in expected if state.results == actual.results]
     if not same_results:
-        return _in_results(actual, expected, f"a serial order{absent} gives")
+        return _with_short_names(_in_results(actual, expected, f"a serial order{absent} gives"))
     condition = "" if len(same_results) == len(expected) else " with these results"
-    return _in_rows(actual, same_results, f"a serial order{absent}{condition} leaves")
+    return _with_short_names(_in_rows(actual, same_results, f"a serial order{absent}{condition} leaves"))
 
 
 def describe_cells(cells: Sequence[tuple[str, str]]) -> str:
@@ -43,8 +44,16 @@ def _describe_cell(path: str, text: str) -> str:
 
 def _in_results(actual: State, expected: Sequence[State], reference: str) -> Difference:
     states = [actual, *expected]
-    common = {actor: set.intersection(*(set(state.results[actor]) for state in states)) for actor in actual.results}
-    differing = [actor for actor in common if any(state.results[actor] != actual.results[actor] for state in expected)]
+    # An identifier is shown even if it is the same in all states, since another result may differ by being equal to it.
+    common = {
+        actor: {
+            cell
+            for cell in cells
+            if all(cell in state.results[actor] for state in expected) and not NAMED.search(cell[1])
+        }
+        for actor, cells in actual.results.items()
+    }
+    differing = [actor for actor in common if any(set(state.results[actor]) != common[actor] for state in states)]
 
     def describe(state: State) -> str:
         parts = []
@@ -68,7 +77,7 @@ def _in_rows(actual: State, expected: Sequence[State], reference: str) -> Differ
     def describe(state: State) -> str:
         rows = [row for row in state.added.elements() if row in differing]
         rows += [row for row in removed_somewhere if row not in state.removed]
-        return ", ".join(_describe_row(row, differing) for row in sorted(rows)) or "no such row"
+        return ", ".join(_describe_row(row, differing) for row in sorted(rows, key=_without_names)) or "no such row"
 
     return Difference(f"{table} holds", describe(actual), reference, _distinct(map(describe, expected)))
 
@@ -87,6 +96,22 @@ def _describe_row(row: MaskedRow, differing: Collection[MaskedRow]) -> str:
     first, *others = row.cells
     cells = [first, *(cell for cell in others if cell not in common)]
     return f"({', '.join(f'{path}={text}' for path, text in cells)})"
+
+
+def _without_names(row: MaskedRow) -> str:
+    return NAMED.sub("", repr(row))
+
+
+def _with_short_names(difference: Difference) -> Difference:
+    """Number the identifiers within each value, unless the difference then disappears."""
+
+    def numbered(text: str) -> str:
+        names = list(dict.fromkeys(NAMED.findall(text)))
+        return NAMED.sub(lambda match: f"<new{names.index(match[0]) + 1}>", text)
+
+    actual = numbered(difference.actual)
+    expected = _distinct(map(numbered, difference.expected))
+    return difference if actual in expected else replace(difference, actual=actual, expected=expected)
 
 
 def _distinct(texts: Iterable[str]) -> tuple[str, ...]:

@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 
 from fencepost.backends.sql.dialects import SQLITE, Dialect
-from fencepost.diagnosis.locations import Locator
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Trigger
 from fencepost.program.call_sites import raising_stack
@@ -12,14 +11,13 @@ from fencepost.races.differences import difference_of
 from fencepost.races.observations import ACTOR_NAMES, Observation
 from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
 from fencepost.races.pins import format_schedule
-from fencepost.races.timelines import timeline_of
+from fencepost.races.timelines import Timeline
 from fencepost.report import layout, styles
 from fencepost.results import Finding
 from fencepost.text import shorten
 
 NOTE_WIDTH = 300
 
-_ONE_TRANSACTION = "make all writes in one transaction, and roll it back on any exception"
 _HELP = {
     Anomaly.LOST_UPDATE: "read the row with SELECT ... FOR UPDATE, or compute the new value in the UPDATE itself",
     Anomaly.STALE_SUBQUERY: "add FOR UPDATE SKIP LOCKED to the subquery, or repeat its condition in the outer WHERE",
@@ -29,7 +27,7 @@ _HELP = {
     Anomaly.READ_SKEW: "run all reads in a single statement, or in one REPEATABLE READ transaction",
     Anomaly.PHANTOM_READ: "run all reads in a single statement, or in one REPEATABLE READ transaction",
     Anomaly.INTERMEDIATE_READ: "make all writes in one transaction",
-    Anomaly.PARTIAL_COMMIT: _ONE_TRANSACTION,
+    Anomaly.PARTIAL_COMMIT: "make all writes in one transaction, and roll it back on any exception",
     Anomaly.SWALLOWED_ERROR: "retry the whole transaction, or let the caller know that it has failed",
     Anomaly.UNHANDLED_REFUSAL: "catch the error and retry the transaction, or take locks first, and in one order",
     Anomaly.DEADLOCK: "take all locks in the same order, also those in memory, and end every transaction",
@@ -64,8 +62,7 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
     verdict = oracle.verdict(observation)
     conclusion = conclude(observation, verdict)
     anomaly = conclusion.anomaly
-    requests = [action.request for action in execution.actions if action.request]
-    locator = Locator(None, [(request.text, request.stack) for request in requests])
+    timeline = Timeline(observation)
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
     schedule = format_schedule(execution.schedule)
 
@@ -81,10 +78,10 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
     diagnostic = Diagnostic(
         kind=anomaly.kind,
         trigger=Trigger.NONE if anomaly is Anomaly.SERIAL_FAILURE else Trigger.CONCURRENCY,
-        message=f"{anomaly}: {conclusion.sentence}",
-        location=_location(observation, verdict, conclusion, locator),
+        message=conclusion.sentence if anomaly is Anomaly.UNKNOWN else f"{anomaly}: {conclusion.sentence}",
+        location=_location(observation, verdict, conclusion, timeline),
         actors=[f"actor {ACTOR_NAMES[actor]}" for actor in observation.results],
-        timeline=timeline_of(observation, evidence, locator),
+        timeline=timeline.entries(evidence),
         difference=difference,
         notes=notes,
         help=(_HELP | _HELP_FOR_SQLITE if dialect is SQLITE else _HELP)[anomaly],
@@ -93,6 +90,8 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
 
 
 def _notes(observation: Observation, verdict: Verdict) -> list[str]:
+    if verdict.problem is Problem.DEADLOCK:
+        return ["the database cannot detect this, so Fencepost made the waiting statement fail"]
     if verdict.problem is Problem.BROKEN_INVARIANT:
         return [shorten(f"check {observation.broken_invariant}", NOTE_WIDTH)]
     if verdict.problem is not Problem.UNEXPECTED_ERROR or verdict.actor is None:
@@ -105,8 +104,10 @@ def _notes(observation: Observation, verdict: Verdict) -> list[str]:
     return [f"no serial order raises {error_type}; if that is how {name} reports a conflict, add it to tolerate="]
 
 
-def _location(observation: Observation, verdict: Verdict, conclusion: Conclusion, locator: Locator) -> Location | None:
+def _location(
+    observation: Observation, verdict: Verdict, conclusion: Conclusion, timeline: Timeline
+) -> Location | None:
     if conclusion.evidence:
-        return locator.locate(conclusion.evidence[0].request.stack)
+        return timeline.locate(conclusion.evidence[0].request.stack)
     error = None if verdict.actor is None else observation.error_of(verdict.actor)
-    return locator.locate(raising_stack(error)) if error else None
+    return timeline.locate(raising_stack(error)) if error else None

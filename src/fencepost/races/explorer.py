@@ -79,13 +79,13 @@ class _Explorer:
         restarts = 0
         while True:
             try:
-                return self._search(calibration.warning())
+                return self._search(list(calibration.warnings()))
             except Diverged as error:
                 if restarts == MAX_RESTARTS:
                     raise not_repeated(str(error)) from None
                 restarts += 1
 
-    def _search(self, warning: str | None) -> Report | Failure:
+    def _search(self, warnings: Sequence[str]) -> Report | Failure:
         executor = self._executor
         options = self._options
         search = Search(
@@ -101,7 +101,7 @@ class _Explorer:
                 refusals.update(set(verdict.refused.values()))
             elif failure := self._confirmed(observation):
                 return self._explain(self._simplified(failure))
-        return Report.of(search.coverage, refusals=refusals, masked=self._oracle.masked, warning=warning)
+        return Report.of(search.coverage, refusals=refusals, masked=self._oracle.masked, warnings=warnings)
 
     def _explain(self, failure: Observation) -> Failure:
         return explain(failure, self._oracle, self._executor.seed.catalog.dialect)

@@ -1,6 +1,7 @@
 """Turns an observation into a state that can be compared with that of another execution."""
 
 import hashlib
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -16,6 +17,9 @@ from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, a
 
 LINKS_FOLLOWED = 3
 """The name of an identifier depends on the rows that are up to this many references away."""
+
+NAMED = re.compile(r"<new:[^>]+>")
+"""Finds the identifiers in a masked text."""
 
 Cells = tuple[tuple[str, str], ...]
 """The path and the masked text of each leaf of a row or a result."""

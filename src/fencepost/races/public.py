@@ -1,24 +1,24 @@
 """The function ``fencepost.race``, with its exception and its warning."""
 
+import asyncio
 import contextlib
 import threading
 import warnings
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator
 
 from fencepost.backends.database import Database, UncommittedSeed
 from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError
 from fencepost.races import arguments
 from fencepost.races.current import current_database
-from fencepost.races.django import as_request, django_database
+from fencepost.races.django import django_database
 from fencepost.races.explanation import Failure
 from fencepost.races.explorer import DEFAULT_BUDGET, Options, explore
+from fencepost.races.hosts import awaiting, hosts_for
 from fencepost.races.oracle import Reason
 from fencepost.races.pins import parse_schedule
 from fencepost.races.reports import Report
 from fencepost.schedules.executions import Inconclusive, Refusal
-from fencepost.schedules.hosts import Host
-from fencepost.schedules.threads import ThreadHost
 
 _racing = threading.Lock()
 
@@ -36,7 +36,7 @@ class RaceFound(AssertionError):
 
 
 class RaceWarning(UserWarning):
-    """No schedule fails, but some were not explored."""
+    """No schedule fails, but there is a reason to doubt that: not all were explored, for instance."""
 
     __module__ = "fencepost"
 
@@ -49,6 +49,7 @@ def race(
     budget: int = DEFAULT_BUDGET,
     max_preemptions: int | None = None,
     schedule: str | None = None,
+    loop: asyncio.AbstractEventLoop | None = None,
 ) -> Report:
     """Run two or three functions concurrently, in every order of their SQL statements that can make a difference.
 
@@ -56,7 +57,7 @@ def race(
     order. Each schedule starts from the rows that are committed now, and those are restored in the end.
 
     Args:
-        actors: Functions or coroutine functions without parameters. Each is called many times, in a thread of its own.
+        actors: Functions or coroutine functions without parameters. Each is called many times, outside of this thread.
         check: An invariant to check after each schedule, in place of the comparison with serial orders. It takes
             nothing, or what each actor returned or raised. It fails by returning False, or with an assertion.
         reset: Called before each schedule, to clear state outside of the database, such as a cache.
@@ -65,20 +66,26 @@ def race(
         budget: The most schedules to explore.
         max_preemptions: If half of the budget is not enough, explore only the schedules with this many preemptions.
         schedule: A schedule to run before all others, as a failure prints it.
+        loop: The event loop for coroutines, if they use a pool that belongs to it. It must run in another thread:
+            ``await asyncio.to_thread(race, a, b, loop=asyncio.get_running_loop())``.
 
     Raises:
         RaceFound: A schedule fails.
         Inconclusive: The schedules could not be explored. This says nothing about the code under test.
 
     Warns:
-        RaceWarning: Not all schedules were explored.
+        RaceWarning: Not all schedules were explored, or a write could not take part in any.
     """
     __tracebackhide__ = True
     arguments.validate_actors(actors)
+    if loop is not None:
+        arguments.validate_loop(loop)
     if check is not None:
         arguments.validate_check(check, len(actors))
+        check = awaiting(check, loop)
     if reset is not None:
         arguments.validate_reset(reset)
+        reset = awaiting(reset, loop)
     arguments.validate_tolerate(tolerate)
     arguments.validate_count("budget", budget, minimum=1)
     if max_preemptions is not None:
@@ -89,7 +96,7 @@ def race(
     )
 
     try:
-        with _only_race(), _database() as database, _hosts(actors) as hosts:
+        with _only_race(), _database() as database, hosts_for(actors, loop) as hosts:
             result = explore(database, hosts, options)
     except (Inconclusive, UncommittedSeed, ConfigError) as error:
         # Fencepost's own frames would only bury the message. The cause is an exception of an actor, if anything.
@@ -128,9 +135,3 @@ def _database() -> contextlib.AbstractContextManager[Database]:
         "race() has no database: use the fixture fencepost_postgres, `with fencepost.postgres() as url`, "
         "`with fencepost.sqlite(path)`, or pytest-django's fixture transactional_db on PostgreSQL"
     )
-
-
-@contextlib.contextmanager
-def _hosts(actors: Sequence[Callable[[], object]]) -> Iterator[list[Host]]:
-    with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(contextlib.closing(ThreadHost(as_request(actor)))) for actor in actors]

@@ -30,11 +30,10 @@ class Report:
 
     @classmethod
     def of(
-        cls, coverage: Coverage, *, refusals: Mapping[Reason, int], masked: Sequence[str], warning: str | None
+        cls, coverage: Coverage, *, refusals: Mapping[Reason, int], masked: Sequence[str], warnings: Sequence[str]
     ) -> Self:
-        warnings = [warning] if warning else []
         if not coverage.complete:
-            warnings.append(_incomplete(coverage))
+            warnings = [_incomplete(coverage), *warnings]
         return cls(
             schedules=coverage.schedules,
             complete=coverage.complete,
@@ -42,7 +41,7 @@ class Report:
             refusals=dict(refusals),
             masked=tuple(map(one_line, masked)),
             polled=one_line(shorten(coverage.polled.text, REQUEST_WIDTH)) if coverage.polled else None,
-            warnings=tuple(warnings),
+            warnings=tuple(map(one_line, warnings)),
         )
 
     def __str__(self) -> str:

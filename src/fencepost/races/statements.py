@@ -3,6 +3,7 @@
 import math
 from dataclasses import dataclass
 
+from fencepost.backends.postgres.backend import CLOSED_IN_TRANSACTION, LEFT_OPEN
 from fencepost.backends.sql.effects import Effects, StatementDetails, Verb
 from fencepost.schedules.executions import Execution, Request, Response
 
@@ -21,6 +22,8 @@ class Statement:
     """It sees what was committed before this time."""
     committed: float = math.inf
     """When its writes became visible. Infinite if they never did."""
+    is_abandoned: bool = False
+    """Whether the actor has ended without committing its transaction or rolling it back."""
 
     @property
     def has_committed_writes(self) -> bool:
@@ -42,9 +45,17 @@ def statements_of(execution: Execution, actor: int) -> list[Statement]:
             snapshot = _snapshot(details, transaction, began, time)
             statement = Statement(actor, action.request, action.response, details.effects, began, time, snapshot)
             statements.append(statement)
+            if action.request.text in (CLOSED_IN_TRANSACTION, LEFT_OPEN):
+                _abandon(transaction)
             transaction = _continue(transaction, statement, details)
         began = None
+    _abandon(transaction)
     return statements
+
+
+def _abandon(transaction: list[Statement]) -> None:
+    for statement in transaction:
+        statement.is_abandoned = True
 
 
 def _snapshot(details: StatementDetails, transaction: list[Statement], began: int, ended: int) -> int:

@@ -2,15 +2,18 @@
 
 import re
 from collections.abc import Collection, Iterator
+from enum import Enum, auto
 from itertools import groupby
 
+from fencepost.backends.postgres.backend import AUTOMATIC_COMMIT
 from fencepost.diagnosis.locations import Locator
-from fencepost.diagnostics import Entry, Role
-from fencepost.program.call_sites import raising_stack
+from fencepost.diagnostics import Entry, Location, Role
+from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
-from fencepost.schedules.executions import Action, Execution, Wait
+from fencepost.schedules.executions import Action, Wait
 from fencepost.schedules.footprints import conflict
+from fencepost.schedules.memory_locks import PAUSE_TEXT
 from fencepost.text import shorten
 
 MAX_STATEMENTS = 10  # of one actor
@@ -27,76 +30,121 @@ _QUOTED_NAME = re.compile(r"""(?P<string>'[^']*')|"(?P<name>[a-z_][a-z0-9_]*)\""
 _LONG_COLUMN_LIST = re.compile(r"^SELECT [^()']{40,}? FROM\b")
 
 
-def timeline_of(observation: Observation, evidence: Collection[int], locator: Locator) -> list[Entry]:
-    """``evidence`` holds the indexes of the actions that must be shown."""
-    execution = observation.execution
-    actions = execution.actions
-    shown = _choose(execution, evidence)
-    last_of = {action.actor: index for index, action in enumerate(actions)}
-    continued = _continuations(actions)
+class _Part(Enum):
+    """What an action is to the reader."""
 
-    entries: list[Entry] = []
-    for (actor, is_shown), group in groupby(range(len(actions)), lambda index: (actions[index].actor, index in shown)):
-        run = list(group)
-        if is_shown or len(run) == 1:  # a note would take as much room as a single statement
-            for index in run:
-                entries += _entries(actions[index], locator, is_continued=index in continued)
-        else:
-            entries.append(Entry(Role.NOTE, f"{len(run)} more statements", actor))
-        if last_of[actor] in run:
-            entries.append(_result(observation, actor, locator))
-    return entries
+    STATEMENT = auto()
+    CONTINUATION = auto()
+    """What an actor does when its wait has ended."""
+    SEPARATE_COMMIT = auto()
+    """The commit of a statement in autocommit mode, before which another actor has run."""
+    NOTHING = auto()
+    """Such a commit right after its statement, or a pause of Fencepost's own."""
 
 
-def _continuations(actions: list[Action]) -> set[int]:
-    """Return the indexes of the actions that only continue a request that has waited."""
-    continued = set()
-    previous: dict[int, Action] = {}
-    for index, action in enumerate(actions):
-        before = previous.get(action.actor)
-        if before and before.wait and before.request is action.request:
-            continued.add(index)
-        previous[action.actor] = action
-    return continued
+class Timeline:
+    def __init__(self, observation: Observation) -> None:
+        self._observation = observation
+        self._actions = observation.execution.actions
+        self._parts = list(_parts(self._actions))
+        statements = [
+            action for action, part in zip(self._actions, self._parts, strict=True) if part is _Part.STATEMENT
+        ]
+        requests = [action.request for action in statements if action.request]
+        self._locator = Locator(None, [(request.text, request.stack) for request in requests])
 
+    def locate(self, stack: CallStack) -> Location | None:
+        return self._locator.locate(stack)
 
-def _choose(execution: Execution, evidence: Collection[int]) -> set[int]:
-    """Prefer the evidence, then errors and waits, then what races with another actor, and then what is near."""
-    actions = execution.actions
-    steps = [step for step in execution.steps for _ in (step.action, *step.resumed)]
-    continued = _continuations(actions)
+    def entries(self, evidence: Collection[int]) -> list[Entry]:
+        """``evidence`` holds the indexes of the actions that must be shown."""
+        actions = self._actions
+        shown = self._choose(evidence)
+        last_of = {action.actor: index for index, action in enumerate(actions)}
+        entries: list[Entry] = []
+        for (actor, is_shown), group in groupby(range(len(actions)), lambda i: (actions[i].actor, i in shown)):
+            run = list(group)
+            count = sum(self._parts[index] is _Part.STATEMENT for index in run)
+            if is_shown or count <= 1:  # a note would take as much room as a single statement
+                entries += [entry for index in run for entry in self._entries_of(index)]
+            else:
+                entries.append(Entry(Role.NOTE, f"{count} more statements", actor))
+            if last_of[actor] in run:
+                entries.append(self._result(actor))
+        return entries
 
-    def irrelevance(index: int) -> tuple[bool, bool, bool, int]:
-        action = actions[index]
-        is_notable = action.wait or index in continued or (action.response and action.response.error)
-        others = [step.footprint for step in execution.steps if step.actor != action.actor]
-        races = any(conflict(steps[index].footprint, footprint) for footprint in others)
-        distance = min((abs(index - anchor) for anchor in evidence), default=0)
-        return index not in evidence, not is_notable, not races, distance
+    def _choose(self, evidence: Collection[int]) -> set[int]:
+        """Prefer the evidence, then errors and waits, then what races with another actor, and then what is near."""
+        steps = self._observation.execution.steps
+        footprints = [step.footprint for step in steps for _ in (step.action, *step.resumed)]
 
-    chosen = set()
-    for actor in execution.outcomes:
-        own = [index for index, action in enumerate(actions) if action.actor == actor]
-        chosen.update(sorted(own, key=irrelevance)[:MAX_STATEMENTS])
-    return chosen
+        def irrelevance(index: int) -> tuple[bool, bool, bool, int]:
+            action = self._actions[index]
+            has_failed = action.response and action.response.error
+            is_notable = action.wait or has_failed or self._parts[index] is _Part.CONTINUATION
+            races = any(conflict(footprints[index], step.footprint) for step in steps if step.actor != action.actor)
+            distance = min((abs(index - anchor) for anchor in evidence), default=0)
+            return index not in evidence, not is_notable, not races, distance
 
+        chosen = set()
+        for actor in self._observation.results:
+            own = [index for index, action in enumerate(self._actions) if action.actor == actor]
+            visible = [index for index in own if self._parts[index] is not _Part.NOTHING or self._actions[index].wait]
+            chosen.update(sorted(visible, key=irrelevance)[:MAX_STATEMENTS])
+        return chosen
 
-def _entries(action: Action, locator: Locator, *, is_continued: bool) -> Iterator[Entry]:
-    response = _response_text(action)
-    if is_continued:
-        if response or not action.wait:
+    def _entries_of(self, index: int) -> Iterator[Entry]:
+        action = self._actions[index]
+        part = self._parts[index]
+        response = _response_text(action)
+        if part is _Part.CONTINUATION:
+            if not response and action.wait is self._previous_wait(index):
+                return  # it has tried again in vain
             yield Entry(Role.ACCESS, f"... continues {response}".rstrip(), action.actor)
-    elif action.request:
-        sql = _readable(action.request.text)
-        location = locator.locate(action.request.stack)
-        if len(sql) + len(response) < TEXT_WIDTH // 2:
-            yield Entry(Role.ACCESS, f"{sql} {response}".rstrip(), action.actor, location)
-        else:
-            yield Entry(Role.ACCESS, sql, action.actor, location)
-            if response:
+        elif action.request and part is not _Part.NOTHING:
+            sql = _readable(action.request.text)
+            location = self.locate(action.request.stack)
+            if not response or len(sql) + len(response) < TEXT_WIDTH // 2:
+                yield Entry(Role.ACCESS, f"{sql} {response}".rstrip(), action.actor, location)
+            else:
+                yield Entry(Role.ACCESS, sql, action.actor, location)
                 yield Entry(Role.ACCESS, f"  {response}", action.actor)
-    if action.wait:
-        yield Entry(Role.NOTE, _WAITS[action.wait], action.actor)
+        if action.wait:
+            yield Entry(Role.NOTE, _WAITS[action.wait], action.actor)
+
+    def _previous_wait(self, index: int) -> Wait | None:
+        actor = self._actions[index].actor
+        return next(action.wait for action in reversed(self._actions[:index]) if action.actor == actor)
+
+    def _result(self, actor: int) -> Entry:
+        outcome = self._observation.execution.outcomes[actor]
+        text = describe_cells([(leaf.path, leaf.text) for leaf in self._observation.results[actor]])
+        if outcome.error is not None:
+            return Entry(Role.RESULT, shorten(text, TEXT_WIDTH), actor, self.locate(raising_stack(outcome.error)))
+        if isinstance(outcome.value, str):
+            text = repr(outcome.value)
+        return Entry(Role.RESULT, shorten(f"returned {text}", TEXT_WIDTH), actor)
+
+
+def _parts(actions: list[Action]) -> Iterator[_Part]:
+    latest: dict[int, Action] = {}
+    for index, action in enumerate(actions):
+        before = latest.get(action.actor)
+        latest[action.actor] = action
+        if before and _continues(action, before):
+            yield _Part.CONTINUATION
+        elif action.request is None or action.request.text == PAUSE_TEXT:
+            yield _Part.NOTHING
+        elif action.request.text == AUTOMATIC_COMMIT and not (action.wait or _response_text(action)):
+            yield _Part.NOTHING if before is actions[index - 1] else _Part.SEPARATE_COMMIT
+        else:
+            yield _Part.STATEMENT
+
+
+def _continues(action: Action, before: Action) -> bool:
+    if before.wait is Wait.HIDDEN:
+        return action.response is None
+    return before.wait in (Wait.IN_SERVER, Wait.FOR_LOCK)
 
 
 def _readable(sql: str) -> str:
@@ -112,10 +160,3 @@ def _response_text(action: Action) -> str:
     if response and response.summary:
         return shorten(f"-> {response.summary}", TEXT_WIDTH)
     return ""
-
-
-def _result(observation: Observation, actor: int, locator: Locator) -> Entry:
-    text = describe_cells([(leaf.path, leaf.text) for leaf in observation.results[actor]])
-    if error := observation.error_of(actor):
-        return Entry(Role.RESULT, shorten(text, TEXT_WIDTH), actor, locator.locate(raising_stack(error)))
-    return Entry(Role.RESULT, shorten(f"returned {text}", TEXT_WIDTH), actor)

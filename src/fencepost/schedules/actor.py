@@ -147,10 +147,12 @@ class Actor:
         own = call_stack()
         if threading.get_ident() == self.thread and own:
             return own
+        # Look at the thread first: a coroutine that is still running may suspend meanwhile, but not the reverse.
+        frame = sys._current_frames().get(self.thread or 0)  # noqa: SLF001 - documented
+        running = call_stack(frame) if frame else ()
         if getattr(self.coroutine, "cr_await", None) is not None:
             return own + awaiting_stack(self.coroutine)
-        frame = sys._current_frames().get(self.thread or 0)  # noqa: SLF001 - documented
-        return own + (call_stack(frame) if frame else ())
+        return own + running
 
     # For hosts
 

@@ -1,0 +1,47 @@
+"""Gives each actor a thread, and all coroutines of a race one event loop."""
+
+import asyncio
+import contextlib
+import functools
+import inspect
+import time
+from collections.abc import Callable, Iterator, Sequence
+
+from fencepost.patching import like_builtin, patched
+from fencepost.races.django import as_request
+from fencepost.schedules.actor import current_actor
+from fencepost.schedules.coroutines import SharedLoop, SharedLoopHost
+from fencepost.schedules.hosts import Host
+
+
+@contextlib.contextmanager
+def hosts_for(actors: Sequence[Callable[[], object]], loop: asyncio.AbstractEventLoop | None) -> Iterator[list[Host]]:
+    """Yield a host for each actor. Without a ``loop``, coroutines run on one of Fencepost's own."""
+    shared_loop = SharedLoop(loop)
+    with _noting_sleeps(), contextlib.ExitStack() as stack:
+        hosts = [SharedLoopHost(as_request(actor), shared_loop) for actor in actors]
+        yield [stack.enter_context(contextlib.closing(host)) for host in hosts]
+
+
+def awaiting(function: Callable[..., object], loop: asyncio.AbstractEventLoop | None) -> Callable[..., object]:
+    """Return a plain function that awaits the result of this one on the actors' loop, if that is a coroutine."""
+
+    @functools.wraps(function)
+    def call(*arguments: object) -> object:
+        result = function(*arguments)
+        return SharedLoop(loop).run(result) if inspect.iscoroutine(result) else result
+
+    return call
+
+
+def _noting_sleeps() -> contextlib.AbstractContextManager[None]:
+    """Tell the scheduler when an actor sleeps, so that it recognizes a polling loop after fewer rounds."""
+    real_sleep = time.sleep
+
+    def sleep(seconds: float, /) -> None:
+        actor = current_actor()
+        if actor and not actor.is_in_step:
+            actor.note_sleep()
+        real_sleep(seconds)
+
+    return patched(time, "sleep", like_builtin(sleep))

@@ -1,0 +1,78 @@
+"""The recipes of ``docs/race.md`` pass with their locks, and fail without them, as the page says."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import psycopg
+import pytest
+
+import fencepost
+
+PAGE = (Path(__file__).parents[2] / "docs" / "race.md").read_text(encoding="utf-8")
+FILES = dict(re.findall(r"`([\w/]+\.py)`:\n\n```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
+
+SETTINGS = """
+INSTALLED_APPS = ["shop"]
+DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
+DATABASES = {{"default": {database!r}}}
+"""
+
+
+def run_pytest(directory, files, *options):
+    """Return the output, and the outcome of each test file."""
+    for name, text in files.items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        (directory / name).write_text(text, encoding="utf-8")
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "FORCE_COLOR"))}
+    environment |= {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTHONDONTWRITEBYTECODE": "1"}
+    command = [sys.executable, "-m", "pytest", "-p", "_fencepost_pytest", "-rA", "-W", "error", *options]
+    process = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)  # noqa: S603
+    output = process.stdout + process.stderr
+    return output, {name: outcome for outcome, name in re.findall(r"^([A-Z]+) (\w+)\.py::", output, re.MULTILINE)}
+
+
+def test_plain_sql_and_sqlalchemy(tmp_path):
+    coupon = FILES["test_coupon.py"]
+    stock = FILES["test_stock.py"]
+    files = {
+        "test_coupon.py": coupon,
+        "test_locked_coupon.py": coupon.replace("FROM coupon", "FROM coupon FOR UPDATE"),
+        "test_stock.py": stock,
+        "test_unlocked_stock.py": stock.replace(".with_for_update()", ""),
+    }
+    output, outcomes = run_pytest(tmp_path, files)
+    assert outcomes == {
+        "test_coupon": "FAILED",
+        "test_locked_coupon": "PASSED",
+        "test_stock": "PASSED",
+        "test_unlocked_stock": "FAILED",
+    }, output
+    assert output.count("E       fencepost.RaceFound: error[lost-update]") == 2
+
+    (shown,) = re.findall(r"```text\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE)
+    printed = "".join(f"{line[8:]}\n" for line in output.splitlines() if line.startswith("E  "))
+    assert shown in printed
+
+
+@pytest.fixture(scope="module")
+def django_settings():
+    with fencepost.postgres() as url, psycopg.connect(url) as connection:
+        info = connection.info
+        database = {"NAME": info.dbname, "USER": info.user, "PASSWORD": info.password, "HOST": info.host}
+        yield SETTINGS.format(database=database | {"PORT": info.port, "ENGINE": "django.db.backends.postgresql"})
+
+
+@pytest.mark.parametrize(("lock", "outcome"), [(".select_for_update()", "PASSED"), ("", "FAILED")])
+def test_django(tmp_path, django_settings, lock, outcome):
+    files = {
+        "settings.py": django_settings,
+        "shop/__init__.py": "",
+        "shop/models.py": FILES["shop/models.py"].replace(".select_for_update()", lock),
+        "test_shop.py": FILES["test_shop.py"],
+    }
+    output, outcomes = run_pytest(tmp_path, files, "-p", "pytest_django.plugin", "--ds", "settings")
+    assert outcomes == {"test_shop": outcome}, output
+    assert ("--> shop/models.py:14 in buy" in output) == (outcome == "FAILED"), output
