@@ -11,6 +11,7 @@ from typing import Any
 
 from fencepost.backends.postgres.client import QueryFailed, open_connection
 from fencepost.backends.postgres.database import PostgresDatabase
+from fencepost.backends.sql.analyzer import load_parser
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind, ServerURL, parse_option
 from fencepost.program.postgres_address import ServerAddress, server_address, url_with_address
@@ -107,7 +108,9 @@ _server_thread = ThreadPoolExecutor(max_workers=1, thread_name_prefix="fencepost
 
 @functools.cache
 def _embedded_server() -> ServerURL:
-    return _server_thread.submit(_start_embedded_server).result()
+    starting = _server_thread.submit(_start_embedded_server)
+    load_parser()  # the first race would have to wait for it
+    return starting.result()
 
 
 def _start_embedded_server() -> ServerURL:

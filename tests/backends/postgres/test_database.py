@@ -169,6 +169,22 @@ def test_ctrl_c_waits_for_the_last_restore(db, monkeypatch):
         db.execute("INSERT INTO counter (count) VALUES (1)")
 
 
+@pytest.mark.usefixtures("counter")
+def test_a_statement_that_is_still_running_is_ended(url, db):
+    with contextlib.closing(psycopg.connect(url, autocommit=True)) as runaway, seed():
+        runaway.pgconn.send_query(b"UPDATE counter SET count = 1; SELECT pg_sleep(600)")
+        runaway.pgconn.flush()
+        while not db.execute("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'").fetchone():
+            pass
+
+
+@pytest.mark.usefixtures("counter")
+def test_a_dropped_table_does_not_keep_the_others_from_being_restored(db):
+    db.execute("CREATE TABLE dropped (id serial)")
+    with seed():
+        db.execute("INSERT INTO counter (count) VALUES (1); DROP TABLE dropped")
+
+
 def test_only_the_session_locks_of_actors_are_released(url, db):
     db.execute("SELECT pg_advisory_lock(1)")
     with psycopg.connect(url, autocommit=True) as pooled, seed() as state:

@@ -50,6 +50,8 @@ class _Connection:
     is_in_use: bool = False
     is_shared: bool = False
     """Whether several actors have used one of its transactions, so that each saw what the other had not committed."""
+    is_kept_open: bool = False
+    """Whether the client has gone, and it is up to the owner to close the server's side."""
     prepared: str | None = None
     """The statement that the owner's latest step has prepared. Executing it belongs to the same step."""
     has_waited: bool = False
@@ -106,6 +108,7 @@ class PostgresBackend(ProxyObserver):
         with self._lock:
             connection = self._connections.get(session)
             if connection and connection.owner.is_controlled and connection.may_hold_locks:
+                connection.is_kept_open = True
                 return
             self._connections.pop(session, None)
         session.close()
@@ -247,12 +250,14 @@ class PostgresBackend(ProxyObserver):
 
     def _close(self, connection: _Connection) -> None:
         """No client waits until the server has released its locks, so let that happen at a point that is known."""
-        with _ending(connection, CLOSED_IN_TRANSACTION if connection.session.in_transaction else CLOSED):
-            connection.session.close()
+        if connection.may_hold_locks:
+            with _ending(connection, CLOSED_IN_TRANSACTION if connection.session.in_transaction else CLOSED):
+                connection.session.close()
         self._release(connection)
 
     def _roll_back(self, connection: _Connection) -> None:
-        with _ending(connection, LEFT_OPEN):
+        # After an execution was abandoned, statements pass unseen, so any transaction may hold locks.
+        with _ending(connection, LEFT_OPEN) if connection.may_hold_locks else contextlib.nullcontext():
             connection.session.query(ROLL_BACK_UNNOTICED)
         self._schema.rolled_back(connection.session)
 
@@ -260,18 +265,15 @@ class PostgresBackend(ProxyObserver):
         """Forget a session, so that each execution begins with the same knowledge of it."""
         with self._lock:
             self._connections.pop(connection.session, None)
-        if connection.session.client_has_left():  # `disconnected` may have left it open just now
+        if connection.is_kept_open:
             connection.session.close()
 
 
 @contextlib.contextmanager
 def _ending(connection: _Connection, text: str) -> Iterator[None]:
-    """Take a step that ends the transaction of a connection, unless no other actor could tell."""
+    """Take a step that ends the transaction of a connection."""
     actor = connection.owner
     footprint = connection.state.close()
-    if not footprint:
-        yield
-        return
     with actor.step(text):
         yield
         rollback = Effects(controls=(Control(Verb.ROLLBACK),))

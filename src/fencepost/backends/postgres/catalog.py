@@ -12,12 +12,13 @@ from fencepost.backends.sql.dialects import POSTGRES
 
 # ruff: noqa: S608 - the queries are built from the constants of this module
 
+_FIRST_USER_OID = 16384  # initdb has created everything below it
 USER_SCHEMAS = "SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'"
 
 # An aggregate is always marked as immutable. The two libraries have volatile functions that only generate values.
 _IMPURE_FUNCTIONS = f"""
 SELECT oid FROM pg_proc
-WHERE pronamespace IN ({USER_SCHEMAS}) AND (provolatile <> 'i' OR prokind = 'a')
+WHERE oid >= {_FIRST_USER_OID} AND (provolatile <> 'i' OR prokind = 'a')
   AND coalesce(probin, '') !~ '(uuid-ossp|pgcrypto)$'"""
 
 # The defaults, constraints, indexes and types that call such a function, directly or through an operator.
@@ -92,6 +93,9 @@ _OPERATORS = f"""{_CALLERS}
 SELECT oprname FROM pg_operator WHERE oprcode::oid IN (TABLE impure)
 UNION SELECT typname FROM pg_type WHERE oid IN (TABLE impure_types)"""
 _SCHEMAS = f"SELECT nspname FROM pg_namespace WHERE oid IN ({USER_SCHEMAS})"
+_COLUMN_NAMES = f"""
+SELECT nspname, relname, ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid)
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') AND n.oid IN ({USER_SCHEMAS})"""
 
 _COMPARISONS = {  # by the OID of the type
     20: Comparison.INTEGER,
@@ -102,6 +106,16 @@ _COMPARISONS = {  # by the OID of the type
     2950: Comparison.UUID,
 }
 _TABLE_KINDS = ("r", "p")
+
+
+def intact_tables(query: Query, catalog: Catalog) -> list[str]:
+    """Return the keys of the catalog's tables that still exist, with all of their columns."""
+    columns = {(schema, name): set(names) for schema, name, names in query(_COLUMN_NAMES)}
+    return [
+        key
+        for key, table in catalog.tables.items()
+        if (table.schema, table.name) in columns and columns[table.schema, table.name].issuperset(table.stored_columns)
+    ]
 
 
 def read_catalog(query: Query) -> Catalog:

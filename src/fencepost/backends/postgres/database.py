@@ -8,12 +8,11 @@ from types import FrameType
 
 from fencepost.backends.database import Contents, UncommittedSeed
 from fencepost.backends.postgres.backend import ROLL_BACK_UNNOTICED, PostgresBackend
-from fencepost.backends.postgres.catalog import read_catalog
+from fencepost.backends.postgres.catalog import intact_tables
 from fencepost.backends.postgres.client import INSUFFICIENT_PRIVILEGE, Client, Connect, QueryFailed
 from fencepost.backends.postgres.restorability import restorable_rows
-from fencepost.backends.postgres.rows import SETTINGS
+from fencepost.backends.postgres.rows import LOCK_TIMEOUT_S, SETTINGS
 from fencepost.backends.postgres.sequences import Sequences
-from fencepost.backends.sql.catalog import Table
 from fencepost.errors import ConfigError
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.program.postgres_relay import ProxyObserver
@@ -99,9 +98,7 @@ class PostgresSeed:
         self._proxy.observer = ProxyObserver()
         try:
             self._end_leftovers()
-            tables = read_catalog(self._client.query).tables
-            intact = [key for key, table in self.catalog.tables.items() if _same_columns(table, tables.get(key))]
-            self._rows.restore(self._rows.changed(intact))
+            self._rows.restore(self._rows.changed(intact_tables(self._client.query, self.catalog)))
             self._sequences.put_back()
         except QueryFailed as error:
             raise Inconclusive(f"cannot restore the database, so it keeps what the actors wrote: {error}") from None
@@ -154,7 +151,9 @@ class PostgresSeed:
                 _release_locks(sessions[pid])
 
     def _terminate(self, session: ProxySession) -> None:
-        self._client.query(f"SELECT pg_terminate_backend({session.backend_pid})")
+        if not session.is_closed:  # otherwise another session may have its process id by now
+            terminate = f"pg_terminate_backend(pid, {LOCK_TIMEOUT_S * 1000})"
+            self._client.query(f"SELECT {terminate} FROM {_OTHER_SESSIONS} AND pid = {session.backend_pid}")
         session.close()
 
 
@@ -165,10 +164,6 @@ def _release_locks(session: ProxySession) -> None:
     session.query("SELECT pg_advisory_unlock_all()")
     if session.in_transaction:
         session.query(ROLL_BACK_UNNOTICED)  # the SELECT has taken a snapshot
-
-
-def _same_columns(table: Table, other: Table | None) -> bool:
-    return other is not None and other.columns == table.columns
 
 
 @contextlib.contextmanager
