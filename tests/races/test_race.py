@@ -364,7 +364,7 @@ def test_a_clock_that_first_ticks_during_the_search_raises_no_alarm(clients):
     calls = itertools.count()
 
     def handler(db, who):
-        second = 0 if next(calls) < 12 else 1
+        second = 0 if next(calls) < 8 else 1  # the serial orders take eight calls
         db(f"INSERT INTO purchase (who, note) VALUES ('{who}', '{second}')")
         increment_atomically(db, who)
 

@@ -13,7 +13,7 @@ from fencepost.schedules.strategies import require_repeated
 from fencepost.text import listed, one_line
 
 MAX_WARM_UPS = 2
-"""For each order, since each may take a branch of its own, and fill another cache."""
+"""How many pairs of runs may differ for each order, which may take a branch of its own and fill another cache."""
 
 REPETITION_HELP = (
     "only the database is reset between runs, so clear any state in memory with reset=, and seed random choices"
@@ -23,9 +23,9 @@ REPETITION_HELP = (
 class Calibration:
     def __init__(self, executor: Executor) -> None:
         self._executor = executor
-        self._warm_up = executor.observe_serially(executor.actors)
+        self._first = executor.observe_serially(executor.actors)
         self.pairs: dict[Order, tuple[Observation, Observation]] = {}
-        """For each serial order, two executions with the same steps."""
+        """For each serial order, two executions with the same steps. The invariant was checked after the first one."""
 
     def run(self) -> None:
         for order in permutations(self._executor.actors):
@@ -39,34 +39,32 @@ class Calibration:
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each write that no race can involve, because it is not repeated or not committed."""
         later, _ = self.pairs[tuple(self._executor.actors)]
-        if tables := sorted(self._warm_up.changed_tables - later.changed_tables):
+        if tables := sorted(self._first.changed_tables - later.changed_tables):
             yield f"only the first run changed {listed(tables)}, so that write was not explored: {REPETITION_HELP}"
         for actor in self._executor.actors:
             if any(_abandons_writes(observation, actor) for observation, _ in self.pairs.values()):
                 yield f"actor {ACTOR_NAMES[actor]} returns without committing its writes, so no other actor sees them"
 
     def _repeat(self, order: Order) -> tuple[Observation, Observation]:
-        earlier = self._executor.observe_serially(order)
+        is_first_order = order == tuple(self._executor.actors)
+        earlier = self._first if is_first_order else self._executor.observe_serially(order)
         warm_ups = 0
         while True:
-            later = self._executor.observe_serially(order)
-            try:
-                require_repeated(earlier.execution.steps, later.execution.steps)
-                require_repeated(later.execution.steps, earlier.execution.steps)
-            except Diverged as error:
-                if warm_ups == MAX_WARM_UPS:
-                    raise not_repeated(f"as {describe_order(order)}, {error}") from None
-                warm_ups += 1
-                earlier = later
-            else:
+            later = self._executor.observe_serially(order, checks=False)
+            divergence = _divergence(earlier, later)
+            if divergence is None and (warm_ups or _outline(earlier) == _outline(later)):
                 return earlier, later
+            if warm_ups == MAX_WARM_UPS:
+                raise not_repeated(f"as {describe_order(order)}, {divergence}")
+            earlier = self._executor.observe_serially(order)
+            warm_ups += 1
 
     def _require_return(self, actor: int, observations: Sequence[Observation]) -> None:
         errors = [observation.error_of(actor) for observation in observations]
         if errors[0] is None or None in errors or any(each.execution.deadlocked for each in observations):
             return
         message = f"actor {ACTOR_NAMES[actor]} raises in every serial order: {one_line(error_text(errors[0]))}"
-        if self._warm_up.error_of(actor) is None:
+        if self._first.error_of(actor) is None:
             message += f"; it returned in its first run, but {REPETITION_HELP}"
         raise Inconclusive(message) from errors[0]
 
@@ -74,7 +72,7 @@ class Calibration:
         if any(_has_statements(observation, actor) for observation in observations):
             return
         name = ACTOR_NAMES[actor]
-        if _has_statements(self._warm_up, actor):
+        if _has_statements(self._first, actor):
             raise Inconclusive(f"actor {name} reached the database only in its first run: {REPETITION_HELP}")
         raise Inconclusive(
             f"actor {name} never reached the database: it must query a table, through a connection that is opened "
@@ -84,6 +82,22 @@ class Calibration:
 
 def not_repeated(detail: str) -> Inconclusive:
     return Diverged(f"the actors do not repeat themselves: {one_line(detail)}; {REPETITION_HELP}")
+
+
+def _divergence(one: Observation, other: Observation) -> str | None:
+    """Return how the steps of two executions differ, if they do."""
+    try:
+        require_repeated(one.execution.steps, other.execution.steps)
+        require_repeated(other.execution.steps, one.execution.steps)
+    except Diverged as error:
+        return str(error)
+    return None
+
+
+def _outline(observation: Observation) -> object:
+    """Return what no mask can make equal. If the first run differs from the second in that, it was a warm-up."""
+    paths = [[leaf.path for leaf in leaves] for leaves in observation.results.values()]
+    return paths, [row.table for row in observation.added], [row.table for row in observation.removed]
 
 
 def _has_statements(observation: Observation, actor: int) -> bool:

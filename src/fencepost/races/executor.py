@@ -41,7 +41,7 @@ class Executor:
         self._invariant = invariant
         self._reset = reset
 
-    def run(self, choose: Chooser, only: Collection[int] | None = None) -> Execution:
+    def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
         """Run an execution for a search, which teaches the independence relation by itself."""
         if self._reset is not None:
             outcome = self._call("reset", self._reset, changed={})
@@ -54,23 +54,23 @@ class Executor:
             raise
         changed = self._changed(self._written_tables(step.footprint for step in execution.steps))
         observation = observe(execution, self.seed.contents, changed, time.time())
-        if self._invariant is not None and not execution.deadlocked:
+        if checks and self._invariant is not None and not execution.deadlocked:
             observation = replace(observation, broken_invariant=self._check(self._invariant, execution, changed))
         self.seed.restore(changed)
         self.latest = observation
         return execution
 
-    def observe(self, choose: Chooser, only: Collection[int] | None = None) -> Observation:
+    def observe(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Observation:
         """Run an execution outside of a search."""
-        run = learning(partial(self.run, only=only), self.independence)
+        run = learning(partial(self.run, only=only, checks=checks), self.independence)
         while True:
             with contextlib.suppress(HiddenWait):  # each one prepares the hosts for one more lock
                 run(choose)
                 return self.latest
 
-    def observe_serially(self, order: Sequence[int]) -> Observation:
+    def observe_serially(self, order: Sequence[int], *, checks: bool = True) -> Observation:
         """Run just these actors, one after the other."""
-        return self.observe(serial(order), only=order)
+        return self.observe(serial(order), only=order, checks=checks)
 
     def restore_everything(self) -> list[str]:
         """Compare all tables with the seed, and restore those that differ. Return their names."""

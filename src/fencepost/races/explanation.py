@@ -1,7 +1,5 @@
 """Explains a failing execution with a diagnostic, like those of the gate."""
 
-from dataclasses import dataclass
-
 from fencepost.backends.sql.dialects import SQLITE, Dialect
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Trigger
@@ -11,6 +9,7 @@ from fencepost.races.differences import difference_of
 from fencepost.races.observations import ACTOR_NAMES, Observation
 from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
 from fencepost.races.pins import format_schedule
+from fencepost.races.reports import Failure
 from fencepost.races.timelines import Timeline
 from fencepost.report import layout, styles
 from fencepost.results import Finding
@@ -46,17 +45,6 @@ _HELP_FOR_SQLITE = {
 }
 
 
-@dataclass(frozen=True)
-class Failure:
-    anomaly: Anomaly
-    diagnostic: Diagnostic
-    schedule: str
-
-    @property
-    def text(self) -> str:
-        return styles.plain(layout.finding_lines(Finding(diagnostic=self.diagnostic)))
-
-
 def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failure:
     execution = observation.execution
     verdict = oracle.verdict(observation)
@@ -86,7 +74,8 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
         notes=notes,
         help=(_HELP | _HELP_FOR_SQLITE if dialect is SQLITE else _HELP)[anomaly],
     )
-    return Failure(anomaly, diagnostic.printable(), schedule)
+    text = styles.plain(layout.finding_lines(Finding(diagnostic=diagnostic)))
+    return Failure(anomaly=anomaly.value, diagnostic=diagnostic.printable(), schedule=schedule, text=text)
 
 
 def _notes(observation: Observation, verdict: Verdict) -> list[str]:

@@ -8,12 +8,11 @@ from fencepost.backends.database import Database
 from fencepost.races.calibration import Calibration, not_repeated
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
-from fencepost.races.explanation import Failure, explain
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import InvariantOracle, Oracle, Reason, SerialOracle
 from fencepost.races.pins import format_schedule
-from fencepost.races.reports import Report
+from fencepost.races.reports import Failure, Report
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Refusal, Schedule
 from fencepost.schedules.hosts import Host
 from fencepost.schedules.independence import Independence
@@ -69,7 +68,7 @@ class _Explorer:
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
 
-        known = [first for first, _ in calibration.pairs.values()]
+        known = [checked for checked, _ in calibration.pairs.values()]
         if self._options.schedule is not None:
             known.append(self._executor.observe(replay(self._options.schedule)))
         for observation in known:
@@ -99,11 +98,13 @@ class _Explorer:
             verdict = self._oracle.verdict(observation)
             if verdict.problem is None:
                 refusals.update(set(verdict.refused.values()))
-            elif failure := self._confirmed(observation):
-                return self._explain(self._simplified(failure))
+            elif failure := self._simplest_confirmed(observation):
+                return self._explain(failure)
         return Report.of(search.coverage, refusals=refusals, masked=self._oracle.masked, warnings=warnings)
 
     def _explain(self, failure: Observation) -> Failure:
+        from fencepost.races.explanation import explain  # noqa: PLC0415 - slow to import, and most races pass
+
         return explain(failure, self._oracle, self._executor.seed.catalog.dialect)
 
     def _fails(self, observation: Observation) -> bool:
@@ -126,22 +127,23 @@ class _Explorer:
             )
         return replayed
 
-    def _simplified(self, failure: Observation) -> Observation:
+    def _simplest_confirmed(self, failure: Observation) -> Observation | None:
+        """Like ``_confirmed``, for the simplest failure. Whatever goes wrong with that one, the given one stands."""
+        executor = self._executor
         candidate = failure
 
         def fails(_execution: Execution) -> bool:
             nonlocal candidate
-            observation = self._executor.latest
+            observation = executor.latest
             if not self._fails(observation):
                 return False
             candidate = observation
             return True
 
-        # A failure that has been replayed stands, whatever happens during the search for a simpler one.
         try:
-            simplest(self._executor.run, self._executor.independence, failure.execution, fails)
-            if candidate is not failure:
-                return self._confirmed(candidate) or failure
+            simplest(executor.run, executor.independence, failure.execution, fails, min_preemptions=1)
+            if candidate is not failure and (confirmed := self._confirmed(candidate)):
+                return confirmed
         except Inconclusive:
-            self._executor.restore_everything()
-        return failure
+            executor.restore_everything()
+        return self._confirmed(failure)

@@ -12,12 +12,11 @@ from fencepost.errors import ConfigError
 from fencepost.races import arguments
 from fencepost.races.current import current_database
 from fencepost.races.django import django_database
-from fencepost.races.explanation import Failure
 from fencepost.races.explorer import DEFAULT_BUDGET, Options, explore
 from fencepost.races.hosts import awaiting, hosts_for
 from fencepost.races.oracle import Reason
 from fencepost.races.pins import parse_schedule
-from fencepost.races.reports import Report
+from fencepost.races.reports import Failure, Report
 from fencepost.schedules.executions import Inconclusive, Refusal
 
 _racing = threading.Lock()
@@ -110,7 +109,7 @@ def race(
 
 def _found(failure: Failure) -> RaceFound:
     error = RaceFound(failure.text)
-    error.anomaly = failure.anomaly.value
+    error.anomaly = failure.anomaly
     error.diagnostic = failure.diagnostic
     error.schedule = failure.schedule
     return error

@@ -1,9 +1,10 @@
-"""What ``fencepost.race`` returns if no schedule fails."""
+"""The two results of an exploration: a failure, or a report that there is none."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Self
 
+from fencepost.diagnostics import Diagnostic
 from fencepost.races.oracle import Reason, describe_reason
 from fencepost.schedules.search import Coverage
 from fencepost.text import counted, one_line, shorten
@@ -12,7 +13,18 @@ REQUEST_WIDTH = 80
 
 
 @dataclass(frozen=True, kw_only=True)
+class Failure:
+    anomaly: str
+    diagnostic: Diagnostic
+    schedule: str
+    text: str
+    """The diagnostic, laid out."""
+
+
+@dataclass(frozen=True, kw_only=True)
 class Report:
+    """What ``fencepost.race`` returns if no schedule fails."""
+
     schedules: int
     """How many were explored."""
     complete: bool
