@@ -102,6 +102,13 @@ class CallHangs:
 
 
 @dataclass(frozen=True)
+class Deadlock:
+    """These calls would have waited for locks forever, and the storage does not detect that."""
+
+    operations: tuple[Operation, ...]
+
+
+@dataclass(frozen=True)
 class ResourceLeaked:
     """Something is still running after all handles have been closed."""
 
@@ -155,6 +162,7 @@ Problem = (
     | OpenFailed
     | ProcessExited
     | CallHangs
+    | Deadlock
     | ResourceLeaked
     | ForkBlocked
     | AfterPowerLoss

@@ -14,7 +14,7 @@ from fencepost.techniques.blocked import Blocked
 from fencepost.techniques.cancel import Cancel
 from fencepost.techniques.crowd import Crowd
 from fencepost.techniques.forks import Forks
-from fencepost.techniques.interleave import Interleave
+from fencepost.techniques.interleave.technique import Interleave
 from fencepost.techniques.interrupt import Interrupt
 from fencepost.techniques.kill import Kill
 from fencepost.techniques.power_cut import PowerLoss

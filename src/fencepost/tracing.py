@@ -139,6 +139,12 @@ def working_for(recording: Recording | None) -> Iterator[None]:
         _current.reset(token)
 
 
+def switch_to(trace: CallTrace | None) -> None:
+    """Note that only the call with this trace runs from now on, while the scheduler holds up all others."""
+    for recording in _active:
+        recording.paused_in = None if recording.trace is trace else NO_THREAD
+
+
 def is_recording() -> bool:
     """Return whether any call is being recorded. Use it to skip the work of describing an access."""
     return bool(_active)

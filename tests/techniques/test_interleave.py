@@ -1,6 +1,8 @@
-"""``interleave`` lets rivals run in the middle of a call: on a second handle, or in a second task."""
+"""``interleave`` explores the schedules of calls on several handles, and of two tasks on one handle."""
 
 from fencepost.diagnosis.diagnose import SHARED_HANDLE_NOTE
+from fencepost.explored import is_pair
+from fencepost.kinds import Kind
 from fencepost.runner import Check, Runner, Status
 from fencepost.stats import SCENARIOS, TOTAL
 from tests.check_files import write_check_file
@@ -57,12 +59,197 @@ async def move(con):
     return await asyncio.to_thread(read_then_write, con.con)
 """
 
+COUNTER = """
+import builtins, fcntl, os, random, sqlite3, threading, time
+from fencepost import Call, Model
+
+class Counter(Model):
+    empty = 0
+
+    def actions(self, state):
+        if state < 4:
+            yield Call("add")
+
+    def add(self, state):
+        return state + 1, None
+
+MODEL = Counter()
+
+class Connection(sqlite3.Connection):
+    path = ""
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None, factory=Connection)
+    con.execute("CREATE TABLE IF NOT EXISTS counter (id INTEGER PRIMARY KEY, value)")
+    con.execute("INSERT OR IGNORE INTO counter VALUES (1, 0)")
+    con.path = path
+    return con
+
+def read(con):
+    return con.execute("SELECT value FROM counter").fetchall()[0][0]
+
+def read_then_write(con):
+    con.execute("UPDATE counter SET value = ?", (read(con) + 1,))
+
+def try_to_add(con):
+    value = read(con)
+    return con.execute("UPDATE counter SET value = ? WHERE value = ?", (value + 1, value)).rowcount
+
+def observe(path):
+    return read(open(path))
+"""
+
+ADD_WITH_RETRIES = """
+def add(con):
+    while not try_to_add(con):
+        pass
+"""
+
+ADD_UNDER_A_LOCK_IN_MEMORY = """
+LOCK = threading.Lock()
+
+def add(con):
+    with LOCK:
+        read_then_write(con)
+"""
+
+ADD_WITH_A_PROCESS_WIDE_FLAG = """
+busy = []
+
+def add(con):
+    assert not busy, "another thread is adding"
+    busy.append(True)
+    try:
+        read(con)
+        con.execute("UPDATE counter SET value = value + 1")
+    finally:
+        busy.clear()
+"""
+
+ADD_WITH_A_CARELESS_SECOND_ATTEMPT = """
+def add(con):
+    if not try_to_add(con):
+        read_then_write(con)
+"""
+
+ADD_WITH_RANDOM_READS = """
+def add(con):
+    for _ in range(random.SystemRandom().randrange(20)):
+        con.execute("UPDATE counter SET value = value")
+    con.execute("UPDATE counter SET value = value + 1")
+"""
+
+ADD_WITH_TWO_LOCKS = """
+def add(con):
+    names = ["a", "b"] if read(con) % 2 else ["b", "a"]
+    with builtins.open(con.path + names[0], "a") as first, builtins.open(con.path + names[1], "a") as second:
+        con.execute("UPDATE counter SET value = value + 1")
+        fcntl.flock(first, fcntl.LOCK_EX)
+        fcntl.flock(second, fcntl.LOCK_EX)
+"""
+
+ADD_THAT_HANGS_AFTER_A_CONFLICT = """
+def add(con):
+    if not try_to_add(con):
+        while True:
+            pass
+"""
+
+LEASE = """
+import sqlite3, time
+
+WAIT = 31
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS seat (id INTEGER PRIMARY KEY, holder, until, owner)")
+    con.execute("INSERT OR IGNORE INTO seat VALUES (1, NULL, 0, NULL)")
+    return con
+
+def hold(con, guest=("ann", "bob")):
+    now = time.time()
+    return con.execute("UPDATE seat SET holder = ?, until = ? WHERE until < ?", (guest, now + 30, now)).rowcount
+"""
+
+BUY_AFTER_A_LOOK_AT_THE_LEASE = """
+def buy(con, guest=("ann", "bob")):
+    [(holder, until, owner)] = con.execute("SELECT holder, until, owner FROM seat").fetchall()
+    if holder != guest or until < time.time() or owner not in (None, guest):
+        return 0
+    return con.execute("UPDATE seat SET owner = ?", (guest,)).rowcount
+"""
+
+BUY_WITH_A_FENCE = """
+def buy(con, guest=("ann", "bob")):
+    statement = "UPDATE seat SET owner = holder WHERE holder = ? AND until >= ? AND coalesce(owner, holder) = holder"
+    return con.execute(statement, (guest, time.time())).rowcount
+"""
+
+
+def test_a_correct_call_is_explored_in_complete_pairs_and_in_sequences_and_triples(tmp_path):
+    result = check_source(tmp_path, COUNTER + ADD_WITH_RETRIES, Check("interleave", "short", effort=0.5))
+    assert_passed(result)
+    assert {race.lineup for race in result.explored} >= {
+        (("add",), ("add",)),
+        (("add",), ("add", "add")),
+        (("add",), ("add",), ("add",)),
+    }
+    assert all(race.is_complete for race in result.explored if is_pair(race.lineup))
+
+
+def test_a_lock_in_memory_does_not_hide_a_race_between_processes(tmp_path):
+    result = check_source(tmp_path, COUNTER + ADD_UNDER_A_LOCK_IN_MEMORY, SHORT)
+    assert result.finding.diagnostic.kind is Kind.LOST_UPDATE
+
+
+def test_a_failure_that_only_threads_have_is_no_finding(tmp_path):
+    result = check_source(tmp_path, COUNTER + ADD_WITH_A_PROCESS_WIDE_FLAG, Check("interleave", "short", effort=0.1))
+    assert_passed(result)
+    assert result.explored[0].is_complete
+
+
+def test_a_finding_has_the_fewest_calls_that_show_it(tmp_path):
+    result = check_source(tmp_path, COUNTER + ADD_WITH_A_CARELESS_SECOND_ATTEMPT, SHORT)
+    assert result.status is Status.FAILED
+    calls = [line for line in run_reproducer(tmp_path, result).stdout.splitlines() if "add() returned" in line]
+    assert calls == ["B: add() returned", "B: add() returned", "A: add() returned"]
+
+
+def test_code_that_does_not_repeat_itself_is_sampled(tmp_path):
+    result = check_source(tmp_path, COUNTER + ADD_WITH_RANDOM_READS, Check("interleave", "short", effort=0.1))
+    assert_passed(result)
+    assert result.explored
+    assert not any(race.is_complete or race.preemption_bound for race in result.explored)
+
+
+def test_a_deadlock_is_a_finding(tmp_path):
+    result = check_source(tmp_path, COUNTER + ADD_WITH_TWO_LOCKS, Check("interleave", "short", patience_s=1))
+    assert result.finding.diagnostic.kind is Kind.HANG
+    assert "wait for each other's locks" in result.message
+
+
+def test_a_call_that_hangs_after_the_other_has_ended_is_found(tmp_path):
+    result = check_source(
+        tmp_path, COUNTER + ADD_THAT_HANGS_AFTER_A_CONFLICT, Check("interleave", "short", patience_s=1)
+    )
+    assert result.finding.diagnostic.kind is Kind.HANG
+    assert result.finding.diagnostic.location.function == "add"
+
+
+def test_a_lease_can_expire_while_its_holder_is_paused(tmp_path):
+    failure = first_failure(write_check_file(tmp_path, LEASE + BUY_AFTER_A_LOOK_AT_THE_LEASE), "interleave")
+    assert "buy()" in failure.message
+
+
+def test_a_fenced_write_may_use_the_time_from_before_its_pause(tmp_path):
+    result = check_source(tmp_path, LEASE + BUY_WITH_A_FENCE, Check("interleave", "buy", effort=0.5))
+    assert_passed(result)
+    assert any("wait" in actor for race in result.explored for actor in race.lineup)
+
 
 def test_a_race_that_needs_both_calls_half_done_is_found(tmp_path):
     source = INBOX + open_that_executes("CREATE TABLE IF NOT EXISTS held (by)") + TAKE_UNDER_A_HOMEMADE_LOCK
     failure = first_failure(write_check_file(tmp_path, source), "interleave")
-    assert any(line.strip().startswith("both_halfway(process_a, ") for line in failure.reproducer)
-
     process = run_reproducer(tmp_path, failure)
     assert sorted(process.stdout.splitlines()[1:]) == ["A: take() returned True", "B: take() returned True"], (
         "both calls take the same delivery for a new one"

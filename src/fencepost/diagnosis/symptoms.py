@@ -15,6 +15,7 @@ from fencepost.problems import (
     BaselineChanged,
     CallHangs,
     CorruptDatabase,
+    Deadlock,
     ForkBlocked,
     NotLinearizable,
     OpenFailed,
@@ -44,6 +45,11 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
                 replace(problem, call="open()" if stuck.stopped_in_open else str(stuck.operation.call))
             )
             return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, symptom, [stuck]), stuck.stuck_stack)
+        case Deadlock(operations):
+            calls = [call for call in map(evidence.call_of, operations) if call]
+            predicate = "wait for each other's locks" if len(calls) > 1 else "waits for a lock"
+            message = f"{joined(call.name for call in calls)} {predicate} forever"
+            return _conclusion(evidence, Kind.HANG, message, calls[-1].error_stack if calls else ())
         case ProcessExited(error, stack):
             name = last_call.name if last_call else "a call"
             predicate = f"exits the process with {error}" if error else "exits the process"

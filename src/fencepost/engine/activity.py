@@ -38,6 +38,11 @@ class ActivityMonitor:
         record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle)
         return _Running(self._memory, record)
 
+    def show(self, activity: Activity) -> None:
+        """Replace the current activity. Calls that take turns need this, since they do not end in reverse order."""
+        call = activity.call.encode(errors="replace")
+        self._memory[:] = _RECORD.pack(activity.started, call, activity.on_reused_handle)
+
     def current(self) -> Activity:
         """Return the call in progress, in this process or in one of its forks."""
         started, call, on_reused_handle = _RECORD.unpack(self._memory[:])

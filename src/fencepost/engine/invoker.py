@@ -1,6 +1,7 @@
 """Makes the calls of a model on the target, and records their results."""
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from functools import partial
 
 from fencepost.engine.clients import Clients
@@ -39,8 +40,9 @@ class Invoker:
         if not self._target.traits.has_plain_calls:
             self._clock.advance(TIME_BETWEEN_CALLS_S)
         if call.function == WAIT:
-            self._wait(*call.arguments)
-            return Operation(call, None, client)
+            with Recording(trace) if trace else nullcontext():  # a trace tells when the time passed within a race
+                self._wait(*call.arguments)
+            return Operation(call, None, client, trace=trace)
         begin_call()
         trace = trace or CallTrace()
         if isinstance(call, CancelledCall):

@@ -12,6 +12,7 @@ from fencepost.engine.reuse import HandleReuse
 from fencepost.guard.rules import guard
 from fencepost.model.history import Operation
 from fencepost.model.queries import steps
+from fencepost.program.file_patch import ignoring_files
 from fencepost.storage.sqlite_files import fingerprint
 from fencepost.target.target import Target
 
@@ -72,7 +73,8 @@ class Observer:
         has_direct_state = self._target.direct_state is not None
         if not (has_direct_state or self._reuse.is_active):
             return None  # a trial on new handles is the thorough one, so it really runs the code under test
-        content = fingerprint(self._address())
+        with ignoring_files():
+            content = fingerprint(self._address())
         if content is None:
             return None
         if has_direct_state:

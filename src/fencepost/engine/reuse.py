@@ -5,7 +5,7 @@ storage was replaced. So a trial that fails on reused handles is repeated on new
 """
 
 from collections.abc import Callable, Hashable
-from contextlib import closing
+from contextlib import AbstractContextManager, closing
 from typing import TypeVar
 
 from fencepost.engine.clients import Clients
@@ -26,6 +26,22 @@ class HandleReuse:
         self._is_allowed = is_allowed  # until a trial behaves differently on reused handles
         self._tried: set[Hashable] = set()
 
+    @property
+    def is_allowed(self) -> bool:
+        return self._is_allowed
+
+    def forbid(self) -> None:
+        """Use only new handles from now on, because reused ones may have made a difference."""
+        self._is_allowed = False
+
+    def on_reused_handles(self) -> AbstractContextManager[None]:
+        """Return a context for a trial that keeps the open handles. If it fails, repeat it on new ones."""
+        return patched(self, "is_active", value=True)
+
+    def on_new_handles(self) -> AbstractContextManager[object]:
+        """Return a context for a trial on new handles. Restoring a snapshot then closes any used ones."""
+        return closing(self._clients)
+
     def run(self, trial: Callable[[], ResultT], *, may_reuse: bool) -> ResultT:
         """Run a trial, on the open handles if ``may_reuse``. Pass that only if a similar trial has passed on new ones.
 
@@ -34,14 +50,14 @@ class HandleReuse:
         """
         if may_reuse and self._is_allowed:
             try:
-                with patched(self, "is_active", value=True):
+                with self.on_reused_handles():
                     result = trial()
             except Exception:  # noqa: BLE001 - if the failure is real, it comes back on new handles
                 self._is_allowed = False
             else:
                 if result:
                     return result
-        with closing(self._clients):  # the trial starts by restoring a snapshot, which closes any used handles
+        with self.on_new_handles():
             return trial()
 
     def run_fault(self, trial: Callable[[], ResultT], scenario: Scenario, fault: Hashable) -> ResultT:

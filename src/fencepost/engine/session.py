@@ -1,7 +1,7 @@
 """A session holds what the trials of one check share: the storage, its snapshots, the clients and a frozen clock."""
 
 import contextlib
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -22,6 +22,7 @@ from fencepost.engine.threads import ClientThreads
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
+from fencepost.schedules.actor import Backend
 from fencepost.target.environment import STORAGE_DIRECTORY
 from fencepost.target.target import Target
 from fencepost.violations import Layout
@@ -76,6 +77,7 @@ class Session:
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity)
 
         self._exit_stack = contextlib.ExitStack()
+        self._backends: Sequence[Backend] | None = None
         self._starting_points: dict[Prefix, StartingPoint] = {}
         self._is_reachable: dict[Hashable, bool] = {}
 
@@ -91,6 +93,7 @@ class Session:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self._backends = None
         self._exit_stack.close()
 
     def _create_storage(self) -> None:
@@ -103,6 +106,14 @@ class Session:
     def address(self) -> str:
         """Return the path or URL that the target opens."""
         return self.storage.address(self.directory)
+
+    def backends(self) -> Sequence[Backend]:
+        """Return the storage's backends for the scheduler. The first call installs them, until the session is left."""
+        if self._backends is None:
+            self.clients.close()  # the backends must see the handles being opened
+            self._backends = self._exit_stack.enter_context(self.storage.backends(self.directory))
+            self._exit_stack.callback(self.clients.close)
+        return self._backends
 
     def fork(self, function: Callable[[Connection], object]) -> Fork:
         """Run a function in a fork that makes calls in this session, and may be killed in the middle of one."""

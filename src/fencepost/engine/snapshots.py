@@ -15,6 +15,7 @@ from fencepost.engine.reuse import HandleReuse
 from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.model.explore import Scenario, history_between
 from fencepost.model.history import Operation
+from fencepost.program.file_patch import ignoring_files
 from fencepost.target.direct_state import DirectState
 from fencepost.target.target import Target
 from fencepost.timeline import operations_in
@@ -78,8 +79,10 @@ class Snapshots:
         """Close all handles, so that nothing is left in a buffer, and take a snapshot."""
         self._clients.close()
         self._kept_temporary_files = self._temporary_files()
+        with ignoring_files():
+            content = self._target.storage.snapshot(self._directory)
         return Snapshot(
-            content=self._target.storage.snapshot(self._directory),
+            content=content,
             time=self._clock.now(),
             tickets=dict(self._progress.tickets),
             operations=tuple(operations_in(self._progress.completed)),
@@ -94,7 +97,8 @@ class Snapshots:
 
         self._clock.move_to(snapshot.time)  # before restoring, or a server would expire the restored keys at once
         self._clock.storage_lag_s = self._storage_lag_s(snapshot)
-        self._target.storage.restore(self._directory, snapshot.content, in_use=in_use)
+        with ignoring_files():
+            self._target.storage.restore(self._directory, snapshot.content, in_use=in_use)
         self._clock.move_to(snapshot.time)  # again, because restoring syncs our clock with that of a server
 
         for path in self._temporary_files() - self._kept_temporary_files:

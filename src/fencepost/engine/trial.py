@@ -10,7 +10,7 @@ from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, on_failpoint
-from fencepost.model.base import Call
+from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation, next_time, overlapping
 from fencepost.model.linearizability import ANYTHING, final_states
@@ -80,6 +80,18 @@ class Trial:
         operations = operations_in([step])
         if contended:
             operations = [replace(operation, contended=True) for operation in operations]
+        self._advance(operations)
+
+    def check_race(self, event: FaultEvent) -> None:
+        """Record calls whose steps took turns, and check their results.
+
+        A call that overlaps a wait may have read the clock before it, so the wait need not have any effect.
+        """
+        self.steps.append(event)
+        operations = list(event.operations)
+        for index, operation in enumerate(operations):
+            if operation.call.function == WAIT:
+                operations[index] = replace(operation, result=INDETERMINATE)
         self._advance(operations)
 
     def check_overlapping(self, operations: Sequence[Operation]) -> None:

@@ -7,6 +7,7 @@ from fencepost.problems import (
     AcknowledgedWriteLost,
     AfterPowerLoss,
     CallHangs,
+    Deadlock,
     ForkBlocked,
     NotLinearizable,
     OpenFailed,
@@ -88,7 +89,7 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return FailedOpen(Raised(error_type, message))
         case ProcessExited():
             return Unfinished(Ending.EXITS)
-        case CallHangs() | ForkBlocked(gives_up=False):
+        case CallHangs() | Deadlock() | ForkBlocked(gives_up=False):
             return Unfinished(Ending.HANGS)
         case ForkBlocked():
             return Invisible("it cannot tell a lock that the child process inherited from one that its parent holds")

@@ -14,7 +14,7 @@ from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.model.queries import allowed_in_any_order, first_by_repr, steps
-from fencepost.techniques.interleave import try_all_schedules_of_pair
+from fencepost.techniques.interleave.technique import explore_race
 from fencepost.techniques.kill import Kill
 from fencepost.timeline import CancelledCall
 from fencepost.violations import FirstOpens, Violation
@@ -102,7 +102,7 @@ def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Opera
         if operation.result is INDETERMINATE and not isinstance(call, CancelledCall):
             Kill().run_scenario(context, scenario)
         else:
-            try_all_schedules_of_pair(context, scenario, rival.call)
+            explore_race(context, scenario, [rival.call])
     return (*prefix, *_sequential_order(model, state, operations))
 
 

@@ -1,0 +1,169 @@
+"""The actors of one execution: each makes its calls on a handle of its own, in a thread or in a fork."""
+
+import contextlib
+import mmap
+import pickle
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future, wait
+from dataclasses import dataclass, field, replace
+from functools import partial
+
+from fencepost.engine.activity import Activity
+from fencepost.engine.clients import FIRST_CLIENT
+from fencepost.engine.process_host import ProcessHost
+from fencepost.engine.session import Session
+from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
+from fencepost.model.base import WAIT, Call
+from fencepost.model.history import Operation
+from fencepost.program.turns import CALL, STATEMENT
+from fencepost.schedules.actor import Actor, Backend, current_actor
+from fencepost.schedules.executions import Execution, Inconclusive
+from fencepost.schedules.footprints import OPAQUE
+from fencepost.schedules.scheduler import Scheduler
+from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.threads import Job, ThreadHost
+from fencepost.techniques.interleave.races import Race
+from fencepost.traces import CallTrace
+from fencepost.tracing import switch_to
+
+
+@dataclass
+class Performance:
+    """What one actor has done. The client of each operation is the number of the actor."""
+
+    operations: list[Operation] = field(default_factory=list)
+    failpoints: int = 0
+
+
+class Cast(Backend):
+    """Runs the actors of a race once. As a backend, it tells the engine whose turn it is."""
+
+    def __init__(self, session: Session, race: Race) -> None:
+        self._session = session
+        self._backends = [self, *session.backends()]
+        self._players = [_Player(session, race, number) for number in range(len(race.actors))]
+        # Each fork has a frozen clock of its own, so they pass the time on in shared memory.
+        self._shared_time: memoryview[float] | None = None
+
+    def run_in_threads(self, choose: Chooser) -> Execution:
+        """Open a handle for each actor, unless it has one, and run an execution. The outcomes are ``Performance``s."""
+        clients = self._session.clients
+        clients.threads.enable()
+        jobs: list[Future[None]] = []
+
+        def submit(client: int, job: Job) -> None:
+            jobs.append(clients.threads.submit(client, job))
+
+        hosts = []
+        for client, player in enumerate(self._players, FIRST_CLIENT + 1):  # the scheduler has the first one's thread
+            clients.open(client)
+            hosts.append(ThreadHost(partial(player.play, client), partial(submit, client)))
+        with self._restoring_activity():
+            try:
+                return Scheduler(self._backends).run(hosts, choose)
+            finally:
+                wait(jobs)  # an abandoned actor that never ends is a hang, which the supervisor must get to see
+
+    def run_in_processes(self, choose: Chooser) -> Execution:
+        """Like ``run_in_threads``, with a new process and a new handle for each actor. All handles must be closed."""
+        session = self._session
+        self._shared_time = memoryview(mmap.mmap(-1, 8)).cast("d")
+        self._shared_time[0] = session.clock.now()
+        session.progress.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
+        hosts = [
+            ProcessHost(player.play_in_fork, on_entry=session.clients.open, on_exit=session.clients.close)
+            for player in self._players
+        ]
+        with self._restoring_activity():
+            execution = Scheduler(self._backends).run(hosts, choose)
+        session.progress.is_reproducible = True
+        session.clock.move_to(self._shared_time[0])
+        return execution
+
+    def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - the protocol passes them
+        if self._shared_time is not None:
+            self._shared_time[0] = max(self._shared_time[0], self._session.clock.now())
+
+    def resume(self, actor: Actor) -> None:
+        clock = self._session.clock
+        if self._shared_time is not None and self._shared_time[0] > clock.now():
+            clock.move_to(self._shared_time[0])
+        self._players[actor.number].resume()
+
+    @contextlib.contextmanager
+    def _restoring_activity(self) -> Iterator[None]:
+        outer = self._session.activity.current()
+        try:
+            yield
+        finally:
+            self._session.activity.show(outer)
+
+
+class _Player:
+    """One actor. Its requests become steps through the storage's backends, and everything else does here."""
+
+    def __init__(self, session: Session, race: Race, number: int) -> None:
+        self._session = session
+        self._number = number
+        self._calls = race.actors[number]
+        # The code before a call's first request belongs to the step of that request. But it may read the clock.
+        self._pauses_at_start = race.lets_time_pass and number == 0
+        self._performance = Performance()
+        self._trace: CallTrace | None = None
+        self._activity = Activity()
+
+    def play(self, client: int) -> Performance:
+        """Make the calls, except for those that need an object which no earlier call has returned."""
+        with on_failpoint(self._pass_failpoint):
+            for call in filter(self._session.progress.has_tickets_for, self._calls):
+                operation = replace(self._make(call, client), client=self._number)
+                self._performance.operations.append(operation)
+                self._session.progress.completed.append(operation)  # for the report, if another actor hangs
+        return self._performance
+
+    def play_in_fork(self) -> Performance:
+        performance = self.play(FIRST_CLIENT)
+        for operation in performance.operations:
+            try:
+                pickle.loads(pickle.dumps(operation))  # noqa: S301 - pickled just now
+            except Exception as error:  # noqa: BLE001 - pickling runs arbitrary code
+                raise Inconclusive(f"the result of {operation.call.function}() cannot be pickled: {error}") from None
+        return performance
+
+    def resume(self) -> None:
+        """Take note that this actor runs, and that the others do not."""
+        switch_to(self._trace)
+        self._session.activity.show(self._activity)
+
+    def _make(self, call: Call, client: int) -> Operation:
+        if call.function == WAIT:
+            _take_step(str(call), is_opaque=True)
+        elif self._pauses_at_start:
+            _take_step(str(call), is_opaque=False)
+        _mark(CALL)
+        session = self._session
+        self._trace = CallTrace()
+        self._activity = Activity(time.monotonic(), str(call), session.clients.handles.are_reused)
+        return session.invoker.call_in_this_thread(call, client, self._trace)
+
+    def _pass_failpoint(self, failpoint: Failpoint) -> None:
+        # A hook may lie between two uses of something that no backend sees, unless the rows are the whole state.
+        if failpoint.kind is FailpointKind.HOOK and not self._session.target.direct_state:
+            _take_step(failpoint.text, is_opaque=True)
+        if failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
+            _mark(STATEMENT)
+        self._performance.failpoints += 1
+
+
+def _mark(point: str) -> None:
+    """Note a point at which a reproducer can pause the current actor."""
+    if actor := current_actor():
+        actor.mark(point)
+
+
+def _take_step(text: str, *, is_opaque: bool) -> None:
+    """Wait for the current actor's turn. The step lasts until its next request."""
+    if actor := current_actor():
+        with actor.step(text):
+            actor.touch([OPAQUE] if is_opaque else [])

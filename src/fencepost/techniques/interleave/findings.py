@@ -1,0 +1,91 @@
+"""Confirms a failing schedule with real processes, and looks for a simpler one."""
+
+import contextlib
+from dataclasses import replace
+
+from fencepost.schedules.executions import Execution, Inconclusive
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.search import Search, simplest
+from fencepost.schedules.strategies import Chooser, replay
+from fencepost.techniques.interleave.trials import Hosting, ScheduleFailed, ThreadsDiffer, Trials
+from fencepost.violations import Violation
+
+MAX_SHRINKING_STEPS = 2000  # in all executions together, so that long calls do not delay their finding
+SCHEDULES_PER_SMALLER_RACE = 60
+
+
+def new_independence() -> Independence:
+    return Independence(order_is_read=True)  # every trial ends by reading the whole state
+
+
+def confirm_and_shrink(trials: Trials, failure: ScheduleFailed) -> Violation:
+    """Return the simplest violation that processes show. Raise ``ThreadsDiffer`` if they do not show this one."""
+    confirmed = _in_processes(trials, failure)
+    if confirmed is None:
+        raise ThreadsDiffer
+    try:
+        raise confirmed
+    except Violation:
+        smaller = _Shrinker(trials, failure).shrink()
+        if smaller is failure:
+            return confirmed
+        return _in_processes(trials, smaller) or confirmed
+
+
+def _in_processes(trials: Trials, failure: ScheduleFailed) -> Violation | None:
+    """Return the violation of the same schedule with a process for each actor, or None if there is none."""
+    if failure.hosting is Hosting.PROCESSES:
+        return failure.violation
+    try:
+        replace(trials, race=failure.race, hosting=Hosting.PROCESSES).run(replay(failure.execution.schedule))
+    except ScheduleFailed as again:
+        return again.violation
+    except Inconclusive:
+        return failure.violation  # processes cannot contradict it
+    return None
+
+
+class _OutOfSteps(Exception):
+    """Shrinking has used up its budget."""
+
+
+class _Shrinker:
+    """Looks for a failure with fewer calls, and then for one with fewer preemptions."""
+
+    def __init__(self, trials: Trials, failure: ScheduleFailed) -> None:
+        self._trials = trials
+        self._best = failure
+        self._latest: ScheduleFailed | None = None  # of the latest execution
+        self._steps_left = MAX_SHRINKING_STEPS
+
+    def shrink(self) -> ScheduleFailed:
+        with contextlib.suppress(_OutOfSteps, Inconclusive, ThreadsDiffer):
+            while self._remove_a_call():
+                pass
+            self._trials = replace(self._trials, race=self._best.race)
+            simplest(self._run, new_independence(), self._best.execution, self._keep_if_failed)
+        return self._best
+
+    def _remove_a_call(self) -> bool:
+        for race in self._best.race.with_fewer_calls():
+            if race.is_fair(self._trials.session.target.model):
+                self._trials = replace(self._trials, race=race)
+                search = Search(self._run, new_independence(), budget=SCHEDULES_PER_SMALLER_RACE)
+                if any(map(self._keep_if_failed, search)):
+                    return True
+        return False
+
+    def _run(self, choose: Chooser) -> Execution:
+        self._steps_left -= len(self._best.execution.steps)
+        if self._steps_left < 0:
+            raise _OutOfSteps
+        self._latest = None
+        try:
+            return self._trials.run(choose)
+        except ScheduleFailed as failure:
+            self._latest = failure
+            return failure.execution
+
+    def _keep_if_failed(self, _execution: Execution) -> bool:
+        self._best = self._latest or self._best
+        return self._latest is not None

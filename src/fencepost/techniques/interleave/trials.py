@@ -1,0 +1,112 @@
+"""Runs one schedule of a race, and checks it against the model."""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from fencepost.engine.context import CheckContext
+from fencepost.engine.process_host import ActorExited
+from fencepost.engine.session import Session
+from fencepost.engine.trial import Trial
+from fencepost.model.base import Call
+from fencepost.problems import Deadlock, ProcessExited
+from fencepost.reproducer.faults import Scheduled
+from fencepost.reproducer.turns import turns_of
+from fencepost.schedules.executions import Execution, HiddenWait
+from fencepost.schedules.strategies import Chooser
+from fencepost.stats import Stat
+from fencepost.techniques.interleave.cast import Cast, Performance
+from fencepost.techniques.interleave.races import Race
+from fencepost.timeline import FaultEvent
+from fencepost.violations import Violation
+
+SCHEDULES = Stat("interleavings", plural="schedules")
+RIVAL_CALLS = Stat("calls within another", plural="concurrent calls", singular="concurrent call")
+
+
+def count_schedule(context: CheckContext, call: Call, rival_calls: int) -> None:
+    context.count_fault(call, SCHEDULES)
+    context.count_fault(call, RIVAL_CALLS, rival_calls)
+
+
+class Hosting(Enum):
+    """Where the actors run, from the fastest to the most faithful."""
+
+    REUSED_HANDLES = auto()
+    THREADS = auto()
+    """On new handles."""
+    PROCESSES = auto()
+
+
+@dataclass(eq=False)
+class ScheduleFailed(Exception):
+    """An execution has an outcome that the model forbids."""
+
+    race: Race
+    hosting: Hosting
+    execution: Execution
+    violation: Violation
+
+
+class ThreadsDiffer(Exception):
+    """The code under test does not behave in threads as it does in processes."""
+
+
+@dataclass(frozen=True)
+class Trials:
+    """The trials of one race. ``run`` is the ``Run`` of a search."""
+
+    session: Session
+    race: Race
+    hosting: Hosting
+
+    def run(self, choose: Chooser) -> Execution:
+        """Run and check one execution. Raise ``ScheduleFailed``, ``ThreadsDiffer`` or ``Inconclusive``."""
+        cast = Cast(self.session, self.race)
+        reuse = self.session.reuse
+        with reuse.on_reused_handles() if self.hosting is Hosting.REUSED_HANDLES else reuse.on_new_handles():
+            trial = Trial(self.session, self.race.scenario)
+            prefix = list(trial.steps)
+            execution = self._execute(cast, choose)
+            _raise_actors_error(trial, execution)
+            trial.steps[:] = prefix
+            try:
+                _check(trial, execution)
+            except Violation as violation:
+                raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
+        return execution
+
+    def _execute(self, cast: Cast, choose: Chooser) -> Execution:
+        if self.hosting is Hosting.PROCESSES:
+            return cast.run_in_processes(choose)
+        try:
+            return cast.run_in_threads(choose)
+        except HiddenWait:  # a lock in memory keeps only threads apart, so it would hide the races between processes
+            raise ThreadsDiffer from None
+
+
+def performances(execution: Execution) -> list[Performance]:
+    """Return what each actor of an execution from ``Trials.run`` has done."""
+    values = [execution.outcomes[actor].value for actor in sorted(execution.outcomes)]
+    return [value for value in values if isinstance(value, Performance)]
+
+
+def _raise_actors_error(trial: Trial, execution: Execution) -> None:
+    """Raise what was no result of a call, such as ``SystemExit`` or a mistake in the check file."""
+    for outcome in execution.outcomes.values():
+        if isinstance(outcome.error, ActorExited):
+            raise trial.violation(ProcessExited())
+        if outcome.error is not None:
+            raise outcome.error
+
+
+def _check(trial: Trial, execution: Execution) -> None:
+    actors = performances(execution)
+    operations = [operation for actor in actors for operation in actor.operations]
+    if not actors[0].operations:
+        return
+    event = FaultEvent(Scheduled(turns_of(execution)), operations[0], tuple(operations[1:]))
+    if execution.deadlocked:
+        trial.record_unchecked(event)
+        raise trial.violation(Deadlock(tuple(actors[actor].operations[-1] for actor in execution.deadlocked)))
+    trial.check_race(event)
+    trial.check_final_state()
