@@ -43,13 +43,13 @@ class RoutedConnection(_sqlite3.Connection):
 
     # The prefix keeps these apart from the attributes of the user's subclasses.
     fencepost_watch: Watch | None = None
-    fencepost_is_opaque = False
-    """Whether its locks do not follow from its statements, as with a shared cache."""
+    fencepost_shares_memory = False
+    """Whether it shares its cache, or its database in memory, with other connections."""
     fencepost_session: Any = None
     """For the handler's own use."""
 
     def __init__(self, database: Any, *args: Any, **kwargs: Any) -> None:
-        self.fencepost_is_opaque = _SHARES_MEMORY.search(str(database)) is not None
+        self.fencepost_shares_memory = _SHARES_MEMORY.search(str(database)) is not None
         super().__init__(database, *args, **kwargs)
 
 

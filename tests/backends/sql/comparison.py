@@ -8,7 +8,7 @@ For a longer campaign than the tests run::
 import contextlib
 import sys
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -100,22 +100,27 @@ def laboratory() -> Iterator[Laboratory]:
             yield Laboratory(seed, connections)
 
 
-def main(first_seed: int, count: int) -> int:
+def compare(lab: Laboratory, programs_of: Callable[[int], Sequence[Any]], seeds: range) -> int:
+    """Print the totals, and return for how many seeds the outcomes differ."""
     totals: Counter[str] = Counter()
-    with laboratory() as lab:
-        for seed in range(first_seed, first_seed + count):
-            programs = random_programs(seed)
-            expected = lab.explore(programs, Independence(reduces=False))
-            found = lab.explore(programs, Independence())
-            totals["programs"] += 1
-            totals["with several outcomes"] += len(expected.outcomes) > 1
-            totals["schedules by brute force"] += expected.schedules
-            totals["reduced schedules"] += found.schedules
-            totals["with different outcomes"] += found.outcomes != expected.outcomes
-            if found.outcomes != expected.outcomes:
-                print(f"seed {seed}: {len(expected.outcomes - found.outcomes)} outcomes are lost", *programs, sep="\n")
+    for seed in seeds:
+        programs = programs_of(seed)
+        expected = lab.explore(programs, Independence(reduces=False))
+        found = lab.explore(programs, Independence())
+        totals["programs"] += 1
+        totals["with several outcomes"] += len(expected.outcomes) > 1
+        totals["schedules by brute force"] += expected.schedules
+        totals["reduced schedules"] += found.schedules
+        totals["with different outcomes"] += found.outcomes != expected.outcomes
+        if found.outcomes != expected.outcomes:
+            print(f"seed {seed}: {len(expected.outcomes - found.outcomes)} outcomes are lost", *programs, sep="\n")
     print(", ".join(f"{number} {name}" for name, number in totals.items()))
     return totals["with different outcomes"]
+
+
+def main(first_seed: int, count: int) -> int:
+    with laboratory() as lab:
+        return compare(lab, random_programs, range(first_seed, first_seed + count))
 
 
 if __name__ == "__main__":

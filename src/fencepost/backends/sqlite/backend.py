@@ -22,7 +22,6 @@ from fencepost.drivers.sqlite_calls import (
     Fetch,
     RoutedConnection,
     is_open,
-    query_unseen,
     reset,
     roll_back,
     routed_to,
@@ -64,12 +63,14 @@ class SqliteBackend(Backend, CallHandler):
 
     def end_transactions(self) -> None:
         """End the statements and roll back the transactions that actors have left unfinished."""
+        connections = [connection for connection in self._used_connections.values() if is_open(connection)]
+        for connection in connections:
+            connection.fencepost_session.interrupt_call(connection)
         for cursor in list(self._used_cursors.values()):
             if is_open(cursor.connection):
                 reset(cursor)
-        for connection in list(self._used_connections.values()):
-            if is_open(connection):
-                roll_back(connection)
+        for connection in connections:
+            roll_back(connection)
         self._used_cursors.clear()
         self._used_connections.clear()
 
@@ -107,29 +108,30 @@ class SqliteBackend(Backend, CallHandler):
     def executing(self, call: Call) -> AbstractContextManager[None]:
         actor = current_actor()
         if actor is None or not is_open(call.connection):
-            session: Session | None = call.connection.fencepost_session
-            return _holding_mutex(session, None) if session else contextlib.nullcontext()
-        return self._executing(call, actor)
+            earlier: Session | None = call.connection.fencepost_session
+            return earlier.used_by(None) if earlier else contextlib.nullcontext()
+        session = _session_of(call.connection, actor)
+        statement = classify(call.sql)
+        if session.is_private and not statement.changes_files:
+            return contextlib.nullcontext()
+        return self._scheduled(call, statement, session, actor)
 
     @contextlib.contextmanager
-    def _executing(self, call: Call, actor: Actor) -> Iterator[None]:
-        connection = call.connection
-        session = _session_of(connection, actor)
-        self._used_connections[id(connection)] = connection
-        statement = classify(call.sql)
-        if statement.journal_mode and _switches_wal(session, connection, statement.journal_mode):
-            statement = Statement(Kind.OPAQUE)
-        is_step = session.is_step(connection, statement) or _is_borrowed(session, actor)
+    def _scheduled(self, call: Call, statement: Statement, session: Session, actor: Actor) -> Iterator[None]:
+        if statement.journal_mode:
+            with session.used_by(actor):
+                if session.switches_wal(call.connection, statement.journal_mode):
+                    statement = Statement(Kind.OPAQUE)
+        is_step = session.is_step(statement.kind) or session.is_borrowed_by(actor)
         text = with_literals(call.sql, call.parameters).strip() if is_step else ""
 
         with actor.step(call.shown_as or text) if is_step else contextlib.nullcontext():
-            session = _session_of(connection, actor)  # another actor may have used the connection meanwhile
-            with _holding_mutex(session, actor):
-                connection.fencepost_is_opaque |= statement.hides_locks
-                if is_step and (statement.kind is Kind.OPAQUE or connection.fencepost_is_opaque):
-                    actor.touch([OPAQUE])
-                with self._running(call, session, statement, text):
-                    yield
+            session = _session_of(call.connection, actor)  # another actor may have used the connection meanwhile
+            session.is_opaque |= statement.hides_locks
+            if is_step and (statement.kind is Kind.OPAQUE or session.is_opaque):
+                actor.touch([OPAQUE])
+            with session.used_by(actor), self._running(call, session, statement, text):
+                yield
 
     @contextlib.contextmanager
     def _running(self, call: Call, session: Session, statement: Statement, text: str) -> Iterator[None]:
@@ -140,6 +142,8 @@ class SqliteBackend(Backend, CallHandler):
         touched = self._data(session, effects, attempt)
         responder = Responder(session.actor, call, statement.kind, effects) if text else None
 
+        if not session.is_private:
+            self._used_connections[id(connection)] = connection
         session.locks.start(attempt.key, attempt.locks)
         self._unpublished.add(session)
         has_rows = False
@@ -181,7 +185,7 @@ class SqliteBackend(Backend, CallHandler):
 
         responder = self._responder if self._responder and self._responder.is_for(fetch.cursor) else None
         try:
-            with _holding_mutex(session, actor), session.calling(connection, session.continuation(connection, key)):
+            with session.used_by(actor), session.calling(connection, session.continuation(connection, key)):
                 yield
         except sqlite3.Error as error:
             if not connection.in_transaction:
@@ -200,26 +204,20 @@ class SqliteBackend(Backend, CallHandler):
 
     @contextlib.contextmanager
     def closing(self, connection: RoutedConnection) -> Iterator[None]:
+        """Close as with a ROLLBACK. The locks of an unfinished cursor outlast its connection."""
         actor = current_actor()
-        if (
-            actor is None
-            or not is_open(connection)
-            or not (connection.in_transaction or connection.fencepost_is_opaque)
-        ):
-            yield  # the locks of an unfinished cursor outlast its connection
+        session = _session_of(connection, actor) if actor and is_open(connection) else None
+        if actor is None or session is None or not (session.is_step(Kind.ROLLBACK) or session.is_opaque):
+            yield
             return
-        session = _session_of(connection, actor)
-        is_step = connection.fencepost_is_opaque or session.is_step(connection, Statement(Kind.ROLLBACK))
-        with actor.step("close()") if is_step else contextlib.nullcontext(), _holding_mutex(session, actor):
-            call = Call(connection, "ROLLBACK")
-            responder = Responder(actor, call, Kind.ROLLBACK, self._effects(session, call.sql))
+        call = Call(connection, "ROLLBACK")
+        with actor.step("close()"), session.used_by(actor):
+            effects = self._effects(session, call.sql)
             yield
             session.locks.end_transaction()
             self._account_for(session, connection)
-            if is_step:
-                responder.succeeded(call)
-            if connection.fencepost_is_opaque:
-                actor.touch([OPAQUE])
+            actor.touch([OPAQUE] if session.is_opaque else [])
+            Responder(actor, call, Kind.ROLLBACK, effects).succeeded(call)
 
     def _account_for(self, session: Session, connection: RoutedConnection) -> None:
         if session.locks.held_by_transaction:
@@ -256,33 +254,3 @@ def _session_of(connection: RoutedConnection, actor: Actor) -> Session:
         # It starts afresh, so that no footprint depends on an earlier execution.
         session = connection.fencepost_session = Session(connection, actor)
     return session
-
-
-def _is_borrowed(session: Session, actor: Actor) -> bool:
-    """Return whether an actor uses a connection in the middle of another one's transaction or query."""
-    return session.actor is not actor and bool(session.locks.held)
-
-
-@contextlib.contextmanager
-def _holding_mutex(session: Session, actor: Actor | None) -> Iterator[None]:
-    while not session.mutex.acquire(blocking=actor is None):
-        if actor is not None:
-            actor.touch([OPAQUE])
-            actor = actor if actor.wait_for_lock(can_time_out=False) else None
-    try:
-        if actor is not None:
-            if _is_borrowed(session, actor):
-                actor.touch([OPAQUE])
-            session.actor = actor
-        yield
-    finally:
-        session.mutex.release()
-
-
-def _switches_wal(session: Session, connection: RoutedConnection, mode: str) -> bool:
-    """Return whether a change of the journal mode enters or leaves WAL mode. Any other is private to a connection."""
-    if not session.has_one_database:
-        return True
-    with session.calling(connection, session.attempt(connection, id(connection), Kind.LOCAL)):
-        ((current,),) = query_unseen(connection, "PRAGMA journal_mode")
-    return bool(session.locks.files) and (current == b"wal") != (mode == "WAL")

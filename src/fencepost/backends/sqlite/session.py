@@ -8,17 +8,21 @@ from dataclasses import dataclass
 
 from fencepost.backends.sqlite.data import Data, everything
 from fencepost.backends.sqlite.locks import LOCKS_BY_KIND, Lock, Locks, lock_access
-from fencepost.backends.sqlite.statements import Kind, Statement
+from fencepost.backends.sqlite.statements import Kind
 from fencepost.drivers.sqlite_calls import (
     RoutedConnection,
     begins_implicitly,
     files_of,
+    query_unseen,
     transaction_control,
     waits_for_locks,
 )
 from fencepost.drivers.sqlite_library import busy_handler, database_pointer
 from fencepost.schedules.actor import Actor
+from fencepost.schedules.executions import Inconclusive
 from fencepost.schedules.footprints import OPAQUE, Access
+
+INTERRUPT_TIMEOUT_S = 10
 
 _ENDS_TRANSACTION = (Kind.COMMIT, Kind.RELEASE, Kind.ROLLBACK)
 _CERTAINLY_LOCKS = (Kind.WRITE, Kind.BEGIN_IMMEDIATE, Kind.BEGIN_EXCLUSIVE)
@@ -43,11 +47,12 @@ class Session:
     def __init__(self, connection: RoutedConnection, actor: Actor) -> None:
         self.actor = actor
         """The one that has used it last."""
-        self.mutex = threading.RLock()
-        """Held during each call. To wait for SQLite's own mutex instead, with the GIL, would be a deadlock."""
+        self._mutex = threading.RLock()
         self.locks = Locks(())
         self.has_one_database = True
         """False if it has attached another one, or has temporary tables."""
+        self.is_opaque = connection.fencepost_shares_memory
+        """Whether its locks do not follow from its statements, so that each conflicts with everything."""
         self.find_files(connection)
         if connection.in_transaction:
             self._inherit_transaction(connection)
@@ -56,14 +61,57 @@ class Session:
         paths = files_of(connection)
         self.locks.files = tuple(path for path in paths if path)
         self.has_one_database = len(paths) == 1
+        self.locks.is_writer &= self.has_one_database
 
-    def is_step(self, connection: RoutedConnection, statement: Statement) -> bool:
+    @property
+    def is_private(self) -> bool:
+        """Whether its databases are all in its own memory."""
+        return not (self.locks.files or self.is_opaque)
+
+    def is_borrowed_by(self, actor: Actor) -> bool:
+        """Return whether an actor would use it in the middle of another one's transaction or query."""
+        return self.actor is not actor and bool(self.locks.held)
+
+    @contextlib.contextmanager
+    def used_by(self, actor: Actor | None) -> Iterator[None]:
+        """Wait until no other thread is within a call. To wait in SQLite instead, with the GIL, would be a deadlock."""
+        while actor is not None and not self._mutex.acquire(blocking=False):
+            actor.touch([OPAQUE])
+            if not actor.wait_for_lock(can_time_out=False):
+                actor = None  # the execution has been abandoned
+        if actor is None:
+            self._mutex.acquire()
+        else:
+            actor.touch([OPAQUE] if self.is_borrowed_by(actor) else [])
+            self.actor = actor
+        try:
+            yield
+        finally:
+            self._mutex.release()
+
+    def interrupt_call(self, connection: RoutedConnection) -> None:
+        """End the call in which an abandoned actor may still be, such as an endless query."""
+        if not self._mutex.acquire(blocking=False):
+            connection.interrupt()
+            if not self._mutex.acquire(timeout=INTERRUPT_TIMEOUT_S):
+                raise Inconclusive("an actor is stuck within an SQLite statement, so the database cannot be restored")
+        self._mutex.release()
+
+    def is_step(self, kind: Kind) -> bool:
         """Return whether another actor can tell when a statement is executed."""
-        if not (self.locks.files or connection.fencepost_is_opaque):
-            return False  # in memory
-        if statement.kind in _ENDS_TRANSACTION:
+        if self.is_private:
+            return False
+        if kind in _ENDS_TRANSACTION:
             return bool(self.locks.held_by_transaction)
-        return statement.kind is not Kind.LOCAL
+        return kind is not Kind.LOCAL
+
+    def switches_wal(self, connection: RoutedConnection, journal_mode: str) -> bool:
+        """Return whether setting this mode enters or leaves WAL mode. Any other change is private to a connection."""
+        if not self.has_one_database:
+            return True
+        with self.calling(connection, self.attempt(connection, id(connection), Kind.LOCAL)):
+            ((current,),) = query_unseen(connection, "PRAGMA journal_mode")
+        return bool(current == b"wal") != (journal_mode == "WAL")
 
     def attempt(self, connection: RoutedConnection, key: int, kind: Kind) -> Attempt:
         locks = LOCKS_BY_KIND.get(kind, Lock.NONE)
