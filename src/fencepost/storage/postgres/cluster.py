@@ -30,7 +30,10 @@ INITDB_OPTIONS = (
     "--pgdata=data",
     f"--username={SUPERUSER}",
     "--encoding=UTF8",
+    # The data need not survive a crash of the machine.
     "--no-sync",
+    "--no-data-checksums",
+    "--set=wal_init_zero=off",
     # This locale is the same on every machine, and always installed.
     "--no-locale",
     "--locale-provider=builtin",
