@@ -29,6 +29,12 @@ class ServerClock:
         """Stop the clock at Python's time."""
         self.freeze_at(self._target_ns())
 
+    def freeze_at_millisecond(self) -> bool:
+        """Stop the clock at Python's time, rounded to a millisecond. Return whether that has changed it."""
+        before = self._setting()
+        self.freeze_at(round(self._target_ns(), -6))
+        return self._setting() != before
+
     def freeze_at(self, time_ns: int) -> None:
         """Stop the clock at this time, rounded to a microsecond."""
         seconds, microseconds = divmod((time_ns + 500) // 1000, 10**6)
@@ -45,12 +51,15 @@ class ServerClock:
 
     def lead_ns(self) -> int:
         """Return how far the server's clock is ahead of Python's; 0 if it is frozen."""
-        first_line, second_line = self._content[:].split(b"\n", 1)
-        setting = second_line if first_line.startswith(COMMENT) else first_line
+        setting = self._setting()
         if not setting.startswith((b"+", b"-")):
             return 0
         server_ns = self._python_clock.real_ns() + round(float(setting) * 1e9)
         return max(0, server_ns - self._target_ns())
+
+    def _setting(self) -> bytes:
+        first_line, second_line = self._content[:].split(b"\n", 1)
+        return (second_line if first_line.startswith(COMMENT) else first_line).strip()
 
     def _target_ns(self) -> int:
         """Return the time that the server should have."""

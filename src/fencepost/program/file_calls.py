@@ -146,7 +146,9 @@ def os_file_call(name: str, args: tuple[Any, ...], kwargs: dict[str, Any], run: 
 
 
 def lock_file_call(name: str, function: Callable[..., Any], file: Any, command: int = 0, *rest: Any) -> FileCall | None:
-    """Describe a call of a function that can lock a file. Return None if it is used for something else."""
+    """Describe a call of a function that can lock a file. Return None if it does not, or if it will fail."""
+    if not isinstance(file, int) and not hasattr(file, "fileno"):
+        return None
     if name == "fcntl.fcntl":
         if command not in FCNTL_LOCK_COMMANDS:
             return None

@@ -105,7 +105,7 @@ def test_a_key_expires_only_by_the_virtual_clock(keys, instruments):
         keys.clients[0].set("lease", 1, px=1)
         time.sleep(0.03)  # the server looks for expired keys every 10 ms
         was_held = keys.clients[0].exists("lease")
-        instruments.clock.advance(10)
+        instruments.clock.advance(0.002)
         return was_held, keys.clients[0].exists("lease")
 
     assert keys.explore(hold_lease).results == {((1, 0),)}

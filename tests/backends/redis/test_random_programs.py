@@ -16,7 +16,7 @@ TOPICS = {
     "strings": [
         *("GET {key}", "MGET a b", "SET {key} {value}", "SET {key} {value} NX", "SET {key} {value} XX"),
         *("SET {key} {value} GET", "SETNX {key} {value}", "DEL {key}", "GETDEL {key}", "RENAME {key} c", "DBSIZE"),
-        *("FLUSHDB", "PEXPIRE {key} {value}", "PTTL {key}", "INCR a; GET b", f"EVAL {SCRIPT} 0 {{value}}"),
+        *("FLUSHDB", "EXPIRE {key} {value}00", "PTTL {key}", "INCR a; GET b", f"EVAL {SCRIPT} 0 {{value}}"),
     ],
     "transactions": [
         *("WATCH {key}", "WATCH a b", "MULTI; INCR {key}; EXEC", "MULTI; GET a; INCR c; EXEC", "UNWATCH"),

@@ -1,7 +1,10 @@
 """Keeps the clock of a Redis server in step with Python's, so that keys expire when the code under test expects it."""
 
+import functools
 import re
+import select
 import time
+from collections.abc import Callable
 
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.redis_connection import AdminConnection
@@ -11,6 +14,9 @@ from fencepost.guard.addresses import ServerURL
 
 JUMP_S = 2  # more than the real time between two commands, plus the rounding of TIME to whole seconds
 CATCH_UP_TIMEOUT_S = 10
+EXTRAPOLATION_S = (
+    0.0011  # for up to a millisecond after it has read the time, the server adds that of a monotonic clock
+)
 
 
 class ClockSync:
@@ -28,15 +34,20 @@ class ClockSync:
             if self._detect_jump():
                 self._require_no_expiring_keys()
         elif self._python_clock.is_frozen:
-            self._server_clock.run_since(self._python_clock.real_ns())
-            if self._detect_jump():  # every process must wait, even if another one already set the clock
-                self._wait_until_caught_up(self._server_clock)
+            server_clock = self._server_clock
+            self._set(lambda: server_clock.run_since(self._python_clock.real_ns()))
 
     def freeze(self) -> None:
         """Stop the server's clock at Python's time until the next ``sync``, if it can be set."""
-        self.sync()
         if self._server_clock is not None and self._python_clock.is_frozen:
-            self._server_clock.freeze()
+            self._set(functools.partial(_freeze, self._server_clock))
+        else:
+            self.sync()
+
+    def _set(self, set_clock: Callable[[], None]) -> None:
+        set_clock()
+        if self._detect_jump():  # every process must wait, even if another one already set the clock
+            self._wait_until_caught_up(set_clock)
 
     def _detect_jump(self) -> bool:
         """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""
@@ -55,7 +66,7 @@ class ClockSync:
                 " run without --database, and install 'fencepost[redis]' on x86-64 Linux to get libfaketime"
             )
 
-    def _wait_until_caught_up(self, server_clock: ServerClock) -> None:
+    def _wait_until_caught_up(self, set_clock: Callable[[], None]) -> None:
         """Wait until the server has refreshed the time that it caches."""
         deadline = time.monotonic() + CATCH_UP_TIMEOUT_S
         with AdminConnection(self._url) as connection:
@@ -68,4 +79,10 @@ class ClockSync:
                         f"the temporary Redis server did not adopt the simulated time within {CATCH_UP_TIMEOUT_S} s;"
                         " libfaketime is loaded but has no effect on this machine"
                     )
-                server_clock.run_since(self._python_clock.real_ns())  # another process may have changed it since
+                set_clock()  # another process may have changed it since
+
+
+def _freeze(server_clock: ServerClock) -> None:
+    """Make the server see the same millisecond in each command from now on."""
+    if server_clock.freeze_at_millisecond():
+        select.select([], [], [], EXTRAPOLATION_S)  # `time.sleep` would advance Python's clock
