@@ -3,6 +3,7 @@
 from fencepost.diagnosis.diagnose import SHARED_HANDLE_NOTE
 from fencepost.explored import is_pair
 from fencepost.kinds import Kind
+from fencepost.results import Reproduction
 from fencepost.runner import Check, Runner, Status
 from fencepost.stats import SCENARIOS, TOTAL
 from tests.check_files import write_check_file
@@ -155,6 +156,33 @@ def add(con):
             pass
 """
 
+NAMES_THAT_ARE_ADDED_ONCE = """
+import sqlite3
+from fencepost import Call, Model
+
+class Names(Model):
+    empty = frozenset()
+
+    def actions(self, state):
+        return [Call("add", (name,)) for name in "ab" if name not in state]
+
+    def add(self, state, name):
+        return state | {name}, None
+
+MODEL = Names()
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS names (name PRIMARY KEY)")
+    return con
+
+def add(con, name):
+    con.execute("INSERT INTO names VALUES (?)", (name,))
+
+def observe(path):
+    return frozenset(name for name, in open(path).execute("SELECT name FROM names"))
+"""
+
 LEASE = """
 import sqlite3, time
 
@@ -222,10 +250,17 @@ def test_code_that_does_not_repeat_itself_is_sampled(tmp_path):
     assert not any(race.is_complete or race.preemption_bound for race in result.explored)
 
 
+def test_a_call_that_the_model_does_not_offer_twice_need_not_work_twice(tmp_path):
+    result = check_source(tmp_path, NAMES_THAT_ARE_ADDED_ONCE, SHORT)
+    assert_passed(result)
+    assert [race.is_complete for race in result.explored] == [True]
+
+
 def test_a_deadlock_is_a_finding(tmp_path):
     result = check_source(tmp_path, COUNTER + ADD_WITH_TWO_LOCKS, Check("interleave", "short", patience_s=1))
     assert result.finding.diagnostic.kind is Kind.HANG
     assert "wait for each other's locks" in result.message
+    assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
 def test_a_call_that_hangs_after_the_other_has_ended_is_found(tmp_path):

@@ -46,10 +46,7 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
             )
             return _conclusion(evidence, Kind.HANG, _with_circumstances(evidence, symptom, [stuck]), stuck.stuck_stack)
         case Deadlock(operations):
-            calls = [call for call in map(evidence.call_of, operations) if call]
-            predicate = "wait for each other's locks" if len(calls) > 1 else "waits for a lock"
-            message = f"{joined(call.name for call in calls)} {predicate} forever"
-            return _conclusion(evidence, Kind.HANG, message, calls[-1].error_stack if calls else ())
+            return _explain_deadlock(evidence, operations)
         case ProcessExited(error, stack):
             name = last_call.name if last_call else "a call"
             predicate = f"exits the process with {error}" if error else "exits the process"
@@ -84,6 +81,16 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
             return None
         case _:
             return _conclusion(evidence, Kind.CONTRACT_VIOLATION, problem.headline(), _last_stack(last_call))
+
+
+def _explain_deadlock(evidence: Evidence, operations: tuple[Operation, ...]) -> Conclusion:
+    calls = [call for call in map(evidence.call_of, operations) if call]
+    names = joined(call.name for call in calls)
+    if len(calls) > 1:
+        message = f"concurrent calls of {names} wait for each other's locks forever"
+    else:
+        message = f"{names} waits forever for a lock that a concurrent call has not released"
+    return _conclusion(evidence, Kind.HANG, message, calls[-1].error_stack if calls else ())
 
 
 def hang_message(hang: CallHangs) -> str:

@@ -103,7 +103,7 @@ class _Builder:
     def _timed_entries(self, call: TracedCall) -> list[_Timed]:
         operation = call.operation
         if operation.call.function == WAIT:
-            return [(0, Entry(Role.NOTE, f"{operation.call.arguments[0]:g} s pass"))]
+            return [(call.trace.started_ns, Entry(Role.NOTE, f"{operation.call.arguments[0]:g} s pass"))]
         timed: list[_Timed] = [(call.trace.started_ns, Entry(Role.CALL, self._call_text(call), call.actor))]
         if self.is_detailed(call):
             timed += self._accesses(call)

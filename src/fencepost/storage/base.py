@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from enum import Enum, auto
 from pathlib import Path
@@ -136,7 +136,7 @@ class Storage(Protocol[SnapshotT]):
 
     # Concurrency
 
-    def backends(self, directory: Path) -> AbstractContextManager[Sequence[Backend]]:  # noqa: ARG002
+    def backends(self, directory: Path) -> AbstractContextManager[Sequence[Backend]]:
         """Make each request of an actor a step of the scheduler within the context, and yield the backends for that.
 
         The context spans many executions, with calls of ``restore`` in between. Handles are opened within it, but
@@ -145,7 +145,6 @@ class Storage(Protocol[SnapshotT]):
 
         A request is announced as a failpoint, and added to the trace, within its step: after the pause.
         """
-        return nullcontext(())
 
     def set_lock_timeout(self, directory: Path, timeout_ms: int) -> None:
         """Make new connections wait this long for a lock, until the next ``restore``."""

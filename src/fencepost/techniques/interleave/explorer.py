@@ -15,7 +15,7 @@ from fencepost.schedules.executions import Diverged, Execution, Inconclusive, St
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.search import Search
 from fencepost.schedules.strategies import Chooser, sampled
-from fencepost.techniques.interleave.findings import confirm_and_shrink, new_independence
+from fencepost.techniques.interleave.findings import confirm_and_shrink, is_beyond_the_model, new_independence
 from fencepost.techniques.interleave.races import Race, digest
 from fencepost.techniques.interleave.trials import (
     Hosting,
@@ -95,7 +95,10 @@ class Explorer:
         try:
             yield from self._search_or_sample(trials, limits, explored)
         except ScheduleFailed as failure:
-            raise confirm_and_shrink(trials, failure) from None
+            if not is_beyond_the_model(self._session, race):
+                raise confirm_and_shrink(trials, failure) from None
+            coverage = self._context.coverage
+            coverage.explored = [other for other in coverage.explored if other is not explored]
         except Inconclusive as reason:
             self._context.coverage.gap = str(reason)
 
@@ -110,6 +113,12 @@ class Explorer:
             yield
 
     def _search(self, trials: Trials, limits: Limits, explored: ExploredRace) -> Generator[None]:
+        """Search, and start over once if the actors do not repeat themselves: a first call may fill a cache."""
+        with contextlib.suppress(Diverged):
+            return (yield from self._search_once(trials, limits, explored))
+        yield from self._search_once(trials, limits, explored)
+
+    def _search_once(self, trials: Trials, limits: Limits, explored: ExploredRace) -> Generator[None]:
         run = partial(self._run, trials, explored)
         search = Search(run, new_independence(), budget=limits.schedules, max_preemptions=limits.preemptions)
         try:

@@ -1,12 +1,18 @@
 """Confirms a failing schedule with real processes, and looks for a simpler one."""
 
 import contextlib
+from collections.abc import Sequence
 from dataclasses import replace
 
+from fencepost.engine.session import Session
+from fencepost.engine.trial import Trial
+from fencepost.model.base import Call, Model
+from fencepost.model.queries import allowed_calls, steps
 from fencepost.schedules.executions import Execution, Inconclusive
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.search import Search, simplest
 from fencepost.schedules.strategies import Chooser, replay
+from fencepost.techniques.interleave.races import Race
 from fencepost.techniques.interleave.trials import Hosting, ScheduleFailed, ThreadsDiffer, Trials
 from fencepost.violations import Violation
 
@@ -16,6 +22,38 @@ SCHEDULES_PER_SMALLER_RACE = 60
 
 def new_independence() -> Independence:
     return Independence(order_is_read=True)  # every trial ends by reading the whole state
+
+
+def is_beyond_the_model(session: Session, race: Race) -> bool:
+    """Return whether the calls fail even one after another, in an order that the model never offers.
+
+    A rival can turn a call into one that ``actions`` leaves out on purpose, such as a second insert of the same key.
+    """
+    if not session.target.traits.may_have_mistakes:  # the models of the exercises define every call
+        return False
+    orders = [calls for calls in race.sequential_orders() if not _are_offered(session.target.model, race, calls)]
+    try:
+        for calls in orders:
+            with session.reuse.on_new_handles():
+                trial = Trial(session, race.scenario)
+                for call in filter(trial.can_call, calls):
+                    if trial.states:
+                        trial.call_and_check(call)
+                trial.check_final_state()
+    except Violation:
+        return True
+    return False
+
+
+def _are_offered(model: Model, race: Race, calls: Sequence[Call]) -> bool:
+    states = [race.scenario.before]
+    for call in calls:
+        for state in states:
+            offered = allowed_calls(model.large, state).get(call.function, ())
+            if all(other.arguments != call.arguments for other in offered):
+                return False
+        states = [after for state in states for after, _ in steps(model, state, call)]
+    return True
 
 
 def confirm_and_shrink(trials: Trials, failure: ScheduleFailed) -> Violation:
@@ -63,12 +101,13 @@ class _Shrinker:
             while self._remove_a_call():
                 pass
             self._trials = replace(self._trials, race=self._best.race)
-            simplest(self._run, new_independence(), self._best.execution, self._keep_if_failed)
+            simplest(self._run, new_independence(), self._best.execution, self._keep_if_failed, min_preemptions=1)
         return self._best
 
     def _remove_a_call(self) -> bool:
+        session = self._trials.session
         for race in self._best.race.with_fewer_calls():
-            if race.is_fair(self._trials.session.target.model):
+            if race.is_fair(session.target.model) and not is_beyond_the_model(session, race):
                 self._trials = replace(self._trials, race=race)
                 search = Search(self._run, new_independence(), budget=SCHEDULES_PER_SMALLER_RACE)
                 if any(map(self._keep_if_failed, search)):

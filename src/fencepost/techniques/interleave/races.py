@@ -4,6 +4,7 @@ import hashlib
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import permutations
 from random import Random
 from typing import NamedTuple
 
@@ -51,6 +52,13 @@ class Race:
         if not allowed_in_any_order(model.large, self.scenario.before, self.actors):
             return False
         return not self.lets_time_pass or _loses_by_waiting(model, self.scenario, self.rivals[0])
+
+    def sequential_orders(self) -> Iterator[Calls]:
+        """Yield each order of all calls in which those of each actor keep theirs."""
+        turns = [actor for actor, calls in enumerate(self.actors) for _ in calls]
+        for order in sorted(set(permutations(turns))):
+            remaining = [iter(calls) for calls in self.actors]
+            yield tuple(next(remaining[actor]) for actor in order)
 
     def with_fewer_calls(self) -> Iterator["Race"]:
         """Yield each race that lacks one of the rivals, and still has one."""

@@ -1,6 +1,7 @@
 """Runs one schedule of a race, and checks it against the model."""
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from fencepost.engine.context import CheckContext
@@ -8,6 +9,7 @@ from fencepost.engine.process_host import ActorExited
 from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
 from fencepost.model.base import Call
+from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import Deadlock, ProcessExited
 from fencepost.reproducer.faults import Scheduled
 from fencepost.reproducer.turns import turns_of
@@ -101,12 +103,23 @@ def _raise_actors_error(trial: Trial, execution: Execution) -> None:
 
 def _check(trial: Trial, execution: Execution) -> None:
     actors = performances(execution)
-    operations = [operation for actor in actors for operation in actor.operations]
-    if not actors[0].operations:
+    if not actors[0].operations:  # its call needs an object that the prefix has not returned
         return
-    event = FaultEvent(Scheduled(turns_of(execution)), operations[0], tuple(operations[1:]))
+    operations = [operation for actor in actors for operation in actor.operations]
     if execution.deadlocked:
-        trial.record_unchecked(event)
-        raise trial.violation(Deadlock(tuple(actors[actor].operations[-1] for actor in execution.deadlocked)))
-    trial.check_race(event)
+        raise _deadlock(trial, execution, operations)
+    trial.check_race(FaultEvent(Scheduled(turns_of(execution)), operations[0], tuple(operations[1:])))
     trial.check_final_state()
+
+
+def _deadlock(trial: Trial, execution: Execution, operations: Sequence[Operation]) -> Violation:
+    """Return the violation, without the results that the calls got only because the scheduler ended their wait."""
+    stuck = []
+    reached = [operation for operation in operations if operation.client not in execution.deadlocked]
+    for actor in execution.deadlocked:
+        *returned, last = [operation for operation in operations if operation.client == actor]
+        stuck.append(replace(last, result=INDETERMINATE))
+        reached += [*returned, stuck[-1]]
+    first, *rivals = sorted(reached, key=lambda operation: operation.client)
+    trial.record_unchecked(FaultEvent(Scheduled(turns_of(execution)), first, tuple(rivals)))
+    return trial.violation(Deadlock(tuple(stuck)))
