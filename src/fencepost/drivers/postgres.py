@@ -6,6 +6,7 @@ proxy's threads, while the client waits in its driver.
 
 import contextlib
 import re
+import signal
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
@@ -36,6 +37,7 @@ LOCK_NOT_AVAILABLE = "55P03"
 LOCK_TIMEOUT_MESSAGE = "canceling statement due to lock timeout"  # as PostgreSQL words it
 
 _PSYCOPG2_REQUESTS = ("execute", "executemany", "callproc", "commit", "rollback", "copy_expert", "copy_from", "copy_to")
+_ALL_SIGNALS = signal.valid_signals()
 _NUMBER = re.compile(r"\d+")
 
 Poll = Callable[[], None]
@@ -80,6 +82,10 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         """Let the guard send connections through the proxy within the context."""
         with guard.proxying(self._start_proxy):
             yield
+        self.stop_proxies()
+
+    def stop_proxies(self) -> None:
+        """Break all connections, and stop the proxies of this process. The next connection starts a new one."""
         self._proxies.close()
 
     def scheduled(
@@ -184,7 +190,12 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         server = server_address(storage.text)
         if not storage.endpoint.is_unix:
             server = server._replace(host=storage.endpoint.host)  # `hostaddr` overrides the host
-        proxy = self._proxies.address_for(server)
+        # The proxy's threads inherit this mask. Otherwise they would accept the signals that the main thread blocks.
+        previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, _ALL_SIGNALS)
+        try:
+            proxy = self._proxies.address_for(server)
+        finally:
+            signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
         return Endpoint(proxy.host, proxy.port)
 
 

@@ -2,10 +2,7 @@
 
 import ast
 import functools
-import importlib
-import inspect
 from collections.abc import Iterable, Sequence
-from types import ModuleType
 
 from fencepost import public_tools
 from fencepost.reproducer.dependencies import Import, defined_names, is_main_guard, select
@@ -13,9 +10,13 @@ from fencepost.reproducer.formatting import formatted
 from fencepost.reproducer.imports import packages_of, sorted_imports
 from fencepost.reproducer.lines import paragraphs, parse, unparse
 from fencepost.reproducer.renaming import imported_name, rename, unused_name
+from fencepost.reproducer.runtime_source import RUNTIME_PACKAGE, RuntimeModule, runtime_modules
+from fencepost.target.syntax import names_in
 
-RUNTIME_PACKAGE = "fencepost.program"
 RUNTIME_HEADING = "# The rest of this file only injects the fault. It is copied from Fencepost."
+PROXY_MODULE = f"{RUNTIME_PACKAGE}.postgres_routing"
+"""This module and its imports are long, and needed as a whole. Trimming and formatting them would take seconds."""
+PROXY_PLACEHOLDER = "PROXY_PLACEHOLDER = None"
 
 
 def standalone(lines: Sequence[str]) -> list[str]:
@@ -39,10 +40,13 @@ def _standalone(lines: tuple[str, ...]) -> Sequence[str]:
     if not tools:
         return lines
 
-    runtime = select(_runtime_statements(tools.values()), tools)
+    proxy, runtime = _runtime_for(tools, statements)
     _rename_clashes(runtime, statements)
-    imports = sorted_imports([*header, *(statement for statement in runtime if isinstance(statement, Import))])
+    pasted = [*(statement for module in proxy for statement in module.statements), *runtime]
+    imports = sorted_imports([*header, *(statement for statement in pasted if isinstance(statement, Import))])
     definitions = unparse(statement for statement in runtime if not isinstance(statement, Import))
+    if proxy:
+        definitions.insert(0, PROXY_PLACEHOLDER)
 
     start = header[0].lineno - 1
     end = header[-1].end_lineno or start
@@ -51,7 +55,27 @@ def _standalone(lines: tuple[str, ...]) -> Sequence[str]:
         body = paragraphs(lines[end:guard], [RUNTIME_HEADING], definitions, lines[guard:])
     else:  # the tools are used right away, so they must come first
         body = paragraphs(definitions, lines[end:])
-    return formatted([*lines[:start], *imports, "", *body])
+    program = formatted([*lines[:start], *imports, "", *body])
+    if proxy:
+        position = program.index(PROXY_PLACEHOLDER)
+        program[position : position + 1] = [line for module in proxy for line in ("", *module.definition_lines, "")]
+    return program
+
+
+def _runtime_for(tools: dict[str, str], program: Sequence[ast.stmt]) -> tuple[list[RuntimeModule], list[ast.stmt]]:
+    """Return the modules to paste as they are, and the statements to paste from the others."""
+    modules = runtime_modules(tools.values())
+    names = {module.name for module in modules}
+    proxy = runtime_modules([PROXY_MODULE]) if PROXY_MODULE in names else []
+    proxy_statements = [statement for module in proxy for statement in module.statements]
+    if _clashing_names(proxy_statements, program):  # these must be renamed
+        proxy = []
+
+    others = select([statement for module in modules if module not in proxy for statement in module.statements], tools)
+    used = {*tools, *(name for statement in others for name in names_in(statement))}
+    definitions = [statement for statement in proxy_statements if not isinstance(statement, Import)]
+    is_needed = not used.isdisjoint(_names_defined_by(definitions))
+    return proxy if is_needed else [], others
 
 
 def _sortable_imports(statements: Iterable[ast.stmt]) -> list[Import]:
@@ -68,7 +92,7 @@ def _sortable_imports(statements: Iterable[ast.stmt]) -> list[Import]:
     return imports
 
 
-def _remove_tools(imports: Iterable[Import]) -> dict[str, ModuleType]:
+def _remove_tools(imports: Iterable[Import]) -> dict[str, str]:
     """Remove the tools from these imports. Return their names, each with the runtime module that defines it."""
     tools = {}
     for statement in imports:
@@ -82,11 +106,17 @@ def _remove_tools(imports: Iterable[Import]) -> dict[str, ModuleType]:
 
 def _rename_clashes(runtime: Sequence[ast.stmt], program: Sequence[ast.stmt]) -> None:
     """Rename whatever the runtime defines under a name that means something else in the program."""
-    program_names = {name for statement in program for name in defined_names(statement)}
-    runtime_names = {name for statement in runtime for name in defined_names(statement)}
+    taken = _names_defined_by([*runtime, *program])
+    rename(runtime, {name: unused_name(name, taken) for name in _clashing_names(runtime, program)})
+
+
+def _clashing_names(runtime: Sequence[ast.stmt], program: Sequence[ast.stmt]) -> set[str]:
     same_imports = {name for name, _ in _import_origins(runtime) & _import_origins(program)}
-    taken = program_names | runtime_names
-    rename(runtime, {name: unused_name(name, taken) for name in (program_names & runtime_names) - same_imports})
+    return (_names_defined_by(runtime) & _names_defined_by(program)) - same_imports
+
+
+def _names_defined_by(statements: Iterable[ast.stmt]) -> set[str]:
+    return {name for statement in statements for name in defined_names(statement)}
 
 
 def _import_origins(statements: Iterable[ast.stmt]) -> set[tuple[str, str]]:
@@ -102,31 +132,10 @@ def _import_origins(statements: Iterable[ast.stmt]) -> set[tuple[str, str]]:
     return origins
 
 
-def _runtime_statements(modules: Iterable[ModuleType]) -> list[ast.stmt]:
-    bodies: dict[str, list[ast.stmt]] = {}
-    for module in modules:
-        _collect_bodies(module, bodies)
-    return [statement for body in bodies.values() for statement in body]
-
-
-def _collect_bodies(module: ModuleType, bodies: dict[str, list[ast.stmt]]) -> None:
-    """Add the statements of the module to ``bodies``, after those of the runtime modules that it imports."""
-    if module.__name__ in bodies:
-        return
-    body = []
-    for statement in ast.parse(inspect.getsource(module)).body:
-        match statement:
-            case ast.ImportFrom(module=str(name)) if name.startswith(RUNTIME_PACKAGE):
-                _collect_bodies(importlib.import_module(name), bodies)
-            case _:
-                body.append(statement)
-    bodies[module.__name__] = body
-
-
-def _module_of_tool(imported_from: str, name: str) -> ModuleType | None:
+def _module_of_tool(imported_from: str, name: str) -> str | None:
     """Return the runtime module behind ``from ... import name``, or None if the name is not a tool."""
     if imported_from.startswith(RUNTIME_PACKAGE):
-        return importlib.import_module(imported_from)
+        return imported_from
     if imported_from == "fencepost" and name in public_tools.__all__:
-        return inspect.getmodule(getattr(public_tools, name))
+        return str(getattr(public_tools, name).__module__)
     return None

@@ -213,6 +213,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
                     " share; close it at the end of the file, for example with engine.dispose() or connection.close()"
                 )
             time.sleep(POLL_INTERVAL_S)
+        self._interceptor.stop_proxies()  # this process will fork, so it should have no threads
         if read_schema(self._connection(directory)):
             self._initial_state = self.snapshot(directory)
         self._disconnect()
