@@ -145,6 +145,8 @@ def patch_asyncpg(hook: ConnectHook, connect_utils: Any) -> AbstractContextManag
 def patch_pg8000(hook: ConnectHook, core: Any) -> AbstractContextManager[None]:
     original = core.CoreConnection.__init__
     signature = inspect.signature(original)
+    # In releases that have this parameter, None means "try TLS", and loads all root certificates for each connection.
+    no_tls = False if "startup_params" in signature.parameters else None
 
     @functools.wraps(original)
     def connect(*arguments: Any, **options: Any) -> None:
@@ -152,7 +154,8 @@ def patch_pg8000(hook: ConnectHook, core: Any) -> AbstractContextManager[None]:
         call.apply_defaults()
         given = call.arguments
         if given.get("sock") is None and (detour := hook(pg8000_destination(given))):
-            given.update(host=detour.host, port=detour.port, database=detour.database, unix_sock=None, ssl_context=None)
+            given.update(host=detour.host, port=detour.port, database=detour.database, unix_sock=None)
+            given["ssl_context"] = no_tls
             if detour.password is not None:
                 given["password"] = detour.password or None
         original(*call.args, **call.kwargs)

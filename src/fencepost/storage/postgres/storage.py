@@ -4,6 +4,7 @@ import contextlib
 import os
 import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -14,12 +15,14 @@ from psycopg import sql
 
 from fencepost.backends.files.backend import file_backend
 from fencepost.backends.postgres.backend import PostgresBackend
+from fencepost.backends.sql.analyzer import load_parser
 from fencepost.backends.sqlite.backend import scheduled_sqlite
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.postgres import PostgresInterceptor, is_driver_return
 from fencepost.drivers.postgres_clock import PostgresClock
 from fencepost.drivers.server_clock import ServerClock
+from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind, ServerURL
 from fencepost.guard.rules import guard
@@ -350,6 +353,13 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
 
 def _start_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
+    """Start the server. That is mostly waiting, so meanwhile load the SQL parser, which each fork then inherits."""
+    with ThreadPoolExecutor(1, ENGINE_THREAD_PREFIX) as executor:
+        executor.submit(load_parser)  # if that fails, it fails again where the parser is needed
+        return _new_server(instruments, resources)
+
+
+def _new_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
     library = provide_libfaketime(resources)
     if library is None:
         return OwnPostgresServer(resources)

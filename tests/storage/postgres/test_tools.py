@@ -1,0 +1,59 @@
+"""The tools that reproducers call, now and in earlier releases."""
+
+import subprocess
+import sys
+
+import psycopg
+import pytest
+
+from fencepost.program import postgres as released_tools
+from fencepost.program import postgres_faults
+from fencepost.reproducer.standalone import standalone
+
+COUNTS_STATEMENTS = """
+import sys
+import psycopg
+from fencepost.program.postgres_faults import statements, watch_statements
+
+{definition}
+
+def main():
+    watch_statements(sys.argv[1])
+    con = psycopg.connect(sys.argv[1])
+    for number in range(8):
+        points = []
+        with statements(points.append):
+            con.execute("SELECT %s", [number])
+            con.rollback() if number == 7 else con.commit()
+        print(len(points))
+
+if __name__ == "__main__":
+    main()
+"""
+
+
+@pytest.mark.parametrize("definition", ["", "class Exchange: pass"], ids=["as it is", "renamed"])
+def test_the_pasted_proxy_counts_the_same_once_the_driver_prepares_a_statement(definition, url):
+    program = "\n".join(standalone(COUNTS_STATEMENTS.format(definition=definition).splitlines()))
+    assert "import fencepost" not in program
+    assert "from fencepost" not in program
+    run = subprocess.run([sys.executable, "-I", "-", url], input=program, capture_output=True, text=True, check=False)  # noqa: S603
+    assert (run.stdout.split(), run.stderr) == (["3"] * 8, "")
+
+
+def test_a_tool_that_cannot_see_statements_says_so():
+    with pytest.raises(RuntimeError, match="call watch_statements"):
+        postgres_faults.disconnected(lambda: None, 1)
+
+
+def test_released_reproducers_count_requests_on_a_connection_that_is_already_open(url):
+    def insert():
+        con.execute("INSERT INTO jobs VALUES (1)")  # this request includes the BEGIN
+        con.commit()
+
+    with psycopg.connect(url, autocommit=True) as observer, psycopg.connect(url) as con:
+        observer.execute("CREATE TABLE jobs (id int)")
+        with pytest.raises(psycopg.OperationalError):
+            released_tools.unanswered(insert, 2)
+        observer.execute("BEGIN; LOCK jobs")  # this waits for the COMMIT
+        assert observer.execute("TABLE jobs").fetchall() == [(1,)]
