@@ -16,6 +16,8 @@ CREATE TABLE tag (id serial PRIMARY KEY, code int UNIQUE, item_id int REFERENCES
 CREATE TABLE late_tag (note_id int REFERENCES note DEFERRABLE INITIALLY DEFERRED);
 CREATE TABLE job (id serial PRIMARY KEY, queue int, value int) WITH (autovacuum_enabled = off);
 CREATE TABLE other_job (id int DEFAULT nextval('job_id_seq'), value int);
+CREATE TABLE sale (id serial PRIMARY KEY, total int);
+CREATE TABLE line (id serial PRIMARY KEY, sale_id int REFERENCES sale, item_id int REFERENCES item);
 CREATE TABLE seat (id int PRIMARY KEY, place int, taken int);
 CREATE UNIQUE INDEX ON seat (place) WHERE taken = 1;
 CREATE TABLE log (value int);
@@ -87,6 +89,7 @@ ORDER = (
     "SELECT value FROM job WHERE queue = {kind}",
     "SELECT value FROM job WHERE queue = {kind} ORDER BY id LIMIT 1",
     "SELECT value FROM job LIMIT 1",
+    "SELECT value FROM job ORDER BY id",
     "SELECT value FROM job WHERE id = (SELECT max(id) FROM job)",
     "SELECT string_agg(value::text, ',') FROM job",
     "SELECT count(*) FROM job WHERE id < OWN",

@@ -2,6 +2,7 @@
 
 import pytest
 
+from fencepost.backends.database import GENERATED_IDS
 from fencepost.schedules.footprints import Space
 from fencepost.schedules.independence import Independence
 from tests.backends.sql.comparison import BrokenIndependence, laboratory
@@ -95,3 +96,32 @@ def test_the_comparison_catches_a_relation_that_overlooks(lab, space, programs):
 
 def test_each_space_is_shown_to_be_needed():
     assert {space for space, _ in NEEDS.values()} == set(Space)
+
+
+def test_a_row_can_be_named_before_its_commit(lab):
+    first_id = GENERATED_IDS.start + 1
+    programs = [transaction(enqueue(1)), autocommit(read(first_id, "job"))]
+    assert len(lab.explore(programs, Independence()).outcomes) == 2
+
+
+def checkout(customer, level):
+    """Return 100 statements, which change one row that the other checkout changes, too."""
+    statements = ["INSERT INTO sale (total) VALUES (0) RETURNING id"]
+    for number in range(24):
+        statements += [
+            read(1, "note"),
+            f"INSERT INTO item VALUES ({customer * 100 + number}, {customer}, 0)",
+            f"INSERT INTO line (sale_id, item_id) VALUES (OWN, {customer * 100 + number})",
+            update(customer * 100 + number),
+        ]
+    statements += [
+        update(1),
+        "SELECT item_id FROM line WHERE sale_id = OWN ORDER BY id",
+        "UPDATE sale SET total = 1 WHERE id = OWN",
+    ]
+    return Program(tuple(statements), level)
+
+
+@pytest.mark.parametrize("level", [None, "read committed"])
+def test_the_number_of_schedules_follows_the_conflicts_and_not_the_length(lab, level):
+    assert lab.explore([checkout(1, level), checkout(2, level)], Independence()).schedules <= 8

@@ -5,6 +5,7 @@ from fencepost.backends.sql.dialects import POSTGRES
 from fencepost.backends.sql.effects import Isolation
 from fencepost.backends.sql.transactions import Completion, Session
 from fencepost.schedules.footprints import OPAQUE, Space
+from fencepost.schedules.independence import Independence
 from tests.backends.sql.shop import shop_analyzer, show
 
 ANALYZER = shop_analyzer()
@@ -156,3 +157,16 @@ def test_an_advisory_lock_of_the_session_outlasts_the_transaction():
     footprint, _ = execute(session, "SELECT pg_advisory_unlock_all()", in_transaction=False)
     assert touched(footprint, Space.LOCK) == "advisory locks[key 1=1]"
     assert not session.close()
+
+
+def test_a_generated_id_names_a_new_row_of_another_session_unless_this_one_has_inserted_its_own():
+    insert = "INSERT INTO credit (amount) VALUES (1)"
+    commit, _ = execute(Session(), insert, "COMMIT", in_transaction=False)
+
+    def races_with_commit(*statements):
+        footprint, _ = execute(Session(), *statements, in_transaction=False, rows=1)
+        return Independence().are_dependent(footprint, commit)
+
+    assert races_with_commit("SELECT * FROM credit WHERE id = 7001")
+    assert not races_with_commit("SELECT * FROM credit WHERE id = 1")
+    assert not races_with_commit(insert, "SELECT * FROM credit WHERE id = 7001")

@@ -86,6 +86,8 @@ class Analyzer:
         else:
             template = make_template(tokens)
             effects = self._cached_plan(template.text).bind(template.literals)
+            if generated_rows := frozenset(filter(None, map(self._schema.as_generated, effects.regions))):
+                effects = replace(effects, generated_rows=generated_rows)
         return configuration_effects(tokens, effects) if "set_config" in calls else effects
 
     def _runs_unknown_code(self, tokens: Sequence[Token], calls: set[str]) -> bool:

@@ -11,6 +11,9 @@ from fencepost.schedules.footprints import Region
 
 Regions = frozenset[Region]
 
+NEW = "(new)"
+"""Stands for any id that has been generated during the execution."""
+
 ADVISORY_LOCKS = "(advisory locks)"
 """The name of the regions in ``Effects.advisory_locks``."""
 
@@ -76,6 +79,8 @@ class Effects:
     """The rows as they are before the change, and as they are after it."""
     inserts: Regions = frozenset()
     """Those of ``writes`` that are new rows."""
+    generated_rows: Regions = frozenset()
+    """For each row that it names by an id from the range of the generated ones, that row with ``NEW`` as its id."""
     advisory_locks: Regions = frozenset()
     """Those that it takes or releases."""
     keeps_advisory_locks: bool = False

@@ -6,7 +6,9 @@ from dataclasses import replace
 
 from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table
 from fencepost.backends.sql.dialects import Dialect, lower
+from fencepost.backends.sql.effects import NEW
 from fencepost.backends.sql.tokens import NotUnderstood
+from fencepost.schedules.footprints import Region
 
 
 def sequence_region_name(sequence: str) -> str:
@@ -71,6 +73,15 @@ class Schema:
     def draws_fresh_ids(self, column: Column) -> bool:
         """Return whether no statement can name the next id of a column."""
         return column.sequence in self.generated_ids and column.comparison is Comparison.INTEGER
+
+    def as_generated(self, rows: Region) -> Region | None:
+        """If a region names a generated id, return it with ``NEW`` in its place."""
+        for name, value in rows.where:
+            column = self.tables[rows.name].column(name)
+            ids = self.generated_ids.get(column.sequence or "", ()) if column else ()
+            if value.isdecimal() and int(value) in ids:
+                return Region(rows.name, rows.where - {(name, value)} | {(name, NEW)})
+        return None
 
     def origins(self, key: str, name: str, seen: frozenset[tuple[str, str]] = frozenset()) -> Iterator[str]:
         """Yield the sequences whose ids a column holds, as its own or through foreign keys."""

@@ -7,8 +7,8 @@ data. So a plain read commutes with an uncommitted write, and races with the COM
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from fencepost.backends.sql.effects import ADVISORY_LOCKS, Control, Effects, Isolation, StatementDetails, Verb
-from fencepost.schedules.footprints import EVERYWHERE, OPAQUE, Access, Footprint, Region, Space
+from fencepost.backends.sql.effects import ADVISORY_LOCKS, NEW, Control, Effects, Isolation, StatementDetails, Verb
+from fencepost.schedules.footprints import EVERYWHERE, FRESH, OPAQUE, Access, Footprint, Region, Space
 
 _WAIT_FOR_GRAPH = Access(Space.WAITS, EVERYWHERE, writes=True)
 _SERIALIZATION_GRAPH = Access(Space.SERIALIZATION, EVERYWHERE, writes=True)
@@ -55,6 +55,7 @@ class Session:
         self._default_isolation = isolation
         self._transaction = _Transaction(isolation, isolation)
         self._session_locks: set[Access] = set()
+        self._tables_with_own_rows: set[str] = set()
 
     def is_step(self, effects: Effects) -> bool:
         """Return False if no other actor can tell when the statement runs, as with BEGIN, SET or a ping.
@@ -137,7 +138,7 @@ class Session:
         advisory_locks = _accesses(Space.LOCK, effects.advisory_locks, writes=True)
         locks = advisory_locks | _accesses(Space.LOCK, effects.shared_locks, writes=False)
         locks |= _accesses(Space.LOCK, effects.locks | effects.writes, writes=True)
-        accesses = _accesses(Space.DATA, effects.regions, writes=False)
+        accesses = _accesses(Space.DATA, effects.regions | self._rows_of_others(effects), writes=False)
         accesses |= _accesses(Space.ORDER, effects.order_writes, writes=True)
         accesses |= _accesses(Space.ORDER, effects.order_reads, writes=False)
 
@@ -156,8 +157,16 @@ class Session:
 
         transaction.has_steps = True
         transaction.locks |= locks
-        transaction.written |= effects.writes
+        transaction.written |= effects.writes | {_as_new(rows) for rows in effects.inserts}
+        self._tables_with_own_rows |= {rows.name for rows in effects.inserts}
         return accesses | locks
+
+    def _rows_of_others(self, effects: Effects) -> set[Region]:
+        """Return the new rows that a statement names although this session has not inserted any.
+
+        Their ids may have been passed on before the commit, through another connection. ``FRESH`` would hide that race.
+        """
+        return {rows for rows in effects.generated_rows if rows.name not in self._tables_with_own_rows}
 
     def _lock_whole_tables(self, effects: Effects) -> set[Access]:
         """Account for a wait, after which PostgreSQL locks the new version of a row even if that no longer matches.
@@ -208,6 +217,15 @@ class Session:
 
 def _accesses(space: Space, regions: Iterable[Region], *, writes: bool) -> set[Access]:
     return {Access(space, region, writes) for region in regions}
+
+
+def _as_new(rows: Region) -> Region:
+    """Return an inserted row so that it overlaps ``Effects.generated_rows``, but still no other inserted row."""
+    fresh = {column for column, value in rows.where if value == FRESH}
+    if not fresh:
+        return rows
+    where = {(column, NEW if column in fresh else value) for column, value in rows.where}
+    return Region(rows.name, frozenset({*where, ("(row)", FRESH)}))
 
 
 def _whole_tables(regions: Iterable[Region]) -> set[Region]:

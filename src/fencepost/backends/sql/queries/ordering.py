@@ -31,6 +31,7 @@ class Ordering:
         self._tree = tree
         self._sources = sources
         self._schema = schema
+        self._sort_keys = [key for query in tree.find_all(exp.Query) for key in _sort_keys(query)]
         self.order_reads: set[Region] = set()
         self.result_order: set[Region] = set()
         for node in tree.walk():
@@ -51,9 +52,8 @@ class Ordering:
             self.order_reads |= self._placement(node.find_ancestor(*QUERIES) or self._tree)
 
     def _visit_query(self, query: exp.Query) -> None:
-        for term in _sort_terms(query):
-            for reference in term.find_all(exp.Column):
-                self._read_ids(reference, sorted_by=query)
+        for reference in _sort_keys(query):
+            self._read_ids(reference, sorted_by=query)
         if self._is_totally_ordered(query) or _returns_constants(query):
             return
         limit = query.args.get("limit")
@@ -83,7 +83,8 @@ class Ordering:
         if isinstance(parent, exp.Column) or _is_sort_term(reference) or self._is_only_identified(reference):
             return
         is_extreme = isinstance(parent, exp.Min | exp.Max) and self._is_only_identified(parent)
-        self._read_ids(reference, sorted_by=reference.find_ancestor(*QUERIES) if is_extreme else None)
+        is_sorted = is_extreme or isinstance(parent, exp.Group)
+        self._read_ids(reference, sorted_by=reference.find_ancestor(*QUERIES) if is_sorted else None)
 
     def _is_only_identified(self, node: Node) -> bool:
         """Return whether a value is only returned to the client, or tested for equality."""
@@ -92,11 +93,34 @@ class Ordering:
             return True
         if isinstance(parent, exp.Returning):
             return parent.parent is self._tree
-        if isinstance(parent, _WRAPPERS) or (isinstance(parent, exp.Select) and node.arg_key == "expressions"):
+        if isinstance(parent, exp.Select) and node.arg_key == "expressions":
+            return self._is_output_only_identified(node, parent)
+        if isinstance(parent, _WRAPPERS):
             return self._is_only_identified(parent)
         if isinstance(parent, exp.EQ) and isinstance(parent.parent, exp.Update | exp.OnConflict):
             return node is parent.left  # an id that is copied to another column can be compared there
         return isinstance(parent, _EQUALITY_TESTS) or node.arg_key == "conflict_keys"
+
+    def _is_output_only_identified(self, output: Node, query: exp.Select) -> bool:
+        """Follow the output of a subquery in FROM to its uses in the query around it."""
+        subquery = query.parent
+        if not isinstance(subquery, exp.Subquery) or not isinstance(subquery.parent, exp.From | exp.Join):
+            return self._is_only_identified(query)
+        outer = subquery.parent.parent
+        if not isinstance(outer, exp.Select) or subquery.alias_column_names or subquery.args.get("order"):
+            return False
+        is_named = isinstance(output, exp.Alias | exp.Column) and not output.is_star
+        for use in outer.walk(prune=lambda node: node is query):
+            if not isinstance(use, exp.Column | exp.Star) or isinstance(use.parent, exp.Column):
+                continue
+            if is_named and not use.is_star and use.name not in (output.output_name, subquery.alias):
+                continue
+            # A use in a subquery could lead back here.
+            if use.parent_select is not outer or not self._is_only_identified(use):
+                return False
+            if any(use is key for key in self._sort_keys) or (use.is_star and outer.args.get("order")):
+                return False
+        return True
 
     def _read_ids(self, reference: Node, sorted_by: Node | None) -> None:
         """Read the order of the ids that a reference may hold. A query that sorts by it compares only its own rows."""
@@ -112,6 +136,8 @@ class Ordering:
         """Yield each column that a reference may stand for, whatever its scope."""
         for source in self._sources:
             alias = source.node.alias_or_name
+            if isinstance(reference, exp.Star) and source.query is not reference.find_ancestor(*QUERIES):
+                continue
             if reference.text("table") in ("", alias):
                 is_whole_row = reference.is_star or reference.name == alias
                 for column in source.table.columns:
@@ -175,6 +201,12 @@ def _is_sort_term(node: Node) -> bool:
     """Return whether an expression is one of those that ``_sort_terms`` finds for a query."""
     order = node.parent.parent if isinstance(node.parent, exp.Ordered) else None
     return isinstance(order, exp.Order) and isinstance(order.parent, exp.Query)
+
+
+def _sort_keys(query: Node) -> Iterator[exp.Column]:
+    """Yield the columns whose values decide the order of a query's rows."""
+    for term in _sort_terms(query):
+        yield from (column for column in term.find_all(exp.Column) if not isinstance(column.parent, _EQUALITY_TESTS))
 
 
 def _sort_terms(query: Node) -> Iterator[Node]:
