@@ -2,6 +2,7 @@
 
 import itertools
 import random
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -27,6 +28,7 @@ CREATE TRIGGER bump AFTER INSERT ON log FOR EACH ROW EXECUTE FUNCTION bump();
 CREATE VIEW total AS SELECT sum(value) FROM note;
 INSERT INTO item VALUES (1, 1, 10), (2, 1, 21), (3, 2, 30);
 INSERT INTO note VALUES (1, 5), (2, 6);
+INSERT INTO tag VALUES (1, 2, 2);
 INSERT INTO seat VALUES (1, 1, 0), (2, 1, 0), (3, 2, 1);
 """
 
@@ -72,6 +74,17 @@ CONSTRAINTS = (
     "UPDATE seat SET taken = 1 WHERE id = {key}",
     "UPDATE seat SET place = {kind}, taken = 1 WHERE id = {key}",
 )
+KEYS = (
+    *("INSERT INTO tag (code, item_id) VALUES ({kind}, NULL)", "INSERT INTO tag (code, item_id) VALUES (2, NULL)") * 2,
+    "INSERT INTO seat VALUES ({unique} + 3, {kind}, 1)",
+    "UPDATE tag SET item_id = NULL WHERE id = 1",
+    "UPDATE tag SET code = {key} WHERE id = 1",
+    "UPDATE seat SET taken = 1 - taken WHERE id = {key}",
+    "SELECT count(*) FROM tag WHERE code = {kind}",
+    "SELECT code FROM tag WHERE code = {kind} FOR UPDATE",
+    "DELETE FROM tag WHERE id = 1",
+    "DELETE FROM item WHERE id = 2",
+)
 OPAQUE = (
     "SELECT value FROM note WHERE id = {key}",
     "UPDATE note SET value = LAST + {unique} WHERE id = {key}",
@@ -110,6 +123,7 @@ TOPICS = (
     LOCKS,
     LOCKS,
     CONSTRAINTS,
+    KEYS,
     OPAQUE,
     ORDER,
     ORDER,
@@ -176,7 +190,7 @@ class _Client:
         return True
 
 
-def random_programs(seed: int) -> list[Program]:
+def random_programs(seed: int, lengths: Sequence[tuple[int, ...]] = LENGTHS) -> list[Program]:
     """Return two or three programs on one topic, so that they are likely to collide."""
     generator = random.Random(seed)
     topic = generator.choice(TOPICS)
@@ -194,5 +208,5 @@ def random_programs(seed: int) -> list[Program]:
             ending="COMMIT" if generator.random() < 0.9 else "ROLLBACK",
             uses_savepoints=generator.random() < 0.2,
         )
-        for length in generator.choice(LENGTHS)
+        for length in generator.choice(lengths)
     ]

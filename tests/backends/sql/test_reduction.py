@@ -35,10 +35,9 @@ def enqueue(value, queue=1):
     return f"INSERT INTO job (queue, value) VALUES ({queue}, {value}) RETURNING id"
 
 
-# Brute force takes seconds for the seeds that are left out.
-@pytest.mark.parametrize("seed", sorted(set(range(16)) - {6, 9, 11}))
+@pytest.mark.parametrize("seed", range(16))
 def test_a_random_program_has_the_outcomes_of_brute_force(lab, seed):
-    programs = random_programs(seed)
+    programs = random_programs(seed, lengths=[(2, 2) if seed else (1, 1, 1)])  # brute force is slow for three actors
     assert lab.explore(programs, Independence()).outcomes == lab.explore(programs, Independence(reduces=False)).outcomes
 
 

@@ -170,3 +170,20 @@ def test_a_generated_id_names_a_new_row_of_another_session_unless_this_one_has_i
     assert races_with_commit("SELECT * FROM credit WHERE id = 7001")
     assert not races_with_commit("SELECT * FROM credit WHERE id = 1")
     assert not races_with_commit(insert, "SELECT * FROM credit WHERE id = 7001")
+
+
+@pytest.mark.parametrize(
+    ("sql", "has_failed", "expected"),
+    [
+        ("UPDATE sale SET total = 1 WHERE id = 1", False, False),
+        ("UPDATE sale SET total = 1 WHERE id = 1", True, True),
+        ("UPDATE sale SET code = 'b' WHERE id = 1", False, True),
+        ("DELETE FROM sale WHERE id = 1", False, True),
+        ("INSERT INTO sale (code) VALUES ('a')", False, True),
+        ("INSERT INTO sale (code) VALUES ('b')", False, False),
+    ],
+)
+def test_a_successful_insert_races_only_with_changes_of_its_key(sql, has_failed, expected):
+    insert, _ = execute(Session(), "INSERT INTO sale (code) VALUES ('a')", failed=has_failed)
+    other, _ = execute(Session(), sql, "COMMIT", in_transaction=False)
+    assert Independence().are_dependent(insert, other) == expected

@@ -79,6 +79,10 @@ class Effects:
     """The rows as they are before the change, and as they are after it."""
     inserts: Regions = frozenset()
     """Those of ``writes`` that are new rows."""
+    keys: Regions = frozenset()
+    """The rows whose entries in a unique index it may add or remove."""
+    only_inserts: bool = False
+    """Whether it is an INSERT that fails if one of its ``locks`` has a row, and that queries no table."""
     generated_rows: Regions = frozenset()
     """For each row that it names by an id from the range of the generated ones, that row with ``NEW`` as its id."""
     advisory_locks: Regions = frozenset()
@@ -137,6 +141,7 @@ def combine(parts: Sequence[Effects]) -> Effects:
         order_reads=script.order_reads | script.result_order,  # only the row count of the last statement is known
         is_introspection=script.is_introspection and all(part.is_introspection for part in parts if part.is_query),
         is_single_row=False,
+        only_inserts=False,
         is_atomic=True,  # its commit cannot be held back
         is_opaque=script.is_opaque or (ends_transaction and not script.is_local),
     )

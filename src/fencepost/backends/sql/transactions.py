@@ -5,7 +5,7 @@ data. So a plain read commutes with an uncommitted write, and races with the COM
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fencepost.backends.sql.effects import ADVISORY_LOCKS, NEW, Control, Effects, Isolation, StatementDetails, Verb
 from fencepost.schedules.footprints import EVERYWHERE, FRESH, OPAQUE, Access, Footprint, Region, Space
@@ -93,7 +93,7 @@ class Session:
         is_step = self.is_step(effects)
         transaction = self._transaction
         rolls_back = completion.failed or transaction.has_failed or effects.has(Verb.ROLLBACK)
-        accesses = self._touch(effects) if is_step else set()
+        accesses = self._touch(_in_hindsight(effects, completion)) if is_step else set()
         if completion.rows is None or completion.rows > 1:
             accesses |= _accesses(Space.ORDER, effects.result_order, writes=False)
         if completion.waited:
@@ -138,6 +138,7 @@ class Session:
         advisory_locks = _accesses(Space.LOCK, effects.advisory_locks, writes=True)
         locks = advisory_locks | _accesses(Space.LOCK, effects.shared_locks, writes=False)
         locks |= _accesses(Space.LOCK, effects.locks | effects.writes, writes=True)
+        locks |= {Access(Space.LOCK, Region(f"(keys of {name})", where), writes=True) for name, where in effects.keys}
         accesses = _accesses(Space.DATA, effects.regions | self._rows_of_others(effects), writes=False)
         accesses |= _accesses(Space.ORDER, effects.order_writes, writes=True)
         accesses |= _accesses(Space.ORDER, effects.order_reads, writes=False)
@@ -213,6 +214,13 @@ class Session:
             self._default_isolation = transaction.default_after_commit
         self._transaction = _Transaction(self._default_isolation, self._default_isolation)
         return accesses
+
+
+def _in_hindsight(effects: Effects, completion: Completion) -> Effects:
+    """An INSERT that has succeeded at once has met no row with its keys. Only a change of ``keys`` could alter that."""
+    if effects.only_inserts and not (completion.failed or completion.waited):
+        return replace(effects, locks=frozenset())
+    return effects
 
 
 def _accesses(space: Space, regions: Iterable[Region], *, writes: bool) -> set[Access]:

@@ -6,7 +6,7 @@ from functools import lru_cache
 import sqlglot
 from sqlglot import exp
 
-from fencepost.backends.sql.catalog import Column, Comparison
+from fencepost.backends.sql.catalog import Column, Comparison, Table
 from fencepost.backends.sql.dialects import POSTGRES, SQLITE
 from fencepost.backends.sql.effects import ADVISORY_LOCKS, Effects
 from fencepost.backends.sql.queries.ordering import Ordering
@@ -59,6 +59,8 @@ def plan_query(template: str, schema: Schema) -> tuple[Plan, set[tuple[str, str]
         locks=frozenset(locks),
         writes=frozenset(writes.writes),
         inserts=frozenset(writes.inserts),
+        keys=frozenset(writes.keys),
+        only_inserts=len(sources) == 1 and _is_plain_insert(tree, sources[0].table),
         advisory_locks=frozenset(_advisory_lock(call, blanks) for call in advisory_calls),
         keeps_advisory_locks=any("_xact_" not in call.name for call in advisory_calls),
         order_writes=frozenset(writes.order_writes | drawn),
@@ -140,3 +142,10 @@ def _sequence(call: exp.Anonymous) -> Region:
 def _inserts_one_row(tree: Node) -> bool:
     values = tree.expression if isinstance(tree, exp.Insert) else None
     return isinstance(values, exp.Values) and len(values.expressions) == 1
+
+
+def _is_plain_insert(tree: Node, table: Table) -> bool:
+    """Return whether a statement fails as soon as a row has the values of a unique key that it inserts."""
+    if not isinstance(tree, exp.Insert) or tree.args.get("conflict") or tree.args.get("alternative"):
+        return False
+    return all(key.is_exact for key in table.unique_keys)

@@ -27,6 +27,7 @@ class Writes:
         self.locks: set[Region] = set()
         self.writes: set[Region] = set()
         self.inserts: set[Region] = set()
+        self.keys: set[Region] = set()
         self.order_writes: set[Region] = set()
         self.order_reads: set[Region] = set()
         self.reassigned: set[tuple[str, str]] = set()
@@ -67,6 +68,7 @@ class Writes:
             if FRESH in rival.values():
                 continue
             self.locks.add(region(key, rival))
+            self.keys.add(region(key, rival))
             if str(insert.args.get("alternative")).lower() == "replace":
                 self._delete(key, table, rival)
             if conflict and conflict.expressions and _may_be_arbiter(unique_key, conflict):
@@ -86,12 +88,15 @@ class Writes:
         self.order_writes.add(region(key, after))
         for unique_key in table.unique_keys:
             if not unique_key.is_exact or changed.intersection(unique_key.columns):
-                self.locks.add(region(key, restrict(after, unique_key.columns)))
+                rival = region(key, restrict(after, unique_key.columns))
+                self.locks.add(rival)
+                self.keys |= {rival, region(key, before)}
         self._lock_parents(table, _involving(table.foreign_keys, changed), after)
         self._visit_children(key, table, before, changed)
 
     def _delete(self, key: str, table: Table, where: Where) -> None:
         self.writes.add(region(key, where))
+        self.keys.add(region(key, where))
         self._visit_children(key, table, where, [column.name for column in table.columns])
 
     def _values(self, table: Table, assignments: Assignments) -> Where:
