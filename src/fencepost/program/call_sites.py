@@ -4,6 +4,7 @@ This runs for every statement, and also while a profiler counts the C functions 
 function outside this module: the profiler would take that for a part of the call.
 """
 
+import gc
 import os
 import sys
 from collections.abc import Iterable, Iterator
@@ -24,6 +25,9 @@ PLUMBING = frozenset(
 
 SHIPPED_PROGRAMS = frozenset({"fencepost.client", "fencepost.worker", "fencepost.worker_postgres"})
 """These are code under test, although they are installed as a part of Fencepost."""
+
+AWAITABLE_ATTRIBUTES = (("cr_frame", "cr_await"), ("gi_frame", "gi_yieldfrom"), ("ag_frame", "ag_await"))
+ASYNC_GENERATOR_STEPS = ("async_generator_asend", "async_generator_athrow")
 
 
 class CallSite(NamedTuple):
@@ -60,7 +64,12 @@ def raising_stack(error: BaseException) -> CallStack:
 
 def awaiting_stack(coroutine: object) -> CallStack:
     """Return the call sites at which a suspended coroutine waits."""
-    return _sites(_awaiting_positions(coroutine))
+    return stack_of_frames(awaiting_frames(coroutine))
+
+
+def stack_of_frames(outermost_first: Iterable[FrameType]) -> CallStack:
+    """Return the call sites at which these frames are."""
+    return _sites((frame, frame.f_lineno) for frame in outermost_first)
 
 
 def is_under_test(frame: FrameType) -> bool:
@@ -96,8 +105,16 @@ def _traceback_positions(traceback: TracebackType | None) -> Iterator[tuple[Fram
         traceback = traceback.tb_next
 
 
-def _awaiting_positions(awaitable: object) -> Iterator[tuple[FrameType, int]]:
+def awaiting_frames(awaitable: object) -> Iterator[FrameType]:
+    """Yield the frames of a suspended coroutine and of all that it awaits, outermost first."""
     # A chain of awaits consists of coroutines and generators. It ends at a future, which has no frame.
-    while frame := getattr(awaitable, "cr_frame", None) or getattr(awaitable, "gi_frame", None):
-        yield frame, frame.f_lineno
-        awaitable = getattr(awaitable, "cr_await", None) or getattr(awaitable, "gi_yieldfrom", None)
+    while True:
+        if type(awaitable).__name__ in ASYNC_GENERATOR_STEPS:
+            awaitable = gc.get_referents(awaitable)[0]  # it has no attribute for its generator
+        for frame_attribute, awaited_attribute in AWAITABLE_ATTRIBUTES:
+            if frame := getattr(awaitable, frame_attribute, None):
+                yield frame
+                awaitable = getattr(awaitable, awaited_attribute, None)
+                break
+        else:
+            return

@@ -1,6 +1,7 @@
 """One side of a relayed connection: a socket that sends and receives whole messages."""
 
 import contextlib
+import os
 import select
 import socket
 import ssl
@@ -54,10 +55,7 @@ class WireChannel:
     def receive(self) -> None:
         """Receive what has arrived, without waiting."""
         try:
-            if isinstance(self.socket, ssl.SSLSocket):
-                data = self.socket.recv(PACKET_BYTES)
-            else:
-                data = SocketType.recv(self.socket, PACKET_BYTES)
+            data = self.socket.recv(PACKET_BYTES)
         except WOULD_BLOCK:
             return
         except OSError:
@@ -84,13 +82,13 @@ class WireChannel:
     def shut_down(self, how: int) -> None:
         """End one or both directions. Unlike closing the socket, this is safe while another thread uses it."""
         with contextlib.suppress(OSError):
-            SocketType.shutdown(self.socket, how)
+            SocketType.shutdown(self.socket, how)  # SSLSocket would also discard its TLS state
 
     def wait_for_end(self, timeout_s: float) -> None:
         """Discard what arrives until the peer closes the connection, or has been silent for this long."""
         while poll_socket(self.socket, select.POLLIN, timeout_s):
             try:
-                if not SocketType.recv(self.socket, PACKET_BYTES):
+                if not os.read(self.socket.fileno(), PACKET_BYTES):  # TLS cannot be used from two threads
                     return
             except BlockingIOError:  # another thread has received it
                 continue
@@ -100,7 +98,7 @@ class WireChannel:
     def _send_some(self, data: memoryview) -> int:
         if isinstance(self.socket, ssl.SSLSocket):
             return self.socket.send(data[:PACKET_BYTES])
-        return SocketType.send(self.socket, data, socket.MSG_NOSIGNAL)  # the process may not ignore SIGPIPE
+        return self.socket.send(data, socket.MSG_NOSIGNAL)  # the process may not ignore SIGPIPE
 
 
 def wait_until_readable(channels: Sequence[WireChannel], timeout_s: float | None = None) -> list[WireChannel]:

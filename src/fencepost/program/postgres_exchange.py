@@ -68,8 +68,8 @@ class Exchange:
         self.is_first = is_first
         self.is_automatic_commit = is_automatic_commit
         """Whether this COMMIT ends a transaction that the client has not begun: a pipeline, or see ``hold_commit``."""
-        self.is_pipelined = session.awaits_sync
-        """Whether the client has sent no Sync since its previous request."""
+        self.has_successor = request.messages[-1].kind == FromClient.EXECUTE
+        """Whether the client has sent its next request without waiting for this one, as in ``executemany``."""
         self.needs_commit = False
         """Whether the proxy has begun a transaction for this statement, which it has yet to end."""
 

@@ -12,7 +12,6 @@ import socket
 import tempfile
 import threading
 import weakref
-from socket import SocketType
 from typing import Self
 
 from fencepost.program.postgres_address import ServerAddress
@@ -20,7 +19,7 @@ from fencepost.program.postgres_cancel import replace_blocking_cancel
 from fencepost.program.postgres_channel import poll_socket
 from fencepost.program.postgres_relay import ConnectionRelay, ProxyObserver
 from fencepost.program.postgres_session import ProxySession
-from fencepost.program.postgres_sockets import PROXY_SOCKETS
+from fencepost.program.postgres_sockets import PROXY_SOCKETS, UnpatchedSocket
 
 PROXY_THREAD_NAME = "fencepost proxy"
 MAX_SOCKET_DIRECTORY_BYTES = 70  # the whole path of a Unix socket must fit into 107
@@ -114,7 +113,7 @@ class PostgresProxy:
 
     def _stop_listening(self) -> None:
         with contextlib.suppress(OSError):
-            SocketType.shutdown(self._listener, socket.SHUT_RDWR)
+            self._listener.shutdown(socket.SHUT_RDWR)
 
     def _accept_all(self) -> None:
         try:
@@ -129,7 +128,8 @@ class PostgresProxy:
     def _accept(self) -> None:
         replace_blocking_cancel(cancel_behind_proxy)  # by now, the client's driver has been imported
         with PROXY_SOCKETS.no_fork():
-            client, _ = self._listener.accept()
+            accepted, _ = self._listener.accept()
+            client = UnpatchedSocket(fileno=accepted.detach())
             PROXY_SOCKETS.add(client)
             relay = ConnectionRelay(self, client, self._forget)
             self._relays.append(relay)

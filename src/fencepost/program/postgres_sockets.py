@@ -1,8 +1,4 @@
-"""The sockets of the PostgreSQL proxy: how they are opened, who may connect, and what happens to them in a fork.
-
-The proxy shares its process with code that patches ``socket.socket``, so it calls the methods of the base class,
-``SocketType``, which cannot be patched.
-"""
+"""The sockets of the PostgreSQL proxy: how they are opened, and what happens to them in a fork."""
 
 import contextlib
 import os
@@ -11,7 +7,6 @@ import ssl
 import threading
 import weakref
 from collections.abc import Iterator
-from socket import SocketType
 
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.program.postgres_wire import TLS_REQUEST, WireMessage
@@ -19,6 +14,15 @@ from fencepost.program.postgres_wire import TLS_REQUEST, WireMessage
 CONNECT_TIMEOUT_S = 30
 OPTIONAL_TLS_MODES = ("allow", "prefer")
 VERIFYING_TLS_MODES = ("verify-ca", "verify-full")
+
+
+class UnpatchedSocket(socket.socket):
+    """The proxy shares its process with code that patches or replaces ``socket.socket``, but not its base class."""
+
+    connect = socket.SocketType.connect
+    recv = socket.SocketType.recv
+    send = socket.SocketType.send
+    sendall = socket.SocketType.sendall
 
 
 class ProxySockets:
@@ -43,7 +47,7 @@ class ProxySockets:
 
     def open(self, family: int) -> socket.socket:
         with self.no_fork():
-            connection = socket.socket(family)
+            connection = UnpatchedSocket(family)
             self.add(connection)
         return connection
 
@@ -81,7 +85,7 @@ def connect_socket(family: int, location: str | tuple[object, ...]) -> socket.so
     with contextlib.ExitStack() as on_error:
         on_error.callback(connection.close)
         connection.settimeout(CONNECT_TIMEOUT_S)
-        SocketType.connect(connection, location)
+        connection.connect(location)
         on_error.pop_all()
     return connection
 
@@ -92,8 +96,8 @@ def negotiate_tls(connection: socket.socket, address: ServerAddress) -> socket.s
         return connection
     with contextlib.ExitStack() as on_error:
         on_error.callback(connection.close)
-        SocketType.sendall(connection, WireMessage(b"", TLS_REQUEST).encode())
-        if SocketType.recv(connection, 1) == b"S":
+        connection.sendall(WireMessage(b"", TLS_REQUEST).encode())
+        if connection.recv(1) == b"S":
             context = tls_context(address)
             with PROXY_SOCKETS.no_fork():
                 connection = context.wrap_socket(

@@ -4,7 +4,8 @@ import contextlib
 import socket
 import struct
 import sys
-from socket import SocketType
+
+from fencepost.program.postgres_sockets import UnpatchedSocket
 
 NETLINK_SOCK_DIAG = 4
 SOCK_DIAG_BY_FAMILY = 20
@@ -40,9 +41,9 @@ def owner_by_netlink(local: TcpEnd, remote: TcpEnd) -> int | None:
     ends = struct.pack("!HH16s16s", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0]))
     request = DIAG_REQUEST.pack(socket.AF_INET, socket.IPPROTO_TCP, ALL_TCP_STATES, ends, 0, NO_SOCKET_COOKIE)
     header = NETLINK_HEADER.pack(NETLINK_HEADER.size + len(request), SOCK_DIAG_BY_FAMILY, NETLINK_REQUEST, 0, 0)
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
-        SocketType.send(kernel, header + request)
-        response = SocketType.recv(kernel, 4096)
+    with UnpatchedSocket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(header + request)
+        response = kernel.recv(4096)
     if NETLINK_HEADER.unpack_from(response)[1] != SOCK_DIAG_BY_FAMILY:
         raise OSError("the kernel has no information about this socket")
     found_ends, user_id, inode = DIAG_RESPONSE.unpack_from(response, NETLINK_HEADER.size)
