@@ -20,6 +20,8 @@ from tests.workers.check_files import REDIS_QUEUE, runner_for
 WAITING_PROCESS = """
 import asyncio, os, pathlib, pickle, queue, select, signal, socket, subprocess, sys, threading, time
 from contextlib import suppress
+from fencepost.program.postgres_address import ServerAddress
+from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.program.worker_startup import hold_until_exit
 from fencepost.workers.time_warp import TimeWarp
 from fencepost.workers.warped_waits import follow_time_warp
@@ -35,6 +37,9 @@ def connect(port):
 async def read(port):
     reader, _writer = await asyncio.open_connection("127.0.0.1", port)
     await asyncio.wait_for(reader.read(), SECONDS)
+
+def connect_to_proxy():
+    return connect(PostgresProxy(ServerAddress("127.0.0.1", OTHER_SERVER), tcp=True).address.port)
 
 def in_thread(function, *arguments):
     thread = threading.Thread(target=function, args=arguments, daemon=True)
@@ -66,6 +71,7 @@ WARPED_WAITS = [
     "asyncio.run(read(REDIS))",
     "connect(REDIS).recv(1)",
     "connect(REDIS).recv_into(bytearray(1))",
+    "client = connect_to_proxy(); time.sleep(SECONDS)",
     "in_fork(time.sleep, SECONDS + 1); time.sleep(SECONDS)",
 ]
 OTHER_WAITS = [
@@ -162,6 +168,7 @@ def test_the_patches_are_undone_at_the_end_of_the_context(tmp_path):
             threading._time,
             threading._allocate_lock,
             threading.Thread.join,
+            threading.Thread.run,
             selectors.DefaultSelector.select,
             socket.socket.recv,
         ]

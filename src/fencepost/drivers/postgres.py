@@ -80,7 +80,7 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
         """Let the guard send connections through the proxy within the context."""
-        with guard.proxying(self._start_proxy):
+        with guard_routes_through(self._proxies):
             yield
         self.stop_proxies()
 
@@ -186,17 +186,23 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         elif current_actor() is None:  # the lock wait of an actor takes no time, and is the scheduler's to end
             exchange.cancel_as(LOCK_NOT_AVAILABLE, LOCK_TIMEOUT_MESSAGE)
 
-    def _start_proxy(self, storage: ServerURL) -> Endpoint:
+
+def guard_routes_through(proxies: ProcessProxies) -> AbstractContextManager[None]:
+    """Let the guard send the connections to the storage through these proxies within the context."""
+
+    def start_proxy(storage: ServerURL) -> Endpoint:
         server = server_address(storage.text)
         if not storage.endpoint.is_unix:
             server = server._replace(host=storage.endpoint.host)  # `hostaddr` overrides the host
         # The proxy's threads inherit this mask. Otherwise they would accept the signals that the main thread blocks.
         previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, _ALL_SIGNALS)
         try:
-            proxy = self._proxies.address_for(server)
+            proxy = proxies.address_for(server)
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
         return Endpoint(proxy.host, proxy.port)
+
+    return guard.proxying(start_proxy)
 
 
 def is_driver_return(function: object) -> bool:

@@ -5,8 +5,9 @@ import signal
 import socket
 import threading
 from collections.abc import Callable
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
+from fencepost.program.call_sites import CallStack
 from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
     DEPLOYMENT_VARIABLE,
@@ -18,12 +19,20 @@ from fencepost.program.worker_protocol import (
 )
 
 
+class StatementCaller(NamedTuple):
+    """The origin of a statement that is reported by a thread of the proxy, and not by the thread that has sent it."""
+
+    thread_id: int
+    stack: CallStack
+    is_implicit: bool  # whether the driver has sent it on its own, as psycopg does with BEGIN
+
+
 class WorkerProcessState:
     """What ``did`` knows about this process. User code passes no context to ``did``, so the one instance is global."""
 
     def __init__(self) -> None:
         self.runs_jobs = False
-        self.on_step: Callable[[WorkerFailpointKind, str], None] = lambda _kind, _subject: None
+        self.on_step: Callable[[WorkerFailpointKind, str, StatementCaller | None], None] = lambda *_: None
         """Called with each statement or job, whether or not its failpoint is reported."""
 
 
@@ -37,9 +46,9 @@ def did(*given: object) -> None:
     """
     for job in jobs_in(given):
         THIS_WORKER_PROCESS.runs_jobs = True
-        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_START, job)
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_START, job, None)
         report_failpoint(WorkerFailpointKind.JOB_START, f"the start of job {job}", job=job)
-        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_DONE, job)
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_DONE, job, None)
         report_failpoint(WorkerFailpointKind.JOB_DONE, f"did {job}", job=job)
 
 
@@ -76,13 +85,20 @@ def jobs_in_record(record: dict[str, object]) -> list[str]:
 
 
 def report_failpoint(
-    kind: WorkerFailpointKind, label: str, *, job: str | None = None, sent_at: float | None = None
+    kind: WorkerFailpointKind,
+    label: str,
+    *,
+    job: str | None = None,
+    sent_at: float | None = None,
+    caller: StatementCaller | None = None,
 ) -> FailpointResponse:
     """Report that this thread has reached a failpoint, and wait until the deployment, if any, resumes it."""
     directory = os.environ.get(DEPLOYMENT_VARIABLE)
     if directory is None:
         return FailpointResponse.RESUME
     report = FailpointReport(kind, label, job, sent_at, os.getpid(), threading.get_native_id(), time_limit_signal())
+    if caller:
+        report = report._replace(caller_thread_id=caller.thread_id, is_implicit=caller.is_implicit)
     # Each report has its own socket, so threads and forks never receive each other's messages. It is not connected:
     # the time warp then counts the waiting thread as busy, and skips no time while a worker is paused.
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:

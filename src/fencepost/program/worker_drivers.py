@@ -1,11 +1,10 @@
-"""Puts a failpoint after each statement that a worker process sends to its storage.
+"""Puts a failpoint after each statement that a worker process sends to SQLite or Redis.
 
 The failpoint comes after the result, not before the statement: a worker that dies there has changed the storage, but
 has not acted on the change. A statement that raises has no failpoint.
 """
 
 import contextlib
-import importlib
 import re
 import select
 import shlex
@@ -15,17 +14,14 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any
 
-from fencepost.program.asyncpg_patch import AsyncpgRequest, intercept_asyncpg
 from fencepost.program.inside import THIS_WORKER_PROCESS, report_failpoint
-from fencepost.program.psycopg_patch import PsycopgRequest, intercept_psycopg
 from fencepost.program.resp import RedisCommand, data_commands
 from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
 from fencepost.program.sqlite_patch import patch_sqlite
 from fencepost.program.statement_labels import TransactionLabels, statement_label
 from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
+from fencepost.program.worker_proxy import failpoints_in_postgres
 
-ASYNCPG_EXECUTING_METHODS = ("query", "bind_execute", "bind_execute_many")
-"""The methods of asyncpg's ``Protocol`` that run a whole statement. The others prepare one, or serve a cursor."""
 REDIS_RESULT_WAIT_S = 0.05  # enough for an ordinary command; one that blocks has its failpoint while it blocks
 FETCH_LABEL_PREFIX = "the answer to "  # a part of the names of checks
 READABLE_REDIS_WORD = re.compile(rb"[ -~]{1,60}")
@@ -43,7 +39,7 @@ def failpoint_after(
     sent_at = time.monotonic()
     yield
     if label and statement:
-        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, statement)
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, statement, None)
     if label and board.reports_statements:
         response = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at)
         if response is FailpointResponse.LOSE_RESULT and lose_result:
@@ -148,47 +144,13 @@ def reporting_sqlite_connection(
 
 
 def failpoints_in_psycopg(board: Board) -> AbstractContextManager[None]:
-    """Report the statements of psycopg."""
-    import psycopg  # noqa: PLC0415 - it is installed only for workers that use it
-
-    labels = TransactionLabels()
-
-    def around(request: PsycopgRequest) -> AbstractContextManager[None]:
-        def lose_result() -> None:
-            request.connection.pgconn.finish()
-            raise psycopg.OperationalError("server closed the connection unexpectedly")
-
-        statement = psycopg_statement(request)
-        return failpoint_after(board, statement, labels.label(statement, request.connection), lose_result)
-
-    return intercept_psycopg(around)
+    """Only for reproducers from earlier releases. This covers all drivers."""
+    return failpoints_in_postgres(board)
 
 
-def psycopg_statement(request: PsycopgRequest) -> str:
-    """Return the SQL of a request. It is empty for one that neither runs a query nor commits."""
-    query = request.query
-    if query is None:
-        return "COMMIT" if request.is_commit else ""
-    if hasattr(query, "as_string"):  # composed with ``psycopg.sql``
-        return str(query.as_string(request.connection))
-    return str(query)
-
-
-def failpoints_in_asyncpg(board: Board) -> AbstractContextManager[None]:
-    """Report the statements of asyncpg."""
-    asyncpg = importlib.import_module("asyncpg")  # it is installed only for workers that use it, and has no types
-    labels = TransactionLabels()
-
-    def around(request: AsyncpgRequest) -> AbstractContextManager[None]:
-        def lose_result() -> None:
-            request.protocol.abort()
-            raise asyncpg.ConnectionDoesNotExistError("connection was closed in the middle of operation")
-
-        if request.method not in ASYNCPG_EXECUTING_METHODS:
-            return contextlib.nullcontext()
-        return failpoint_after(board, request.query, labels.label(request.query, request.protocol), lose_result)
-
-    return intercept_asyncpg(around)
+def failpoints_in_asyncpg(_board: Board) -> AbstractContextManager[None]:
+    """Only for reproducers from earlier releases, which use it along with ``failpoints_in_psycopg``."""
+    return contextlib.nullcontext()
 
 
 def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
@@ -198,7 +160,7 @@ def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
         commands = data_commands(packet.data)
         if not commands:
             return False
-        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, redis_packet_text(commands))
+        THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, redis_packet_text(commands), None)
         label = redis_packet_label(commands) if board.reports_statements else None
         if not label:
             return False

@@ -39,6 +39,8 @@ class FailpointReport(NamedTuple):
     pid: int
     thread_id: int  # the kernel's id, which equals ``pid`` in the main thread
     time_limit_signal: int | None  # the signal that would end the current job, if the process handles one
+    caller_thread_id: int | None = None  # the thread that has sent the statement, if ``thread_id`` is the proxy's
+    is_implicit: bool = False  # whether the driver has sent the statement on its own
 
     def encode(self) -> bytes:
         return json.dumps(self._asdict()).encode()

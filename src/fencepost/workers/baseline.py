@@ -140,6 +140,8 @@ class _Recorder:
         return words
 
     def _events_worth_trying(self, reached: ReachedFailpoint) -> frozenset[Event]:
+        if reached.report.is_implicit:  # it changes nothing, and the worker's code cannot act on its result
+            return frozenset()
         if self._follows_write(reached.report):
             events = set(Event)
         elif reached.occurrence == 1:

@@ -12,33 +12,29 @@ import os
 import signal
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
 from fencepost import guard
 from fencepost.drivers.clock import import_time_machine
 from fencepost.drivers.instruments import Instruments
-from fencepost.program.imports import when_imported
-from fencepost.program.worker_drivers import (
-    failpoints_in_asyncpg,
-    failpoints_in_psycopg,
-    failpoints_in_redis,
-    failpoints_in_sqlite,
-)
+from fencepost.drivers.postgres import guard_routes_through
+from fencepost.program.postgres_routing import ProcessProxies
+from fencepost.program.worker_drivers import failpoints_in_redis, failpoints_in_sqlite
 from fencepost.program.worker_protocol import Board
+from fencepost.program.worker_proxy import WorkerObserver, close_after_exit_handlers, failpoints_in_postgres
 from fencepost.program.worker_startup import DriverFailpoints, abort_worker_on_error, hold_until_exit, join_deployment
+from fencepost.workers.callers import find_caller
 from fencepost.workers.records import record_this_process
 from fencepost.workers.time_warp import TimeWarp
 from fencepost.workers.warped_waits import follow_time_warp
 
 DRIVERS: Mapping[str, DriverFailpoints] = {
-    "asyncpg": failpoints_in_asyncpg,
-    "psycopg": failpoints_in_psycopg,
+    "postgres": failpoints_in_postgres,
     "redis": failpoints_in_redis,
     "sqlite": failpoints_in_sqlite,
 }
-"""The function that adds failpoints to each driver. The keys are the names that ``Storage.drivers`` uses."""
+"""What a reproducer calls to add failpoints to each driver. The keys are the names in ``Storage.drivers``."""
 
 SITECUSTOMIZE = """\
 from fencepost.program.worker_startup import put_jobs, run_worker
@@ -60,9 +56,7 @@ class BootstrapSettings:
     """The entries to add to ``sys.path``."""
     working_directory: str
     drivers: tuple[str, ...]
-    """Drivers that are patched at startup."""
-    lazy_drivers: tuple[str, ...]
-    """Drivers that may not be installed, and are patched only if the worker imports them."""
+    """Keys of ``DRIVERS``."""
     storage_url: str
     """The only database server that the worker may connect to; empty if there is none."""
     owns_server: bool
@@ -86,8 +80,8 @@ def bootstrap(settings: BootstrapSettings, directory: str, *, standby: bool) -> 
         import_time_machine()  # the fast way, so that the plain import in ``join_deployment`` finds it loaded
         hold_until_exit(_sqlite_follows_clock())
         hold_until_exit(follow_time_warp(TimeWarp(Path(directory))))
-        drivers = [DRIVERS[name] for name in settings.drivers]
-        drivers.extend(_once_imported(name) for name in settings.lazy_drivers)
+        available = {**DRIVERS, "postgres": _failpoints_in_guarded_postgres}
+        drivers = [available[name] for name in settings.drivers]
         has_joined = join_deployment(settings.check_file, drivers, settings.import_path, settings.package)
         if has_joined:
             record_this_process(Path(directory))
@@ -113,10 +107,10 @@ def _sqlite_follows_clock() -> Iterator[None]:
         yield
 
 
-def _once_imported(driver: str) -> DriverFailpoints:
-    """Return a variant of ``DRIVERS[driver]`` that patches the driver only when the worker imports it."""
-
-    def failpoints(board: Board) -> AbstractContextManager[object]:
-        return when_imported(driver, lambda _module: DRIVERS[driver](board))
-
-    return failpoints
+@contextlib.contextmanager
+def _failpoints_in_guarded_postgres(board: Board) -> Iterator[None]:
+    """Like ``failpoints_in_postgres``, but let the guard route the connections, and record who sends each statement."""
+    proxies = ProcessProxies(WorkerObserver(board, find_caller))
+    close_after_exit_handlers(proxies)
+    with guard_routes_through(proxies):
+        yield

@@ -43,7 +43,8 @@ def diagnose(evidence: Evidence) -> Diagnostic:
     problem = evidence.problem
     history = evidence.history
     if fault := evidence.fault:
-        struck = history.step_at_fault(fault.failpoint.report.thread_id)
+        report = fault.failpoint.report
+        struck = history.step_at_fault(report.caller_thread_id or report.thread_id)
         timeline = timeline_with_fault(history, evidence.jobs, evidence.job, struck)
         location = None if struck is None else history.location_at(struck)
         condition = _condition(fault, evidence)

@@ -15,7 +15,7 @@ from pathlib import Path
 from types import TracebackType
 
 from fencepost.program.call_sites import CallStack, call_stack, raising_stack
-from fencepost.program.inside import THIS_WORKER_PROCESS
+from fencepost.program.inside import THIS_WORKER_PROCESS, StatementCaller
 from fencepost.program.worker_protocol import PROCESS_INDEX_VARIABLE, Board, WorkerFailpointKind
 
 MAX_STATEMENTS_BETWEEN_JOBS = 1000  # for each process: a worker that polls without sleeping would fill the disk
@@ -135,8 +135,8 @@ class StepRecorder:
         self._worker = worker
         self._statements_since_job = 0
 
-    def record(self, kind: WorkerFailpointKind, subject: str) -> None:
-        """Record a step of the calling thread, at its current line in the code under test."""
+    def record(self, kind: WorkerFailpointKind, subject: str, caller: StatementCaller | None = None) -> None:
+        """Record a step of ``caller``, or else of the calling thread at its current line in the code under test."""
         is_over_limit = self._statements_since_job >= MAX_STATEMENTS_BETWEEN_JOBS
         if kind is not WorkerFailpointKind.STATEMENT:
             self._statements_since_job = 0
@@ -145,4 +145,5 @@ class StepRecorder:
         elif not self._board.reports_statements:  # up to the fault, any statement may be the one that it strikes
             self._statements_since_job += 1
         subject = " ".join(subject.split())[:MAX_STATEMENT_LENGTH]
-        self._history.append(Step(self._worker, threading.get_native_id(), kind, subject, call_stack(), is_over_limit))
+        caller = caller or StatementCaller(threading.get_native_id(), call_stack(), is_implicit=False)
+        self._history.append(Step(self._worker, caller.thread_id, kind, subject, caller.stack, is_over_limit))

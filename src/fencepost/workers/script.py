@@ -200,6 +200,8 @@ def _instructions(server: ServerKind | None, *, advances_clock: bool) -> tuple[s
         "It needs the packages psutil and time-machine. Add the directories of your own",
         "modules to PYTHONPATH. The workers run in a new temporary directory.",
     ]
+    if server is ServerKind.POSTGRES:
+        lines.append("It also needs psycopg, whichever driver the worker uses.")
     if server:
         lines.append(f"Pass the URL of an empty {server} database as the only argument.")
     if advances_clock:

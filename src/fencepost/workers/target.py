@@ -17,9 +17,6 @@ from fencepost.workers.bootstrap import BootstrapSettings
 from fencepost.workers.config import prefer_this_python, read_config
 from fencepost.workers.pending import Rows
 
-OPTIONAL_DRIVERS = ("asyncpg",)
-"""Drivers that the code under test may use, but that Fencepost does not need. They may not be installed."""
-
 
 class WorkerTarget:
     """The worker that a check file describes. It has no model: what is checked is how often each job completes.
@@ -36,14 +33,12 @@ class WorkerTarget:
         self.home = home
         self.storage = storage
         self.resources = resources
-        lazy_drivers = tuple(name for name in storage.drivers if name in OPTIONAL_DRIVERS and name not in sys.modules)
         self.bootstrap_settings = BootstrapSettings(
             check_file=str(self.path),
             package=module.__package__,
             import_path=tuple(str(entry) for entry in sys.path),
             working_directory=str(home),
-            drivers=tuple(name for name in storage.drivers if name not in lazy_drivers),
-            lazy_drivers=lazy_drivers,
+            drivers=tuple(storage.drivers),
             storage_url=guard.storage.text if self.has_server and guard.storage else "",
             owns_server=isinstance(storage, ServerStorage) and storage.is_ours,
         )

@@ -4,13 +4,14 @@ A waiting thread announces in shared memory when its wait will end, and the depl
 that ``warped_waits`` patches are announced. A thread in any other wait counts as busy, and time passes as usual.
 """
 
+import contextlib
 import ctypes
 import os
 import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
@@ -36,10 +37,12 @@ class _SharedTimes(ctypes.Structure):
         ("skipped_ns", ctypes.c_int64),
         ("last_jump_ns", ctypes.c_int64),
         ("wait_ends_ns", ctypes.c_int64 * THREAD_ID_LIMIT),
+        ("is_exempt", ctypes.c_bool * THREAD_ID_LIMIT),
     )
     skipped_ns: int  # the sum of all jumps
     last_jump_ns: int  # by the real clock
     wait_ends_ns: "ctypes.Array[ctypes.c_int64]"  # by thread id, on the warped clock
+    is_exempt: "ctypes.Array[ctypes.c_bool]"  # by thread id
 
 
 class TimeWarp:
@@ -70,7 +73,7 @@ class TimeWarp:
     def jump(self, worker_pids: Iterable[int], server_pids: Iterable[int]) -> int:
         """Advance the clock if all workers and servers are idle. Return the nanoseconds that were skipped."""
         try:
-            threads = _threads_of(worker_pids)
+            threads = [thread for thread in _threads_of(worker_pids) if not self._shared.is_exempt[thread]]
             first_end_ns = min((self._shared.wait_ends_ns[thread] for thread in threads), default=BUSY)
             distance_ns = min(MAX_JUMP_NS, first_end_ns - self.monotonic_ns())
             if distance_ns <= 0 or not all(self._is_server_idle(pid) for pid in server_pids):
@@ -86,6 +89,16 @@ class TimeWarp:
     def announce_wait(self, thread_id: int, end_ns: int) -> None:
         """Permit jumps up to this time, as far as this thread is concerned."""
         self._shared.wait_ends_ns[thread_id] = end_ns
+
+    @contextlib.contextmanager
+    def exempting_this_thread(self) -> Iterator[None]:
+        """Let the clock jump whatever the calling thread does within the context."""
+        thread_id = threading.get_native_id()
+        self._shared.is_exempt[thread_id] = not _has_greenlets()  # with them, the thread is shared
+        try:
+            yield
+        finally:
+            self._shared.is_exempt[thread_id] = False
 
     def wait(self, poll: Callable[[float], ResultT], timeout_s: float | None) -> ResultT:
         """Call ``poll(seconds)`` in short steps, until it returns a true value or the warped timeout expires."""
@@ -124,4 +137,8 @@ def _threads_of(pids: Iterable[int]) -> list[int]:
 def _has_unwarped_timers() -> bool:
     """Return whether this process may have a timer that would not follow a jump: an alarm, or a greenlet's timer."""
     seconds_until_alarm, _interval = signal.getitimer(signal.ITIMER_REAL)
-    return seconds_until_alarm > 0 or any(library in sys.modules for library in GREENLET_LIBRARIES)
+    return seconds_until_alarm > 0 or _has_greenlets()
+
+
+def _has_greenlets() -> bool:
+    return any(library in sys.modules for library in GREENLET_LIBRARIES)

@@ -14,6 +14,7 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.patching import like_builtin, patched
+from fencepost.program.postgres_proxy import PROXY_THREAD_NAME
 from fencepost.workers.time_warp import TimeWarp
 
 
@@ -25,6 +26,7 @@ def follow_time_warp(warp: TimeWarp) -> Iterator[None]:
         _warped_sleep(warp),
         _warped_conditions(warp),
         _warped_join(warp),
+        _exempt_proxy_threads(warp),
         _warped_selector(warp),
         _warped_receive(warp, "recv"),
         _warped_receive(warp, "recv_into"),
@@ -113,6 +115,17 @@ def _warped_join(warp: TimeWarp) -> AbstractContextManager[None]:
         warp.wait(has_ended, timeout)
 
     return patched(threading.Thread, "join", join)
+
+
+def _exempt_proxy_threads(warp: TimeWarp) -> AbstractContextManager[None]:
+    """Ignore the threads of the PostgreSQL proxy. They work only for a client, which counts as busy while it waits."""
+    real_run = threading.Thread.run
+
+    def run(thread: threading.Thread) -> None:
+        with warp.exempting_this_thread() if thread.name == PROXY_THREAD_NAME else contextlib.nullcontext():
+            real_run(thread)
+
+    return patched(threading.Thread, "run", run)
 
 
 def _warped_selector(warp: TimeWarp) -> AbstractContextManager[None]:

@@ -72,7 +72,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     """
 
     kind = ServerKind.POSTGRES
-    drivers = ("psycopg", "asyncpg")
+    drivers = ("postgres",)
 
     def __init__(self, instruments: Instruments, resources: Resources, url: ServerURL | None) -> None:
         self._instruments = instruments
