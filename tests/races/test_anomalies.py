@@ -104,6 +104,14 @@ def test_the_ids_of_two_equal_rows_are_told_apart(clients):
     )
 
 
+def test_a_large_number_is_not_taken_for_an_id(clients):
+    def deposit(db, _who):
+        balance = db.value("SELECT balance FROM account WHERE id = 1")
+        db(f"UPDATE account SET balance = {max(balance, 750_000_000) + 1} WHERE id = 1")
+
+    assert found(clients, deposit).diagnostic.difference.actual == "(id=1, balance=750000001)"
+
+
 def test_the_order_of_generated_ids_counts_if_check_reads_it(clients):
     def join_twice(db, who):
         db(f"INSERT INTO member (email, nick) VALUES ('{who}1', '{who}')")

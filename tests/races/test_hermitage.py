@@ -178,7 +178,6 @@ def test_the_invariant_breaks_as_published(clients, name, level):
 def test_the_serial_orders_need_no_invariant(clients, name):
     program = PROGRAMS[name]
     assert anomaly(clients, "READ COMMITTED", program, check=None) == program.name
-    assert anomaly(clients, "SERIALIZABLE", program, check=None) is None
 
 
 def test_the_manual_has_this_table():

@@ -10,6 +10,8 @@ import threading
 import time
 import uuid
 from datetime import UTC, datetime, timedelta
+from functools import partial
+from random import Random
 
 import pytest
 
@@ -417,6 +419,24 @@ def test_one_volatile_row_does_not_mask_its_column(clients):
         db(f"UPDATE account SET balance = {secrets.randbelow(10**9) + 1000} WHERE id = 2")
 
     assert found(clients, handler).anomaly == "lost update (P4)"
+
+
+def test_random_values_that_are_equal_by_chance_raise_no_alarm(clients):
+    dice = itertools.chain([1, 2, 2, 1, 3, 3, 3, 3], iter(partial(Random(0).randint, 1, 6), None))
+
+    def handler(db, who):
+        db(f"INSERT INTO purchase (who, note) VALUES ('{who}', '{next(dice)}')")
+        increment_atomically(db, who)
+
+    assert clients.race(handler).masked == ("purchase.note",)
+
+
+def test_a_rowid_that_an_actor_chooses_is_compared(clients):
+    def handler(db, who):
+        increment_atomically(db, who)
+        db("INSERT OR IGNORE INTO purchase (id) SELECT balance FROM account WHERE id = 1")
+
+    assert found(clients, handler).diagnostic.difference.actual.startswith("(id=102")
 
 
 def test_results_of_varying_structure_need_a_check(clients):

@@ -41,6 +41,10 @@ class Seed(Protocol):
     def contents(self) -> Contents:
         """The rows of the seed, for every table of the catalog."""
 
+    @property
+    def generated_ids(self) -> range:
+        """The part of ``GENERATED_IDS`` to which sequences were moved. Any other number is compared as it is."""
+
     def read(self, tables: Collection[str]) -> Contents:
         """Return the rows that are now committed in these tables."""
 

@@ -17,6 +17,7 @@ from fencepost.text import shorten
 
 NOTE_WIDTH = 300
 
+_NAMED_BY_KIND = frozenset({Anomaly.CHECK_THEN_ACT, Anomaly.UNKNOWN})
 _HELP = {
     Anomaly.LOST_UPDATE: "read the row with SELECT ... FOR UPDATE, or compute the new value in the UPDATE itself",
     Anomaly.STALE_SUBQUERY: "add FOR UPDATE SKIP LOCKED to the subquery, or repeat its condition in the outer WHERE",
@@ -66,7 +67,7 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
     diagnostic = Diagnostic(
         kind=anomaly.kind,
         trigger=Trigger.NONE if anomaly is Anomaly.SERIAL_FAILURE else Trigger.CONCURRENCY,
-        message=conclusion.sentence if anomaly is Anomaly.UNKNOWN else f"{anomaly}: {conclusion.sentence}",
+        message=conclusion.sentence if anomaly in _NAMED_BY_KIND else f"{anomaly}: {conclusion.sentence}",
         location=_location(observation, verdict, conclusion, timeline),
         actors=[f"actor {ACTOR_NAMES[actor]}" for actor in observation.results],
         timeline=timeline.entries(evidence),

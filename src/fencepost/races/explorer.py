@@ -45,8 +45,7 @@ def explore(database: Database, hosts: Sequence[Host], options: Options) -> Repo
         if invariant:
             oracle = InvariantOracle(options.tolerate)
         else:
-            normalizer = Normalizer(seed.catalog, seed.contents)
-            oracle = SerialOracle(normalizer, executor.observe_serially, options.tolerate)
+            oracle = SerialOracle(Normalizer(seed), executor.observe_serially, options.tolerate)
         try:
             result = _Explorer(executor, oracle, options).explore()
         except BaseException:

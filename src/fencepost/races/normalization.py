@@ -7,8 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from fencepost.backends.database import Contents
-from fencepost.backends.sql.catalog import Catalog
+from fencepost.backends.database import Seed
 from fencepost.backends.sql.dialects import SQLITE
 from fencepost.races.observations import ACTOR_NAMES, Observation, TableRow
 from fencepost.races.rowids import Rowids
@@ -45,10 +44,10 @@ class Normalizer:
     So it does not matter which actor has drawn which id, but a reference to the other actor's new row still shows.
     """
 
-    def __init__(self, catalog: Catalog, seed: Contents) -> None:
-        self._tables = catalog.tables
-        self._rowids = Rowids(catalog, seed) if catalog.dialect is SQLITE else None
-        self._volatility = Volatility()
+    def __init__(self, seed: Seed) -> None:
+        self._tables = seed.catalog.tables
+        self._rowids = Rowids(seed.catalog, seed.contents) if seed.catalog.dialect is SQLITE else None
+        self._volatility = Volatility(seed.generated_ids)
         self._opaque: set[Place] = set()
 
     @property
@@ -57,11 +56,18 @@ class Normalizer:
         masks = self._volatility.masks | dict.fromkeys(self._opaque, Mask.WHOLE)
         return sorted(_describe(place, mask) for place, mask in masks.items())
 
+    @property
+    def ignores_values(self) -> bool:
+        """Whether some place has values so arbitrary that two of them may be equal by chance."""
+        return Mask.WHOLE in self._volatility.masks.values()
+
     def learn(self, one: Observation, other: Observation) -> bool:
         """Learn from two executions of one serial order. Return whether they now have the same state."""
         for actor, leaves in one.results.items():
             self._opaque.update(Place(actor, leaf.path) for leaf in leaves if leaf.is_opaque)
         self._volatility.learn(self._samples(one, other), self._samples(other, one))
+        if not self.reconcile(one, other):
+            self._learn_row_by_row(one, other)
         return self.reconcile(one, other)
 
     def reconcile(self, one: Observation, other: Observation) -> bool:
@@ -81,7 +87,7 @@ class Normalizer:
     def state(self, observation: Observation, actors: Collection[int], *, names_identifiers: bool = True) -> State:
         """Return the state with the results of just these actors."""
         if self._rowids:
-            observation = self._rowids.renumbered(observation)
+            observation = self._rowids.marked(observation)
         names = self._names(observation) if names_identifiers else {}
 
         def name(identifier: str) -> str:
@@ -92,6 +98,11 @@ class Normalizer:
         name_in_result = _numbering(name) if names_identifiers else name
         results = {actor: self._cells(_result_samples(observation, actor), name_in_result) for actor in sorted(actors)}
         return State(results, added - removed, removed - added)
+
+    def _learn_row_by_row(self, one: Observation, other: Observation) -> None:
+        """Pair the rows in their stored order. A column can have the same random values twice, but in other rows."""
+        for row, other_row in zip(one.added, other.added, strict=False):
+            self._volatility.learn(self._row_samples(row, one.time), self._row_samples(other_row, other.time))
 
     def _samples(self, observation: Observation, other: Observation) -> Iterator[Sample]:
         """Yield the results, and the rows that are not known to be in the other observation as well."""

@@ -10,6 +10,8 @@ from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import ACTOR_NAMES, RAISED, Observation
 from fencepost.schedules.executions import Diverged, Refusal
 
+ROUNDS_AGAINST_CHANCE = 10
+
 Order = tuple[int, ...]
 """Some actors, in the order in which they run one after the other."""
 
@@ -139,9 +141,17 @@ class SerialOracle:
         return Verdict(Problem.NOT_SERIALIZABLE, refused=refused)
 
     def reconsider(self, failure: Observation, replay: Observation) -> None:
-        """Run the serial orders again: a clock in seconds may have ticked since, for the first time."""
-        for order, first in self._serial.items():
-            self.calibrate(order, first, self._run_serially(order))
+        """Run the serial orders again: a clock in seconds may have ticked since, for the first time.
+
+        If values are random, one of them may also have been repeated by chance, which takes several rounds to rule out.
+        """
+        actors = failure.results.keys()
+        is_random = self.normalizer.state(failure, actors) != self.normalizer.state(replay, actors)
+        for _ in range(ROUNDS_AGAINST_CHANCE if is_random or self.normalizer.ignores_values else 1):
+            for order, first in self._serial.items():
+                self.calibrate(order, first, self._run_serially(order))
+            if self.verdict(failure).problem is None:
+                return
         if self.verdict(replay).problem is None:
             self.normalizer.reconcile(failure, replay)
 

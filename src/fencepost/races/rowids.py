@@ -3,54 +3,51 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fencepost.backends.database import GENERATED_IDS, Contents
+from fencepost.backends.database import Contents
 from fencepost.backends.sql.catalog import Catalog, Table
 from fencepost.races.observations import Observation, TableRow
-
-IDS_PER_TABLE = 10_000
+from fencepost.races.volatility import ROWID_MARK
 
 _Column = tuple[str, str]
 """The names of a table and of one of its columns."""
 
 
 class Rowids:
-    """Renumbers new rowids into ``GENERATED_IDS``, also where a foreign key refers to them.
+    """Marks new rowids as identifiers, also where a foreign key refers to them.
 
-    That is done only if they are the next ones in line. Any other value was chosen by the code under test.
+    The code under test may have chosen them itself. So they may only trade places: which ones exist is still compared.
     """
 
     def __init__(self, catalog: Catalog, seed: Contents) -> None:
         self._tables = catalog.tables
         self._seed = seed
 
-    def renumbered(self, observation: Observation) -> Observation:
-        new_ids: dict[_Column, dict[str, str]] = {}
-        # AUTOINCREMENT ids are moved to the start of the range, so these fill it from its end.
-        for number, table in enumerate(self._tables, start=1):
+    def marked(self, observation: Observation) -> Observation:
+        marks: dict[_Column, dict[str, str]] = {}
+        for number, table in enumerate(sorted(observation.changed_tables)):
             for column in self._tables[table].columns:
                 if column.sequence:
-                    first_id = GENERATED_IDS.stop - number * IDS_PER_TABLE
-                    drawn = self._drawn(observation, table, column.name)
-                    new_ids[table, column.name] = {old: str(new) for new, old in enumerate(drawn, first_id)}
-        return replace(observation, added=[self._renumbered_row(row, new_ids) for row in observation.added])
+                    marks[table, column.name] = self._marks(observation, table, column.name, number)
+        return replace(observation, added=[self._marked_row(row, marks) for row in observation.added])
 
-    def _drawn(self, observation: Observation, table: str, column: str) -> list[str]:
+    def _marks(self, observation: Observation, table: str, column: str, table_number: int) -> dict[str, str]:
         index = self._tables[table].stored_columns.index(column)
-        values = {row.values[index] for row in observation.added if row.table == table}
-        if not values:
-            return []
-        old_values = {row[index] or "" for row in self._seed[table]}
-        new_values = values - old_values
-        largest = max((int(value) for value in old_values if value.isdecimal()), default=0)
-        next_in_line = [str(largest + offset) for offset in range(1, len(new_values) + 1)]
-        return next_in_line if new_values == set(next_in_line) else []
+        old = {int(row[index] or 0) for row in self._seed[table]}
+        new = sorted({int(row.values[index] or 0) for row in observation.added if row.table == table} - old)
+        if not new or new != list(range(new[0], new[0] + len(new))):
+            return {}
+        gap = new[0] - max(old, default=0) - 1  # AUTOINCREMENT skips the ids of deleted rows
+        if gap and len(new) == 1:
+            return {}
+        suffix = f"{gap:+}" if gap else ""
+        return {str(rowid): f"{ROWID_MARK}{table_number}/{rowid}{ROWID_MARK}{suffix}" for rowid in new}
 
-    def _renumbered_row(self, row: TableRow, new_ids: Mapping[_Column, Mapping[str, str]]) -> TableRow:
+    def _marked_row(self, row: TableRow, marks: Mapping[_Column, Mapping[str, str]]) -> TableRow:
         table = self._tables[row.table]
         values = []
         for column, value in zip(table.stored_columns, row.values, strict=True):
-            renumbering = new_ids.get(_parent_of(table, column) or (row.table, column), {})
-            values.append(value and renumbering.get(value, value))
+            own_marks = marks.get(_parent_of(table, column) or (row.table, column), {})
+            values.append(value and own_marks.get(value, value))
         return TableRow(row.table, tuple(values))
 
 

@@ -61,7 +61,10 @@ def _leaves(value: object, path: str, ancestors: tuple[int, ...], depth: int) ->
 def _leaf(value: object, path: str) -> Leaf:
     if isinstance(value, BaseException):
         return Leaf(path, error_text(value))
-    text = str(value)
+    try:
+        text = str(value)
+    except Exception:  # noqa: BLE001 - an ORM's object may need its closed session, for instance
+        return _opaque(value, path)
     if text == object.__repr__(value):
         return _opaque(value, path)
     return Leaf(path, _ADDRESS.sub("", text))

@@ -12,8 +12,6 @@ from enum import IntEnum, auto
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.backends.database import GENERATED_IDS
-
 MIN_TOKEN_LENGTH = 6
 """Two shorter random values are too often equal by chance."""
 SECONDS_PER_HOUR = 3600
@@ -21,7 +19,10 @@ HOURS_PER_DAY = 24
 ROUNDING_BIAS = 1 / 8
 """Moves the point at which a duration is rounded up from 30 minutes, which is a common duration, to 37.5."""
 
-_GENERATED_ID = re.compile(r"(?<![0-9a-f.])7\d{8}(?![0-9a-f])")
+ROWID_MARK = "\0"
+"""Encloses an id that is not recognized by its value."""
+
+_ID = re.compile(rf"(?<![0-9a-f.])(?P<number>7\d{{8}})(?![0-9a-f])|{ROWID_MARK}\d+/-?\d+{ROWID_MARK}")
 _UUID = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
 _UNIX_TIME = re.compile(r"(?<![\w.-])(?P<seconds>[12]\d{9})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?![\w-])")
@@ -63,7 +64,8 @@ class Sample(NamedTuple):
 class Volatility:
     """What is known to be volatile. Even in a volatile place, a value that has always been repeated is compared."""
 
-    def __init__(self) -> None:
+    def __init__(self, generated_ids: range) -> None:
+        self._generated_ids = generated_ids
         self.masks: dict[Place, Mask] = {}
         self.are_tokens_unique = True
         """False if two tokens can be equal by chance, as those made from a clock can. They then identify nothing."""
@@ -75,8 +77,8 @@ class Volatility:
         first = _by_place(one)
         second = _by_place(other)
         for place in first.keys() & second.keys():
-            texts = _pieces(first[place])
-            other_texts = _pieces(second[place])
+            texts = self._pieces(first[place])
+            other_texts = self._pieces(second[place])
             self._repeated[place] |= texts & other_texts
             if len(first[place]) == len(second[place]):
                 self._varying[place] |= texts ^ other_texts
@@ -86,8 +88,8 @@ class Volatility:
         """Return the text of a sample without what is volatile. Generated ids are identifiers in any place."""
         place = sample.place
         mask = self.masks.get(place, Mask.NONE)
-        if mask is Mask.NONE or self._is_constant(place, _name_ids(sample.text, anonymous)):
-            return _name_ids(sample.text, name)
+        if mask is Mask.NONE or self._is_constant(place, self._name_ids(sample.text, anonymous)):
+            return self._name_ids(sample.text, name)
         if mask is Mask.WHOLE:
             return "<volatile>"
 
@@ -97,10 +99,27 @@ class Volatility:
             return namer(match[0].replace("-", ""))  # a UUID may be stored with hyphens, and returned without them
 
         text = _UUID.sub(partial(replace, namer=name), sample.text)
-        text = _name_ids(_relative_times(text, sample.time), name)
+        text = self._name_ids(_relative_times(text, sample.time), name)
         if mask is Mask.TOKENS:
             text = _LONG_WORD.sub(partial(replace, namer=name if self.are_tokens_unique else anonymous), text)
         return text
+
+    def _name_ids(self, text: str, name: Namer) -> str:
+        def replace(match: re.Match[str]) -> str:
+            is_id = match["number"] is None or int(match["number"]) in self._generated_ids
+            return name(match[0]) if is_id else match[0]
+
+        return _ID.sub(replace, text)
+
+    def _pieces(self, samples: Iterable[Sample]) -> set[str]:
+        """Return all that a mask may hide: the whole texts, their UUIDs, and their long words."""
+        pieces = set()
+        for sample in samples:
+            text = self._name_ids(sample.text, anonymous)
+            pieces.add(text)
+            pieces.update(_UUID.findall(text))
+            pieces.update(_LONG_WORD.findall(_relative_times(text, sample.time)))
+        return pieces
 
     def _is_constant(self, place: Place, text: str) -> bool:
         is_repeated = text in self._repeated[place] or text in _CONSTANTS
@@ -124,21 +143,6 @@ def _by_place(samples: Iterable[Sample]) -> dict[Place, list[Sample]]:
     for sample in samples:
         grouped[sample.place].append(sample)
     return grouped
-
-
-def _pieces(samples: Iterable[Sample]) -> set[str]:
-    """Return all that a mask may hide: the whole texts, their UUIDs, and their long words."""
-    pieces = set()
-    for sample in samples:
-        text = _name_ids(sample.text, anonymous)
-        pieces.add(text)
-        pieces.update(_UUID.findall(text))
-        pieces.update(_LONG_WORD.findall(_relative_times(text, sample.time)))
-    return pieces
-
-
-def _name_ids(text: str, name: Namer) -> str:
-    return _GENERATED_ID.sub(lambda match: name(match[0]) if int(match[0]) in GENERATED_IDS else match[0], text)
 
 
 def _relative_times(text: str, now: float) -> str:

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Collection, Iterator
 from types import FrameType
 
-from fencepost.backends.database import Contents, UncommittedSeed
+from fencepost.backends.database import GENERATED_IDS, Contents, UncommittedSeed
 from fencepost.backends.postgres.backend import ROLL_BACK_UNNOTICED, PostgresBackend
 from fencepost.backends.postgres.catalog import intact_tables
 from fencepost.backends.postgres.client import INSUFFICIENT_PRIVILEGE, Client, Connect, QueryFailed
@@ -78,6 +78,11 @@ class PostgresSeed:
     @property
     def contents(self) -> Contents:
         return self._rows.contents
+
+    @property
+    def generated_ids(self) -> range:
+        stop = max((ids.stop for ids in self._sequences.generated_ids.values()), default=0)
+        return range(GENERATED_IDS.start + 1, stop)
 
     def read(self, tables: Collection[str]) -> Contents:
         with self._between_executions():

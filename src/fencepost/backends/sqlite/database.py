@@ -64,6 +64,10 @@ class _Seed(Seed):
     def contents(self) -> Contents:
         return self._contents
 
+    @property
+    def generated_ids(self) -> range:
+        return range(0)  # a rowid follows the largest one in its table
+
     def read(self, tables: Collection[str]) -> Contents:
         self._unseen.require_none_used()
         self._backend.end_transactions()  # a transaction that was left open may keep readers out
