@@ -133,6 +133,12 @@ def add(q):
         q.set("busy", 1)
         q.pipeline().incrby("v", 2).delete("busy").execute()
 """
+# After a wait for the row lock, PostgreSQL does not evaluate the subquery again.
+READS_IN_A_SUBQUERY = """
+def add(q):
+    {transaction}:
+        q.execute("UPDATE a SET v = (SELECT v + 2 FROM a)")
+"""
 WAITS_FOR_A_THREAD = """
 import time
 async def add(q):
@@ -249,11 +255,20 @@ def test_a_bug_that_needs_many_cancellations_on_one_handle_is_reproduced(runner_
         assert_reproduces(runner.run(Check("crowd", "tasks cancelled", seed=1, effort=0.6)))
 
 
-def test_a_rival_is_paused_where_it_sleeps(runner_for, assert_reproduces):
+def test_a_race_with_two_preemptions_is_reproduced(runner_for, assert_reproduces):
     with runner_for(without_await(MODEL + DRIVERS["redis"]) + SLEEPS_WHEN_BUSY) as runner:
         result = runner.run(Check("interleave", "short", seed=1))
         assert_reproduces(result)
-    assert "both_halfway(process_a, 4, process_b, 0)" in map(str.strip, result.reproducer)
+    assert len([line for line in result.reproducer if line.strip().startswith("(process_")]) == 4
+
+
+@pytest.mark.parametrize("transaction", ["with q.transaction()", "if True"])
+def test_a_race_that_needs_a_lock_wait_in_the_server_is_reproduced(transaction, runner_for, assert_reproduces):
+    source = without_await(MODEL + DRIVERS["psycopg"]) + READS_IN_A_SUBQUERY.format(transaction=transaction)
+    with runner_for(source) as runner:
+        result = runner.run(Check("interleave", "short", seed=1))
+        assert_reproduces(result)
+    assert any(line.endswith("# it has to wait for a lock before that") for line in result.reproducer)
 
 
 def test_a_task_on_redis_may_wait_for_a_thread(runner_for):

@@ -1,7 +1,7 @@
 """Each fault renders itself as a use of the tool that injects it."""
 
 import pickle
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from signal import SIGTERM
 
 import pytest
@@ -10,6 +10,7 @@ from fencepost.model.base import Call, Ticket
 from fencepost.model.history import Operation
 from fencepost.program import network
 from fencepost.reproducer import faults
+from fencepost.reproducer.turns import Turn
 from fencepost.storage.base import Dialect
 from fencepost.timeline import FaultEvent
 
@@ -41,9 +42,7 @@ THIRD_EXECUTE = faults.FunctionReturn("execute", 3)
         (faults.Killed(None), (), "killed(call_size)"),
         (faults.Interrupted(THIRD_EXECUTE), (), "interrupted(call_size, 3, 'execute')"),
         (faults.Interrupted(THIRD_EXECUTE, SIGTERM), (), "interrupted(call_size, 3, 'execute', signal.SIGTERM)"),
-        (faults.Interleaved(2), (SIZE,), "before_statement(process_a, 2, process_b)"),
-        (faults.BothPaused(2, 4), (SIZE,), "both_halfway(process_a, 2, process_b, 4)"),
-        (faults.BothPaused(2, None), (SIZE,), "both_halfway(process_a, 2, process_b, 0)"),
+        (faults.Scheduled((Turn(0, "statement 2"), Turn(1, "end"))), (replace(SIZE, client=1),), "in_turns("),
         (faults.ReadLockHeld(), (), "with while_read(address=path):"),
         (faults.WriteLockHeld(2), (), "while_written(call_size, 2, address=path)"),
         (faults.ThreadPreempted(THIRD_EXECUTE), (SIZE,), "in_two_threads(thread_a, 3, thread_b, 'execute')"),
@@ -65,7 +64,8 @@ def test_a_fault_survives_pickling_and_uses_a_public_tool(write, fault, rivals, 
     event = pickle.loads(pickle.dumps(FaultEvent(fault, SIZE, rivals)))  # noqa: S301 - pickled right here
     lines = write(CHECK_FILE, [event]).lines
     tool_name = line.partition("(")[0].split()[-1]
-    assert f"from fencepost import {tool_name}" in lines
+    (public_import,) = (each for each in lines if each.startswith("from fencepost import "))
+    assert tool_name in public_import.removeprefix("from fencepost import ").split(", ")
     assert line in map(str.strip, lines)
     compile("\n".join(lines), "reproducer", "exec")
 

@@ -15,13 +15,12 @@ from fencepost.program.postgres_numbering import commits_automatically, is_state
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_routing import routed_connections
 from fencepost.program.postgres_session import ProxySession
-from fencepost.program.statements import kill_before_statement, pause_both_calls
+from fencepost.program.statements import kill_before_statement
 from fencepost.program.turns import COMMIT, STATEMENT
 
 __all__ = [
     "automatic_commits",
     "before_statement",
-    "both_halfway",
     "disconnected",
     "killed",
     "limit_lock_waits",
@@ -121,11 +120,6 @@ def before_statement(call: Callable[[], object], number: int, other: Callable[[]
 def killed(call: Callable[[], object], number: int = 0) -> None:
     """Run ``call`` in a child process that is killed before its statement with this number, or with 0 afterwards."""
     kill_before_statement(before_statement, call, number)
-
-
-def both_halfway(call: Callable[[], object], number: int, other: Callable[[], object], other_number: int) -> None:
-    """Run ``call`` up to its statement ``number``, then ``other`` up to ``other_number``, then the rest of each."""
-    pause_both_calls(before_statement, call, number, other, other_number)
 
 
 def disconnected(call: Callable[[], object], number: int) -> None:

@@ -14,7 +14,7 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager
-from multiprocessing.connection import Connection
+from multiprocessing.connection import Connection as Pipe
 
 CALL = "call"
 STATEMENT = "statement"
@@ -33,7 +33,7 @@ class TurnTaker:
     """The state of a process that takes turns."""
 
     def __init__(self) -> None:
-        self.pipe: Connection | None = None
+        self.pipe: Pipe | None = None
         self.goal = f"{CALL} 1"
         self.counts: Counter[str] = Counter()
 
@@ -78,13 +78,13 @@ def in_turns(
         process.join()
 
 
-def await_point(pipe: Connection, point: str, timeout_s: float) -> None:
+def await_point(pipe: Pipe, point: str, timeout_s: float) -> None:
     with contextlib.suppress(EOFError, OSError):  # the process has exited
         while pipe.poll(timeout_s) and pipe.recv() != point:
             pass  # it has reached the point of an earlier turn, during which it had to wait
 
 
-def take_turns(function: Callable[[], object], pipe: Connection, watchers: Iterable[Watcher]) -> None:
+def take_turns(function: Callable[[], object], pipe: Pipe, watchers: Iterable[Watcher]) -> None:
     TURN_TAKER.pipe = pipe
     try:
         with contextlib.ExitStack() as stack:

@@ -146,10 +146,6 @@ class FaultWriter:
         """Define the call as an ordinary function that opens a handle, for the tools that see only new connections."""
         return self.define_synchronously(self.call_name, with_own_handle(self.calls, self.call_lines, client=0))
 
-    def define_rivals_with_own_handle(self) -> list[str]:
-        """Define the rivals like ``define_call_with_own_handle``."""
-        return self.define_synchronously(self.rival_name, with_own_handle(self.calls, self.rival_lines, client=1))
-
     def define_processes(self, *, marks_each_call: bool) -> tuple[dict[int, str], list[str]]:
         """Define a function for each client, which opens a handle and makes its calls. Also return their names."""
         names = {}

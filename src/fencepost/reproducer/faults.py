@@ -18,7 +18,7 @@ from fencepost.program.threads import at_once, in_two_threads
 from fencepost.program.turns import CALL, COMMIT, STATEMENT, TURN_TIMEOUT_S, in_turns
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
 from fencepost.reproducer.fault_writer import FaultWriter, Tool
-from fencepost.reproducer.lines import awaits, indented, suppressing_errors
+from fencepost.reproducer.lines import indented, suppressing_errors
 from fencepost.reproducer.turns import Turn
 from fencepost.text import one_line, shorten
 
@@ -88,53 +88,6 @@ def _before(statement: int) -> str:
 
 
 # Other clients
-
-
-@dataclass(frozen=True)
-class Interleaved:
-    """The rivals run on a second handle while the call is paused before a statement."""
-
-    statement: int
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("process")
-        if awaits(writer.rival_lines):  # the rivals run in their own event loop, so they need their own handle
-            handles = writer.no_handles()
-            rivals = writer.define_rivals_with_own_handle()
-        else:
-            handles = [*writer.handles.close_all(), *writer.handles.open([1])]
-            rivals = writer.define_rivals()
-        return [
-            *handles,
-            *writer.define_call_with_own_handle(),
-            *rivals,
-            *writer.comment(f"Pause process A {_before(self.statement)}, run process B, and resume A."),
-            *writer.invoke(writer.storage_tool("before_statement"), self.statement, writer.rival_name),
-        ]
-
-
-@dataclass(frozen=True)
-class BothPaused:
-    """While the call is paused before a statement, the rivals begin on a second handle. They finish after the call."""
-
-    statement: int
-    rival_statement: int | None
-    """The statement before which the rivals pause, or None if they pause where they sleep."""
-
-    def render(self, writer: FaultWriter) -> list[str]:
-        writer.name_actors("process")
-        rival_pause = _before(self.rival_statement) if self.rival_statement else "where it waits"
-        tool = writer.storage_tool("both_halfway")
-        return [
-            *writer.no_handles(),
-            *writer.define_call_with_own_handle(),
-            *writer.define_rivals_with_own_handle(),
-            *writer.comment(
-                f"Pause process A {_before(self.statement)}. Start process B, and pause it {rival_pause}."
-                " Then finish A, and then B."
-            ),
-            *writer.invoke(tool, self.statement, writer.rival_name, self.rival_statement or 0),
-        ]
 
 
 @dataclass(frozen=True)
