@@ -42,7 +42,7 @@ def server_address(url: str) -> ServerAddress:
     if "," in parts.netloc.rpartition("@")[2] + setting("host", parts.hostname):
         raise ValueError("the URL names several PostgreSQL servers; name only one")
     port = int(setting("port", parts.port) or DEFAULT_POSTGRES_PORT)
-    host = setting("host", unquote(parts.hostname or "")) or setting("hostaddr") or default_postgres_host(port)
+    host = setting("hostaddr") or setting("host", unquote(parts.hostname or "")) or default_postgres_host(port)
     tls = {name: setting(name) for name in TLS_SETTINGS if setting(name)}
     return ServerAddress(host, port, **tls)
 

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from socket import SocketType
 
-from fencepost.program.postgres_wire import MessageParser, WireMessage, encode_messages
+from fencepost.program.postgres_wire import MessageParser, RowBatch, WireMessage, encode_messages
 
 PACKET_BYTES = 2**16  # more than a TLS record, so no decrypted data stays hidden from ``poll``
 WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
@@ -63,7 +63,7 @@ class WireChannel:
         self.parser.feed(data)
         self.has_ended = not data
 
-    def send(self, messages: Iterable[WireMessage]) -> None:
+    def send(self, messages: Iterable[WireMessage | RowBatch]) -> None:
         self.send_bytes(encode_messages(messages))
 
     def send_bytes(self, data: bytes) -> None:

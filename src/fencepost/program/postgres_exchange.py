@@ -9,10 +9,12 @@ from fencepost.program.postgres_requests import COPY_MESSAGES, READY_REQUESTS, W
 from fencepost.program.postgres_session import BEGIN_TAGS, ProxySession, TransactionStatus
 from fencepost.program.postgres_wire import (
     FLUSH_MESSAGE,
+    HEADER_BYTES,
     SYNC_MESSAGE,
     FieldReader,
     FromClient,
     FromServer,
+    RowBatch,
     WireMessage,
     error_message,
     parse_error,
@@ -83,7 +85,7 @@ class Exchange:
         self._tag = ""
         self._error: tuple[str, str] | None = None
         self._row_count = 0
-        self._last_row = b""
+        self._first_row = b""
 
     @functools.cached_property
     def text(self) -> str:
@@ -135,7 +137,9 @@ class Exchange:
         self.send()
         session = self.session
         while self._result is None:
-            if message := session.server.next_message():
+            if rows := session.server.parser.next_rows():
+                self._receive_rows(rows)
+            elif message := session.server.next_message():
                 self._receive(message)
             elif session.server.has_ended:
                 self._finish_broken()
@@ -171,15 +175,13 @@ class Exchange:
         session = self.session
         if self._copy_ends_with:
             session.deliver()
-            self._relay_copy_data()
+            if self._relay_copy_data():
+                return True  # while sending, the proxy may have received the rest of the response
         channels = [session.server, session.client] if self._copy_ends_with else [session.server]
-        # While the proxy was sending, it may have received the rest of the response.
-        if message := session.server.next_message():
-            session.server.put_back(message)
-            return True
         return receive_from_any(channels, timeout)
 
-    def _relay_copy_data(self) -> None:
+    def _relay_copy_data(self) -> bool:
+        """Pass on what the client has sent, and return whether there was anything."""
         client = self.session.client
         messages = []
         while self._copy_ends_with and (message := client.next_message()):
@@ -190,13 +192,15 @@ class Exchange:
         self.session.server.send(messages)
         if self._copy_ends_with and client.has_ended:
             self.session.close()
+        return bool(messages)
+
+    def _receive_rows(self, rows: RowBatch) -> None:
+        self._row_count += rows.row_count
+        if self._row_count == 1:
+            self._first_row = rows.data[HEADER_BYTES:]
+        self._hold(rows)
 
     def _receive(self, message: WireMessage) -> None:
-        if message.kind == FromServer.DATA_ROW:
-            self._row_count += 1
-            self._last_row = message.body
-            self._hold(message)
-            return
         self.session.track(message)
         self._request.learn_from(message)
         match message.kind:
@@ -220,12 +224,12 @@ class Exchange:
         self._error = parse_error(message.body, self.session.encoding)
         return message
 
-    def _hold(self, message: WireMessage) -> None:
+    def _hold(self, message: WireMessage | RowBatch) -> None:
         if self._held_bytes > MAX_HELD_BYTES:
             self.session.deliver()
             self._held_bytes = 0
         self.session.held.append(message)
-        self._held_bytes += len(message.body) + HELD_MESSAGE_OVERHEAD
+        self._held_bytes += len(message.encode()) + HELD_MESSAGE_OVERHEAD
 
     def _ends_response(self, message: WireMessage) -> bool:
         if self._completions_due is None:
@@ -261,9 +265,9 @@ class Exchange:
 
     def _summary(self) -> str:
         request = self._request
-        if self._row_count == 1 and request.statement and len(self._last_row) <= MAX_SUMMARY_BYTES:
+        if self._row_count == 1 and request.statement and len(self._first_row) <= MAX_SUMMARY_BYTES:
             formats = request.portal.column_formats if request.portal else []
-            values = wire_values(FieldReader(self._last_row).values(), request.statement.column_types, formats)
+            values = wire_values(FieldReader(self._first_row).values(), request.statement.column_types, formats)
             texts = [value_as_text(value, self.session.encoding) for value in values]
             if texts and all(text is not None and text.isprintable() for text in texts):
                 return ", ".join(map(str, texts))

@@ -22,6 +22,7 @@ from fencepost.program.postgres_wire import (
     FieldReader,
     FromClient,
     FromServer,
+    RowBatch,
     WireMessage,
     parse_error,
 )
@@ -58,7 +59,7 @@ class ProxySession:
         self.client = WireChannel(client, CLIENT_LIMITS)
         self.names = SessionNames()
         self.encoding = "utf-8"
-        self.held: list[WireMessage] = []
+        self.held: list[WireMessage | RowBatch] = []
         """What the server has sent, and the client has not been given yet."""
         self.is_running = False
         """Whether the server is working on a request."""

@@ -13,7 +13,8 @@ MAX_STARTUP_BYTES = 10_000
 MAX_CONTROL_BYTES = 65_535
 MAX_DATA_BYTES = 2**30 - 1
 
-LENGTH_BYTES = 4
+LENGTH_FIELD = struct.Struct("!i")
+LENGTH_BYTES = LENGTH_FIELD.size
 HEADER_BYTES = 1 + LENGTH_BYTES
 
 # The first four bytes of a startup packet are one of these codes, or else the version of the protocol.
@@ -89,6 +90,20 @@ class WireMessage(NamedTuple):
         return self.kind + (LENGTH_BYTES + len(self.body)).to_bytes(LENGTH_BYTES) + self.body
 
 
+class RowBatch(NamedTuple):
+    """Consecutive DataRow messages. Large results are relayed many times faster if their rows are not taken apart."""
+
+    data: bytes
+    row_count: int
+
+    @property
+    def kind(self) -> bytes:
+        return FromServer.DATA_ROW
+
+    def encode(self) -> bytes:
+        return self.data
+
+
 FLUSH_MESSAGE = WireMessage(FromClient.FLUSH)
 SYNC_MESSAGE = WireMessage(FromClient.SYNC)
 
@@ -118,6 +133,24 @@ class MessageParser:
     def next_startup_packet(self) -> WireMessage | None:
         """Like ``next_message``, for the first packets of a client, which have no kind."""
         return self._take(b"", MAX_STARTUP_BYTES)
+
+    def next_rows(self) -> RowBatch | None:
+        """Remove and return the complete DataRow messages at the start of a server's stream, if there are any."""
+        buffer = self._buffer
+        data_row = ord(FromServer.DATA_ROW)
+        end = 0
+        row_count = 0
+        while end + HEADER_BYTES <= len(buffer) and buffer[end] == data_row:
+            (length,) = LENGTH_FIELD.unpack_from(buffer, end + 1)
+            if length < LENGTH_BYTES or end + 1 + length > len(buffer):
+                break
+            end += 1 + length
+            row_count += 1
+        if not row_count:
+            return None
+        rows = RowBatch(bytes(buffer[:end]), row_count)
+        del buffer[:end]
+        return rows
 
     def _take(self, kind: bytes, limit: int) -> WireMessage | None:
         start = len(kind) + LENGTH_BYTES
@@ -172,7 +205,7 @@ class FieldReader:
         return [self.value() for _ in range(self.integer(2))]
 
 
-def encode_messages(messages: Iterable[WireMessage]) -> bytes:
+def encode_messages(messages: Iterable[WireMessage | RowBatch]) -> bytes:
     return b"".join(message.encode() for message in messages)
 
 

@@ -15,7 +15,9 @@ from fencepost.program.postgres_wire import (
     MAX_CONTROL_BYTES,
     MAX_DATA_BYTES,
     MAX_STARTUP_BYTES,
+    SERVER_LIMITS,
     FromClient,
+    FromServer,
     MessageParser,
     ProtocolViolation,
     WireMessage,
@@ -42,6 +44,24 @@ def test_messages_do_not_depend_on_packet_boundaries(messages, data):
     stream = encode_messages(messages)
     cuts = sorted(data.draw(st.lists(st.integers(0, len(stream)))))
     assert parse(stream[start:end] for start, end in itertools.pairwise([0, *cuts, len(stream)])) == messages
+
+
+@quick
+@given(
+    st.lists(st.builds(WireMessage, st.sampled_from([FromServer.DATA_ROW, FromServer.ERROR]), st.binary(max_size=9))),
+    st.integers(1, 40),
+)
+def test_batches_have_all_rows_and_nothing_else(messages, packet_size):
+    stream = encode_messages(messages)
+    parser = MessageParser(SERVER_LIMITS)
+    parts = []
+    for start in range(0, len(stream), packet_size):
+        parser.feed(stream[start : start + packet_size])
+        parts.extend(iter(lambda: parser.next_rows() or parser.next_message(), None))
+    assert encode_messages(parts) == stream
+    others = [part for part in parts if part.kind != FromServer.DATA_ROW]
+    assert others == [message for message in messages if message.kind != FromServer.DATA_ROW]
+    assert sum(part.row_count for part in parts if part.kind == FromServer.DATA_ROW) == len(messages) - len(others)
 
 
 @quick
@@ -110,12 +130,13 @@ def test_any_parameter_becomes_a_single_literal_or_none(data, oid, is_binary):
         ("postgresql://ann:p%40ss@localhost:6000/shop", ServerAddress("localhost", 6000)),
         ("postgresql://[::1]/shop?sslmode=verify-full", ServerAddress("::1", 5432, "verify-full")),
         ("postgresql:///shop?host=/run/Pg&port=6000", ServerAddress("/run/Pg", 6000)),
+        ("postgresql://db/shop?hostaddr=127.0.0.2", ServerAddress("127.0.0.2")),
         ("postgresql://%2Frun%2FPg/shop", ServerAddress("/run/Pg")),
         ("postgresql+asyncpg://localhost/shop?ssl=require", ServerAddress("localhost", 5432, "require")),
     ],
 )
 def test_server_address(url, expected, monkeypatch):
-    for name in ("PGPORT", "PGSSLMODE"):
+    for name in ("PGHOSTADDR", "PGPORT", "PGSSLMODE"):
         monkeypatch.delenv(name, raising=False)
     assert server_address(url) == expected
 
