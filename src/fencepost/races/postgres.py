@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fencepost.backends.postgres.client import QueryFailed, open_connection
+from fencepost.backends.postgres.client import Client, QueryFailed, open_connection
 from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.backends.sql.analyzer import load_parser
 from fencepost.errors import ConfigError
@@ -79,10 +79,13 @@ def _named_server(server: str | None) -> ServerURL | None:
 
 @contextlib.contextmanager
 def _new_database(server: _Server) -> Iterator[str]:
+    with (
+        _reporting_failure(f"cannot connect to PostgreSQL at {server.address}"),
+        contextlib.closing(Client(server.connect)) as client,
+    ):
+        client.query("SELECT 1")
     databases = Databases(server)
     name = server.run_name
-    with _reporting_failure(f"cannot connect to PostgreSQL at {server.address}"):
-        databases.drop_with_prefix(name)
     try:
         with _reporting_failure(f"cannot create a database at {server.address}"):
             databases.create(name, template=EMPTY_TEMPLATE)

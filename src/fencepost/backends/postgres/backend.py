@@ -2,6 +2,7 @@
 
 import contextlib
 import threading
+import weakref
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -77,6 +78,7 @@ class PostgresBackend(ProxyObserver):
         self._ends_transactions = ends_transactions
         self._schema = Schema(query, generated_ids)
         self._connections: dict[ProxySession, _Connection] = {}
+        self._finished: weakref.WeakSet[Actor] = weakref.WeakSet()
         self._busy: set[ProxySession] = set()  # those for which the server works, apart from steps that are paused
         self._lock = threading.Lock()
 
@@ -138,6 +140,8 @@ class PostgresBackend(ProxyObserver):
             elif finished and self._ends_transactions and connection.session.in_transaction:
                 self._roll_back(connection)
         if finished:
+            with self._lock:
+                self._finished.add(actor)
             for connection in self._connections_of(actor):
                 self._release(connection)
 
@@ -153,13 +157,14 @@ class PostgresBackend(ProxyObserver):
         actor = connection.owner
         if connection.prepared == exchange.sql:
             self._execute(exchange, connection, around)
-        elif connection.state.is_step(self._effects(exchange)):
+            return
+        effects = self._effects(exchange)
+        if connection.state.is_step(effects):
             # Parse takes locks and the snapshot, so the step begins even before a statement that is only prepared.
             with actor.step(_label(exchange)):
                 connection.has_waited = False
                 self._execute(exchange, connection, around)
         else:
-            effects = self._effects(exchange)
             self._pass(exchange, around)
             if exchange.executes or exchange.result.error is not None:
                 self._complete(exchange, connection, effects, waited=False)
@@ -238,7 +243,8 @@ class PostgresBackend(ProxyObserver):
         with self._lock:
             connection.owner = actor
             connection.is_in_use = True
-            self._connections[session] = connection
+            if actor not in self._finished:  # the thread of a pool may ping a connection just as the actor finishes
+                self._connections[session] = connection
         try:
             yield connection
         finally:
@@ -256,10 +262,15 @@ class PostgresBackend(ProxyObserver):
         self._release(connection)
 
     def _roll_back(self, connection: _Connection) -> None:
-        # After an execution was abandoned, statements pass unseen, so any transaction may hold locks.
-        with _ending(connection, LEFT_OPEN) if connection.may_hold_locks else contextlib.nullcontext():
-            connection.session.query(ROLL_BACK_UNNOTICED)
-        self._schema.rolled_back(connection.session)
+        session = connection.session
+        if connection.may_hold_locks:
+            with _ending(connection, LEFT_OPEN):
+                session.query(ROLL_BACK_UNNOTICED)
+        elif session.status is TransactionStatus.FAILED or not connection.owner.is_controlled:
+            session.query(ROLL_BACK_UNNOTICED)  # without control, it may have taken locks unseen
+        else:
+            return  # it affects no actor, and may belong to a pool that is setting up the connection
+        self._schema.rolled_back(session)
 
     def _release(self, connection: _Connection) -> None:
         """Forget a session, so that each execution begins with the same knowledge of it."""
