@@ -148,10 +148,11 @@ class _Player:
         return session.invoker.call_in_this_thread(call, client, self._trace)
 
     def _pass_failpoint(self, failpoint: Failpoint) -> None:
-        # A hook may lie between two uses of something that no backend sees, unless the rows are the whole state.
-        if failpoint.kind is FailpointKind.HOOK and not self._session.target.direct_state:
-            _take_step(failpoint.text, is_opaque=True)
-        if failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
+        if failpoint.kind is FailpointKind.HOOK:
+            if self._session.target.direct_state:  # the rows are the whole state, so only requests matter
+                return
+            _take_step(failpoint.text, is_opaque=True)  # it may lie between two uses of something that no backend sees
+        elif failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
             _mark(STATEMENT)
         self._performance.failpoints += 1
 
