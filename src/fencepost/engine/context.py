@@ -104,25 +104,34 @@ class CheckContext:
 
     def scenarios(self, limit: int) -> Iterator[Scenario]:
         """Yield scenarios for this part, at most ``limit`` at an effort of 1. The session must have been entered."""
+        yield from filter(self.set_up, self.tracked(self.choose_scenarios(limit), "scenario"))
+
+    def choose_scenarios(self, limit: int) -> list[Scenario]:
+        """Return what ``scenarios`` chooses from. Pass each one to ``set_up`` before its first trial."""
         if self.part == SHORT:
-            yield from self.short_scenarios(limit)
-            return
+            return self._choose_short_scenarios(limit)
         candidates = self.exploration.scenarios_of(self.part)
         self.stats[TOTAL] += len(candidates)
         chosen = self._shuffled_by_outcome(candidates)[: max(1, round(limit * self.effort))]
         # Short scenarios that write come first: they find the most, and give the best reproducers.
-        chosen.sort(key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
-        for scenario in self.tracked(chosen, "scenario"):
-            if self.session.verify_prefix(scenario):
-                self.stats[SCENARIOS] += 1
-                yield scenario
+        return sorted(chosen, key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
+
+    def set_up(self, scenario: Scenario) -> bool:
+        """Return whether the prefix of a scenario leads to its start. If so, count the scenario."""
+        if not self.session.verify_prefix(scenario):
+            return False
+        if self.part != SHORT:
+            self.stats[SCENARIOS] += 1
+        return True
 
     def short_scenarios(self, limit: int) -> Iterator[Scenario]:
         """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
-        chosen = self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))]
-        for scenario in self.tracked(chosen, "scenario"):
+        for scenario in self.tracked(self._choose_short_scenarios(limit), "scenario"):
             if self.session.verify_prefix(scenario):
                 yield scenario
+
+    def _choose_short_scenarios(self, limit: int) -> list[Scenario]:
+        return list(self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))])
 
     def _shuffled_by_outcome(self, scenarios: Sequence[Scenario]) -> list[Scenario]:
         """Shuffle the scenarios so that their outcomes take turns. Then even a few of them cover the rare outcomes."""

@@ -37,8 +37,6 @@ class Limits:
 
     schedules: int
     preemptions: int | None = None
-    turn: int = SCHEDULES_PER_TURN
-    """How many schedules a race may run before the next one gets a turn."""
 
 
 class Explorer:
@@ -63,7 +61,7 @@ class Explorer:
         unfinished: deque[Generator[None]] = deque()
 
         def take_turn() -> None:
-            if len(list(islice(unfinished[-1], limits.turn))) < limits.turn:
+            if len(list(islice(unfinished[-1], SCHEDULES_PER_TURN))) < SCHEDULES_PER_TURN:
                 unfinished.pop()
 
         try:

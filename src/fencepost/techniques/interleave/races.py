@@ -114,11 +114,16 @@ class Races:
         self._model = model
         self._random = random
 
-    def writer_pairs(self) -> list[Race]:
-        return [self._race([rival.call]) for rival in self._rivals if rival.both_write]
+    def pairs(self) -> list[Race]:
+        """Return all pairs: those of two writers, and then the others."""
+        return [self._race([rival.call]) for rival in sorted(self._rivals, key=lambda rival: not rival.both_write)]
 
-    def reader_pairs(self) -> list[Race]:
-        return [self._race([rival.call]) for rival in self._rivals if not rival.both_write]
+    def first_pairs(self, *, both_write: bool) -> list[Race]:
+        """Return the best pair with each operation, if it is of this sort."""
+        best: dict[str, _Rival] = {}
+        for rival in self._rivals:
+            best.setdefault(rival.call.function, rival)
+        return [self._race([rival.call]) for rival in best.values() if rival.both_write == both_write]
 
     def sequences(self) -> list[Race]:
         """Return races with an actor that makes several calls, which can change a row back, or defeat a retry."""

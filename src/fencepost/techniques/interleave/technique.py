@@ -6,10 +6,10 @@ error.
 
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import chain, islice, takewhile, zip_longest
+from itertools import chain, islice, tee, zip_longest
 
 from fencepost.engine.context import CheckContext
-from fencepost.engine.exploration import operation_parts
+from fencepost.engine.exploration import SHORT, operation_parts
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
 from fencepost.target.target import Target
@@ -22,11 +22,13 @@ from fencepost.techniques.rivals import draw_rivals
 
 # These hold at an effort of 1.
 MAX_SCENARIOS = 12
-SCHEDULES_PER_PAIR = 100
+SCHEDULES_PER_PAIR = 240
 SCHEDULES_PER_SEQUENCE = 60
-SCHEDULES_PER_TRIPLE = 400
-SCHEDULES_OF_ALL_SEQUENCES = 300  # then no further race begins
-SCHEDULES_OF_ALL_TRIPLES = 100
+SCHEDULES_PER_TRIPLE = 120
+# Once a stage has taken this many, it begins no further race.
+SCHEDULES_OF_ALL_PAIRS = 400
+SCHEDULES_OF_ALL_SEQUENCES = 200
+SCHEDULES_OF_ALL_TRIPLES = 60
 
 MIN_SCHEDULES = 24  # of a race, at any effort
 PREEMPTIONS_OF_TRIPLES = 2
@@ -79,8 +81,8 @@ class _Stages:
 
     def __init__(self, context: CheckContext) -> None:
         self._context = context
-        self._scenarios = context.scenarios(MAX_SCENARIOS)
-        self._prepared: list[Races] = []
+        self._scenarios = context.choose_scenarios(MAX_SCENARIOS)
+        self._races: dict[str, Races | None] = {}  # by digest; None if the scenario cannot be set up
 
     def run(self, explorer: Explorer) -> None:
         self._explore_pairs(explorer)
@@ -91,10 +93,27 @@ class _Stages:
         self._explore_triples(explorer)
 
     def _explore_pairs(self, explorer: Explorer) -> None:
-        self._context.coverage.stage = "pairs of calls"
-        writers = _in_turns(races.writer_pairs() for races in self._all_scenarios())
-        readers = _in_turns(races.reader_pairs() for races in self._all_scenarios())
-        explorer.explore(chain(writers, readers), Limits(_budget(self._context, SCHEDULES_PER_PAIR)))
+        """Race each outcome with each operation in any case, and then other scenarios and arguments within a budget."""
+        context = self._context
+        context.coverage.stage = "pairs of calls"
+        end = explorer.schedules + _budget(context, SCHEDULES_OF_ALL_PAIRS)
+        schedules = _budget(context, SCHEDULES_PER_PAIR)
+        first_of_each = {(each.outcome, each.changes_state): each for each in reversed(self._scenarios)}
+        essential = [each for each in self._scenarios if first_of_each[each.outcome, each.changes_state] is each]
+
+        def first_pairs(*, both_write: bool) -> Iterator[Race]:
+            return _in_turns(races.first_pairs(both_write=both_write) for races in self._set_up(essential))
+
+        if context.part == SHORT:  # the checks of the operations have these pairs, too
+            first = _in_turns(races.pairs()[:1] for races in self._set_up(essential))
+        else:
+            first = chain(first_pairs(both_write=True), first_pairs(both_write=False))
+        first, done = tee(first)
+        explorer.explore(first, Limits(schedules))
+
+        explored = list(done)
+        others = _in_turns(races.pairs() for races in self._set_up(self._scenarios))
+        _explore_until(explorer, end, (race for race in others if race not in explored), Limits(schedules))
 
     def _explore_expiries(self, explorer: Explorer) -> None:
         self._context.coverage.stage = "expiring leases"
@@ -118,23 +137,34 @@ class _Stages:
         self._explore_some(explorer, races, SCHEDULES_PER_TRIPLE, SCHEDULES_OF_ALL_TRIPLES, PREEMPTIONS_OF_TRIPLES)
 
     def _explore_some(
-        self, explorer: Explorer, races: Iterable[Race], each: int, total: int, preemptions: int | None = None
+        self, explorer: Explorer, races: Iterator[Race], each: int, total: int, preemptions: int | None = None
     ) -> None:
-        """Explore one race after the other, until they have taken this many schedules in all."""
         end = explorer.schedules + _budget(self._context, total)
-        schedules = _budget(self._context, each)
-        affordable = takewhile(lambda _: explorer.schedules < end, races)
-        explorer.explore(affordable, Limits(schedules, preemptions, turn=schedules))
+        _explore_until(explorer, end, races, Limits(_budget(self._context, each), preemptions))
 
-    def _all_scenarios(self) -> Iterator[Races]:
+    def _set_up(self, scenarios: Iterable[Scenario]) -> Iterator[Races]:
         """Set up each scenario only when it is needed, so that the first one is raced before that of the others."""
-        yield from list(self._prepared)
-        for scenario in self._scenarios:
-            self._prepared.append(Races(self._context.target.model, scenario, self._context.random))
-            yield self._prepared[-1]
+        context = self._context
+        for scenario in scenarios:
+            key = digest(scenario)
+            if key not in self._races:
+                is_reachable = context.set_up(scenario)
+                self._races[key] = Races(context.target.model, scenario, context.random) if is_reachable else None
+            if races := self._races[key]:
+                yield races
+
+    @property
+    def _prepared(self) -> list[Races]:
+        return [races for races in self._races.values() if races]
 
     def _overtaken(self, explorer: Explorer) -> list[Races]:
         return [races for races in self._prepared if digest(races.scenario) in explorer.overtaken]
+
+
+def _explore_until(explorer: Explorer, end: int, races: Iterator[Race], limits: Limits) -> None:
+    """Explore one race after the other, until the explorer has run ``end`` schedules."""
+    while explorer.schedules < end and (race := next(races, None)):
+        explorer.explore([race], limits)
 
 
 def _in_turns(lists: Iterable[Sequence[Race]]) -> Iterator[Race]:
