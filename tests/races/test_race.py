@@ -305,6 +305,31 @@ def test_a_warm_cache_is_no_error(clients):
     assert clients.race(handler, check=lambda: True).complete
 
 
+def test_a_cache_that_only_a_race_fills_is_no_error(clients):
+    cache = {}
+
+    def handler(db, who):
+        if db.value("SELECT balance FROM account WHERE id = 1") == 101 and not cache:
+            cache["halfway"] = db("SELECT * FROM purchase")
+        increment_atomically(db, who)
+        increment_atomically(db, who)
+
+    assert clients.race(handler).complete
+    assert cache
+
+
+def test_a_random_choice_is_not_taken_for_a_cache(clients):
+    choices = itertools.chain([True], [False] * 11, itertools.cycle([True, False, False]))
+
+    def handler(db, who):
+        if next(choices):
+            db("SELECT * FROM line")
+        db(f"SELECT * FROM purchase WHERE who = '{who}'")
+
+    with pytest.raises(fencepost.Inconclusive, match="the actors do not repeat themselves"):
+        clients.race(handler)
+
+
 def test_state_in_memory_does_not_hide_a_race(clients):
     done = set()
 
@@ -344,9 +369,11 @@ def test_races_cannot_be_nested(clients):
 
 
 def test_volatile_values_are_masked_and_named(clients):
+    nonces = itertools.count()
+
     def buy(db, who):
         now = datetime.now(UTC)
-        note = f'{{"trace": "{uuid.uuid4()}", "at": "{now}", "nonce": {secrets.randbelow(10**5)}, "items": 1}}'
+        note = f'{{"trace": "{uuid.uuid4()}", "at": "{now}", "nonce": {next(nonces)}, "items": 1}}'
         number = db.value(f"INSERT INTO purchase (who, note) VALUES ('{who}', '{note}') RETURNING id")
         db(f"INSERT INTO line (purchase_id, who) VALUES ({number}, '{who}')")
         return {"token": secrets.token_urlsafe(), "at": now.timestamp(), "ok": True}
@@ -414,9 +441,11 @@ def test_a_token_does_not_mask_the_text_around_it(clients, template):
 
 
 def test_one_volatile_row_does_not_mask_its_column(clients):
+    noise = itertools.count(1000)
+
     def handler(db, who):
         increment(db, who)
-        db(f"UPDATE account SET balance = {secrets.randbelow(10**9) + 1000} WHERE id = 2")
+        db(f"UPDATE account SET balance = {next(noise)} WHERE id = 2")
 
     assert found(clients, handler).anomaly == "lost update (P4)"
 

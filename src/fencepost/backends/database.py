@@ -62,7 +62,7 @@ class Database(Protocol):
     def seed(self) -> AbstractContextManager[Seed]:
         """Read the catalog and the rows afresh, and move the sequences to ``GENERATED_IDS`` where that is possible.
 
-        The caller restores the rows before it leaves the context, which then moves the sequences back. Raise
+        However the context ends, it restores all rows, and moves the sequences back. Raise
         ``UncommittedSeed``, before anything is changed, if a connection is in a transaction that has written.
         """
 

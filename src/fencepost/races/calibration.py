@@ -14,6 +14,8 @@ from fencepost.text import listed, one_line
 
 MAX_WARM_UPS = 2
 """How many pairs of runs may differ for each order, which may take a branch of its own and fill another cache."""
+STEADY_RUNS = 5
+"""After any divergence, this many runs of each order must agree. That tells a cache from a random choice."""
 
 REPETITION_HELP = (
     "only the database is reset between runs, so clear any state in memory with reset=, and seed random choices"
@@ -24,17 +26,28 @@ class Calibration:
     def __init__(self, executor: Executor) -> None:
         self._executor = executor
         self._first = executor.observe_serially(executor.actors)
+        self._has_diverged = False
         self.pairs: dict[Order, tuple[Observation, Observation]] = {}
         """For each serial order, two executions with the same steps. The invariant was checked after the first one."""
 
     def run(self) -> None:
         for order in permutations(self._executor.actors):
             self.pairs[order] = self._repeat(order)
+        if self._has_diverged:
+            self.require_steady()
         observations = [observation for pair in self.pairs.values() for observation in pair]
         for actor in self._executor.actors:
             self._require_return(actor, observations)
             self._require_statements(actor, observations)
         self._executor.require_no_unseen_writes()
+
+    def require_steady(self) -> None:
+        """Raise unless the actors repeat themselves now that their caches are warm."""
+        for order in self.pairs:
+            first = self._executor.observe_serially(order, checks=False)
+            for _ in range(STEADY_RUNS - 1):
+                if divergence := _divergence(first, self._executor.observe_serially(order, checks=False)):
+                    raise not_repeated(f"as {describe_order(order)}, {divergence}")
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each write that no race can involve, because it is not repeated or not committed."""
@@ -58,6 +71,7 @@ class Calibration:
                 raise not_repeated(f"as {describe_order(order)}, {divergence}")
             earlier = self._executor.observe_serially(order)
             warm_ups += 1
+            self._has_diverged = True
 
     def _require_return(self, actor: int, observations: Sequence[Observation]) -> None:
         errors = [observation.error_of(actor) for observation in observations]

@@ -20,7 +20,7 @@ from fencepost.text import listed
 
 
 class Executor:
-    """The database holds the seed whenever a method returns. After an exception, call ``restore_everything``."""
+    """The database holds the seed whenever a method returns. To continue after an exception, restore everything."""
 
     def __init__(
         self,

@@ -46,11 +46,7 @@ def explore(database: Database, hosts: Sequence[Host], options: Options) -> Repo
             oracle = InvariantOracle(options.tolerate)
         else:
             oracle = SerialOracle(Normalizer(seed), executor.observe_serially, options.tolerate)
-        try:
-            result = _Explorer(executor, oracle, options).explore()
-        except BaseException:
-            executor.restore_everything()
-            raise
+        result = _Explorer(executor, oracle, options).explore()
         executor.require_no_unseen_writes()
         return result
 
@@ -81,7 +77,8 @@ class _Explorer:
             except Diverged as error:
                 if restarts == MAX_RESTARTS:
                     raise not_repeated(str(error)) from None
-                restarts += 1
+            restarts += 1
+            calibration.require_steady()
 
     def _search(self, warnings: Sequence[str]) -> Report | Failure:
         executor = self._executor
