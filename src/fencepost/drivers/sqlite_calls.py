@@ -160,26 +160,20 @@ def query_unseen(connection: sqlite3.Connection, sql: str) -> list[Any]:
 
 def reset(cursor: sqlite3.Cursor) -> None:
     """End the statement of a cursor. Unlike a closed cursor, it can be used again."""
-    with contextlib.suppress(sqlite3.ProgrammingError):  # it is closed
-        _sqlite3.Cursor.execute(cursor, "")
-
-
-def roll_back(connection: sqlite3.Connection) -> None:
-    if transaction_control(connection) is not True:
-        _sqlite3.Connection.rollback(connection)
-    elif connection.in_transaction:  # with `autocommit=True`, that method does nothing
-        query_unseen(connection, "ROLLBACK")
+    _sqlite3.Cursor.execute(cursor, "")
 
 
 class RoutedCursor(_sqlite3.Cursor):
     """Outside of ``routed_to``, it behaves like a plain cursor."""
 
     def execute(self, sql: str, parameters: Any = (), /) -> Self:
+        _end_statement(self)
         with _executing(Call(_connection_of(self), sql, parameters, self)):
             return super().execute(sql, parameters)
 
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Self:
         connection = _connection_of(self)
+        _end_statement(self)
         if not _is_active() or _runs_in_transaction(connection, sql):
             with _executing(Call(connection, sql, cursor=self, is_batch=True)):
                 return super().executemany(sql, parameters)
@@ -210,7 +204,7 @@ class RoutedCursor(_sqlite3.Cursor):
         return self
 
     def fetchone(self) -> Any:
-        with self._fetching() as fetch:
+        with _fetching(self) as fetch:
             row = super().fetchone()
             if row is not None:
                 fetch.rows, fetch.is_last = [row], False
@@ -218,39 +212,30 @@ class RoutedCursor(_sqlite3.Cursor):
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
         size = self.arraysize if size is None else size
-        with self._fetching() as fetch:
+        with _fetching(self) as fetch:
             fetch.rows = super().fetchmany(size)
             fetch.is_last = len(fetch.rows) < size
             return fetch.rows
 
     def fetchall(self) -> list[Any]:
-        with self._fetching() as fetch:
+        with _fetching(self) as fetch:
             fetch.rows = super().fetchall()
             return fetch.rows
 
     def __next__(self) -> Any:
-        with self._fetching() as fetch:
+        with _fetching(self) as fetch:
             row = super().__next__()
             fetch.rows, fetch.is_last = [row], False
             return row
 
     def close(self) -> None:
-        with self._fetching() as fetch:
+        with _fetching(self) as fetch:
             fetch.is_closing = True
             super().close()
 
     def __del__(self) -> None:
-        # SQLite is about to end the statement, which may release a lock, or commit and so wait for one.
-        if _handlers and _handlers[-1].is_unfinished(self):
-            with contextlib.suppress(sqlite3.Error):
-                RoutedCursor.close(self)
-
-    @contextlib.contextmanager
-    def _fetching(self) -> Iterator[Fetch]:
-        fetch = Fetch(_connection_of(self), self)
-        is_routed = _handlers and _handlers[-1].is_unfinished(self)
-        with _handlers[-1].fetching(fetch) if is_routed else contextlib.nullcontext():
-            yield fetch
+        with contextlib.suppress(sqlite3.Error):
+            _end_statement(self)
 
 
 class _Overrides:
@@ -333,6 +318,25 @@ def _executing(call: Call) -> AbstractContextManager[None]:
     if _handlers and issubclass(type(call.sql), str) and isinstance(call.connection, RoutedConnection):
         return _handlers[-1].executing(call)
     return contextlib.nullcontext()
+
+
+@contextlib.contextmanager
+def _fetching(cursor: sqlite3.Cursor) -> Iterator[Fetch]:
+    fetch = Fetch(_connection_of(cursor), cursor)
+    with _handlers[-1].fetching(fetch) if _is_unfinished(cursor) else contextlib.nullcontext():
+        yield fetch
+
+
+def _is_unfinished(cursor: sqlite3.Cursor) -> bool:
+    return bool(_handlers) and _handlers[-1].is_unfinished(cursor)
+
+
+def _end_statement(cursor: sqlite3.Cursor) -> None:
+    """Do what ``sqlite3`` is about to do unseen. It may release a lock, or commit and so wait for one."""
+    if _is_unfinished(cursor):
+        with _fetching(cursor) as fetch:
+            fetch.is_closing = True
+            reset(cursor)
 
 
 def _ending(connection: RoutedConnection, sql: str, *, applies: bool) -> AbstractContextManager[None]:

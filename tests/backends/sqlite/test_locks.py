@@ -5,6 +5,7 @@ import sqlite3
 import pytest
 
 from fencepost.schedules.executions import Refusal
+from fencepost.schedules.strategies import replay
 from tests.backends.sqlite.helpers import results, script, timeline
 
 READ = "SELECT val FROM item WHERE id = 1"
@@ -164,3 +165,11 @@ def test_a_checkpoint_waits_for_a_reader(wal):
     execution = wal.replay("ABB", script(wal.connect(), "BEGIN", READ, "COMMIT"), checkpoint)
     assert "B PRAGMA wal_checkpoint(TRUNCATE) (waits)" in timeline(execution)
     assert results(execution) == (10, 0)
+
+
+def test_a_connection_forgets_a_table_that_an_earlier_execution_has_created(journal):
+    holder = script(journal.connect(), "BEGIN EXCLUSIVE", "ROLLBACK")
+    create_twice = script(journal.connect(timeout=0), *["CREATE TABLE extra (id)"] * 2)
+    with journal.running(create_twice, holder) as run:
+        assert results(run(replay((0, 0)))) == ("SQLITE_ERROR", None)
+        assert results(run(replay((1, 0)))) == ("SQLITE_BUSY", None)  # not "table extra already exists"

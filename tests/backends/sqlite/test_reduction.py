@@ -51,6 +51,13 @@ def test_random_programs_on_two_files_have_the_outcomes_of_brute_force(mode):
             assert_loses_nothing(lab, random_programs(seed, [ATTACHED]))
 
 
+def test_a_commit_may_wait_when_its_cursor_is_used_again():
+    writer = program("OPEN UPDATE note SET value = 0 RETURNING value", "OPEN SELECT value FROM item")
+    reader = program("BEGIN", "UPDATE note SET value = 1", "SELECT value FROM note WHERE id = 2", has_timeout=False)
+    with laboratory("DELETE") as lab:
+        assert_loses_nothing(lab, [writer, reader])
+
+
 IMPATIENT_WRITE = program(OTHER_WRITE, has_timeout=False)
 NEEDS = {
     "a read and a commit": ("WAL", Space.DATA, [program(READ), program(WRITE)]),

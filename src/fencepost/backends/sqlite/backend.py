@@ -7,25 +7,16 @@ import weakref
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from weakref import WeakValueDictionary
 
 from fencepost.backends.sql.analyzer import Analyzer
 from fencepost.backends.sql.effects import Effects
 from fencepost.backends.sqlite import data
+from fencepost.backends.sqlite.leftovers import Leftovers
 from fencepost.backends.sqlite.locks import Lock
 from fencepost.backends.sqlite.responses import Responder, is_busy_error
 from fencepost.backends.sqlite.session import Attempt, Session
 from fencepost.backends.sqlite.statements import Kind, Statement, classify, with_literals
-from fencepost.drivers.sqlite_calls import (
-    Call,
-    CallHandler,
-    Fetch,
-    RoutedConnection,
-    is_open,
-    reset,
-    roll_back,
-    routed_to,
-)
+from fencepost.drivers.sqlite_calls import Call, CallHandler, Fetch, RoutedConnection, is_open, routed_to
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.footprints import OPAQUE
 
@@ -54,25 +45,11 @@ class SqliteBackend(Backend, CallHandler):
     def __init__(self) -> None:
         self.analyzed: AnalyzedFile | None = None
         """The database whose statements conflict by rows. In any other, a commit conflicts with every read."""
+        self.leftovers = Leftovers()
         self._unpublished: set[Session] = set()
         self._responder: Responder | None = None  # for the latest step
         # The garbage collector would end these transactions at a time that no schedule repeats.
         self._in_transaction: dict[Session, RoutedConnection] = {}
-        self._used_connections: WeakValueDictionary[int, RoutedConnection] = WeakValueDictionary()
-        self._used_cursors: WeakValueDictionary[int, sqlite3.Cursor] = WeakValueDictionary()
-
-    def end_transactions(self) -> None:
-        """End the statements and roll back the transactions that actors have left unfinished."""
-        connections = [connection for connection in self._used_connections.values() if is_open(connection)]
-        for connection in connections:
-            connection.fencepost_session.interrupt_call(connection)
-        for cursor in list(self._used_cursors.values()):
-            if is_open(cursor.connection):
-                reset(cursor)
-        for connection in connections:
-            roll_back(connection)
-        self._used_cursors.clear()
-        self._used_connections.clear()
 
     # For the actor
 
@@ -143,7 +120,7 @@ class SqliteBackend(Backend, CallHandler):
         responder = Responder(session.actor, call, statement.kind, effects) if text else None
 
         if not session.is_private:
-            self._used_connections[id(connection)] = connection
+            self.leftovers.add_connection(connection)
         session.locks.start(attempt.key, attempt.locks)
         self._unpublished.add(session)
         has_rows = False
@@ -166,7 +143,7 @@ class SqliteBackend(Backend, CallHandler):
                 self._responder = responder
         finally:
             if has_rows and call.cursor is not None:
-                self._used_cursors[attempt.key] = call.cursor
+                self.leftovers.add_cursor(call.cursor)
             else:
                 session.locks.finish(attempt.key)
             self._account_for(session, connection)

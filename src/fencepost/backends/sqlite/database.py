@@ -70,7 +70,7 @@ class _Seed(Seed):
 
     def read(self, tables: Collection[str]) -> Contents:
         self._unseen.require_none_used()
-        self._backend.end_transactions()  # a transaction that was left open may keep readers out
+        self._backend.leftovers.release_locks()  # a transaction that was left open may keep readers out
         with self._connected() as connection:
             return _read(connection, self._catalog, tables)
 
@@ -80,13 +80,14 @@ class _Seed(Seed):
         self._unseen.require_none_used()
 
     def put_back(self) -> None:
-        self._backend.end_transactions()
+        self._backend.leftovers.release_locks()
         with self._connected() as connection:
             _copy_pages(self._copy, connection)
             if _is_wal(connection) != self._is_wal:  # an actor has changed that
                 # No other connection may be open to leave WAL mode. If the actor's is, it has no reason to change it.
                 with contextlib.suppress(sqlite3.OperationalError):
                     connection.execute(f"PRAGMA journal_mode = {'WAL' if self._is_wal else 'DELETE'}")
+        self._backend.leftovers.reload_schemas()
 
     @contextlib.contextmanager
     def _reading_seed(self) -> Iterator[sqlite3.Connection]:

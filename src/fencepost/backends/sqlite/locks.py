@@ -79,8 +79,7 @@ class Locks:
         return self._statements.get(statement, Lock.NONE)
 
     def start(self, statement: Hashable, locks: Lock) -> None:
-        """Note that a statement holds these locks until it is finished. It ends the previous one of its cursor."""
-        self.finish(statement)
+        """Note that a statement holds these locks until it is finished."""
         self._statements[statement] = locks
 
     def advance(self, statement: Hashable) -> None:
