@@ -343,9 +343,9 @@ def add(con):
     con.cursor().executemany("INSERT INTO t VALUES (%s)", [(1,)])  # here
     con.execute("INSERT INTO t VALUES (2)")
 """
-    diagnostic = diagnose(tmp_path, source, "interleave")
+    diagnostic = diagnose(tmp_path, source, "interleave", "add")
     accesses = [entry.text for entry in diagnostic.timeline if entry.role is Role.ACCESS and entry.actor == 0]
-    assert accesses == ["INSERT INTO t VALUES (%s)", "INSERT INTO t VALUES (2)"]
+    assert accesses == ["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"]
 
 
 def test_a_write_that_is_rolled_back_is_no_check_then_act(tmp_path):

@@ -42,7 +42,7 @@ def test_a_check_that_runs_out_of_time_says_how_far_it_got(tmp_path):
     with Runner(tmp_path / "mine.py") as runner:
         result = runner.run(Check("interleave", "take", limit_s=12))
     assert (result.status, result.disturbed) == (Status.TIMED_OUT, ["take"])
-    assert result.message.startswith("in round ")
+    assert result.message.startswith("in pairs of calls, schedule ")
 
 
 TIME_OUT_AT_CALL = """

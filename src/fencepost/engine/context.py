@@ -32,7 +32,7 @@ class Coverage:
     explored: list[ExploredRace] = field(default_factory=list)
     """The races whose schedules have been explored, completely or in part."""
     stage: str = ""
-    """With ``position``, how far the check got, for the report of a timeout: "round 1 of 16"."""
+    """With ``position``, how far the check got, for the report of a timeout: "pairs of calls"."""
     position: str = ""
     """Where the check is within its stage: "scenario 2 of 6"."""
     stopped_early: bool = False
