@@ -2,12 +2,13 @@
 
 import contextlib
 import select
+from types import SimpleNamespace
 
 import psutil
 import psycopg
 import pytest
 
-from fencepost.drivers.postgres import Session
+from fencepost.drivers.postgres_clock import _is_blocked
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner, RunSettings, Status
 from fencepost.storage.postgres.databases import Databases
@@ -57,4 +58,7 @@ def test_a_backend_that_has_sent_its_result_is_not_blocked(url):
         select.select([connection], [], [])
         while backend.status() != psutil.STATUS_SLEEPING:
             pass
-        assert not Session(connection, backend.pid).is_blocked()
+        exchange = SimpleNamespace(
+            session=connection.info, has_response=lambda: bool(select.select([connection], [], [], 0)[0])
+        )
+        assert not _is_blocked(exchange)
