@@ -372,14 +372,16 @@ def test_advisory_locks(sql, expected, is_kept):
     ("sql", "is_atomic"),
     [
         ("SELECT * FROM item", True),
-        ("INSERT INTO credit (amount) VALUES (1)", True),
+        ("INSERT INTO credit (amount) VALUES (1)", False),
         ("INSERT INTO credit (amount) SELECT count(*) FROM credit", False),
         ("UPDATE item SET stock = 0 WHERE id = 1", False),
         ("SELECT restock(1)", False),
+        ("SELECT * FROM item FOR SHARE", False),
+        ("SELECT pg_try_advisory_xact_lock(1)", False),
         ("VACUUM", True),
     ],
 )
-def test_the_automatic_commit_is_a_step_if_another_statement_may_wait_for_it(sql, is_atomic):
+def test_the_automatic_commit_is_a_step_if_others_can_tell_it_from_its_statement(sql, is_atomic):
     assert shop_analyzer().effects(sql).is_atomic == is_atomic
 
 

@@ -103,6 +103,14 @@ def test_a_row_can_be_named_before_its_commit(lab):
     assert len(lab.explore(programs, Independence()).outcomes) == 2
 
 
+def test_an_insert_in_autocommit_may_commit_after_one_with_a_later_id(lab):
+    query = "SELECT value FROM job ORDER BY id"
+    statements = [(enqueue(1), query), (enqueue(2), query)]
+    outcomes = lab.explore([autocommit(*each) for each in statements], Independence()).outcomes
+    seen = {tuple(rows for ((_, rows),) in results) for results, _ in outcomes}
+    assert (((1,), (2,)), ((2,),)) in seen
+
+
 def checkout(customer, level):
     """Return 100 statements, which change one row that the other checkout changes, too."""
     statements = ["INSERT INTO sale (total) VALUES (0) RETURNING id"]

@@ -106,7 +106,10 @@ class Effects:
     is_single_row: bool = False
     """Whether it accesses only one row, which it names by a unique key, apart from the checks of constraints."""
     is_atomic: bool = True
-    """False if its result may change when it has to wait for a lock. Its automatic commit is then a step of its own."""
+    """False if others can tell it from its automatic commit, which is then a step of its own.
+
+    They may wait for its locks in between, or draw a later id and commit that first.
+    """
     is_opaque: bool = False
     """Whether it may do anything: it involves a trigger, a function or a view, or is not understood."""
     changes_schema: bool = False

@@ -70,7 +70,7 @@ def plan_query(template: str, schema: Schema) -> tuple[Plan, set[tuple[str, str]
         reads_schema=bool(system_tables) and not is_introspection,
         is_introspection=is_introspection,
         is_single_row=len(sources) == 1 and (sources[0].is_single_row or _inserts_one_row(tree)),
-        is_atomic=not (locks or writes.writes - writes.inserts or (writes.writes and reads)),
+        is_atomic=not (locks or shared_locks or writes.writes or any("_xact_" in call.name for call in advisory_calls)),
     )
     return Plan(effects, blanks), writes.reassigned
 
