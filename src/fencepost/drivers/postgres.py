@@ -24,7 +24,7 @@ from fencepost.patching import patched
 from fencepost.program.moments import PYTHON_DRIVER_WAITS
 from fencepost.program.postgres_address import server_address
 from fencepost.program.postgres_exchange import Exchange
-from fencepost.program.postgres_numbering import commits_automatically, is_statement
+from fencepost.program.postgres_numbering import commits_automatically, completes_statement, is_statement
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_routing import ProcessProxies
 from fencepost.program.postgres_session import ProxySession
@@ -128,7 +128,7 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
             with self._following(exchange) as poll:
                 while not exchange.wait(POLL_INTERVAL_S):
                     poll()
-        if exchange.executes and exchange.session in self._unanswered:
+        if exchange.session in self._unanswered and completes_statement(exchange):
             exchange.session.close()
 
     def disconnected(self, session: ProxySession) -> None:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from fencepost.program.attributes import patched_attribute
 from fencepost.program.postgres_admin import limit_lock_waits, other_sessions, plan_for_small_tables, while_read
 from fencepost.program.postgres_exchange import Exchange
-from fencepost.program.postgres_numbering import commits_automatically, is_statement
+from fencepost.program.postgres_numbering import commits_automatically, completes_statement, is_statement
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_routing import routed_connections
 from fencepost.program.postgres_session import ProxySession
@@ -55,8 +55,7 @@ class StatementHooks(ProxyObserver):
             exchange.send(hold_commit=True)
             if exchange.result.error is None:
                 self.before_commit()
-        if exchange.executes and exchange.session in self.unanswered:
-            exchange.wait()
+        if exchange.session in self.unanswered and completes_statement(exchange):
             exchange.session.close()
 
 

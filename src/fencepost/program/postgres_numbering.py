@@ -20,3 +20,12 @@ def is_statement(exchange: Exchange) -> bool:
 def commits_automatically(exchange: Exchange) -> bool:
     """Return whether an exchange that is about to be sent can be split from its commit. That is counted, too."""
     return exchange.executes and not exchange.session.in_transaction and bool(SINGLE_QUERY.fullmatch(exchange.sql))
+
+
+def completes_statement(exchange: Exchange) -> bool:
+    """Wait for the response, and return whether its statement has had its full effect. That is the response to lose.
+
+    In a pipeline, the automatic commit may follow in another exchange.
+    """
+    exchange.wait()
+    return exchange.executes and not exchange.session.in_implicit_transaction

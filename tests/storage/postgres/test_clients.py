@@ -103,3 +103,14 @@ def test_a_statement_that_needs_the_clock_of_another_server_is_an_error(server, 
         result = runner.run(Check("kill", "add"))
     assert result.status is Status.ERROR
     assert "a statement computes with the server's current time" in result.message
+
+
+def test_the_response_to_the_commit_of_a_pipeline_can_be_lost(server, tmp_path):
+    source = CHECK_FILES["psycopg"].replace("psycopg.connect(url)", "psycopg.connect(url, autocommit=True)")
+    source += """
+def _add(db, amount):
+    with db.pipeline():
+        db.execute("UPDATE counter SET value = value + %s RETURNING value", [amount]).fetchone()
+"""
+    with runner_for(tmp_path, source, server.url.text) as runner:
+        assert confirmed_diagnostic(runner.run(Check("server", "add_again"))).kind is Kind.DUPLICATE_WRITE
