@@ -2,14 +2,18 @@
 
 import threading
 
+import pytest
+
 from fencepost.failpoints import (
     MAX_REPEATS,
     Failpoint,
     FailpointKind,
+    announce_for,
     at_failpoint,
     bind_listener,
     on_blocked,
     on_failpoint,
+    raise_deferred,
     reach,
 )
 
@@ -70,3 +74,38 @@ def test_a_call_that_keeps_reaching_one_failpoint_is_reported_as_blocked():
         assert reports == []
         reach("poll")
     assert reports == ["blocked"]
+
+
+def start_relay(failpoint):
+    """Announce a failpoint of the calling thread from another one, as a proxy does."""
+    relay = threading.Thread(target=announce_for, args=(threading.get_ident(), failpoint, failpoint.text))
+    relay.start()
+    return relay
+
+
+def test_an_action_that_a_proxy_runs_does_not_outlive_its_context():
+    failpoints = []
+    has_begun = threading.Event()
+    may_end = threading.Event()
+
+    def action(failpoint):
+        failpoints.append(failpoint)
+        reach("within the action")
+        has_begun.set()
+        may_end.wait()
+
+    with on_failpoint(action):
+        relay = start_relay(hook("a"))
+        has_begun.wait()
+    may_end.set()
+    relay.join()
+    reach("b")
+    assert failpoints == [hook("a")]
+
+
+def test_the_error_of_an_action_that_a_proxy_runs_is_raised_once_in_the_calling_thread():
+    with on_failpoint(lambda _failpoint: 1 / 0):
+        start_relay(hook("a")).join()
+    with pytest.raises(ZeroDivisionError):
+        raise_deferred()
+    raise_deferred()
