@@ -366,3 +366,24 @@ def test_a_missing_commit_gives_a_warning(url):
 def test_actors_on_another_database_get_no_verdict(clients):
     with fencepost.postgres(), pytest.raises(fencepost.Inconclusive, match="actor A never reached the database"):
         clients.race(lambda db, _: db("SELECT * FROM account"))
+
+
+@pytest.mark.usefixtures("clients")
+def test_a_time_in_an_asyncpg_record_does_not_hide_its_other_columns(url):
+    async def deposit():
+        connection = await asyncpg.connect(url)
+        try:
+            await connection.execute("UPDATE account SET balance = balance + 1 WHERE id = 1")
+            return await connection.fetchrow("SELECT balance, clock_timestamp() AS at FROM account WHERE id = 1")
+        finally:
+            await connection.close()
+
+    with pytest.raises(fencepost.RaceFound, match=r"A: \(balance=102\), B: \(balance=102\)"):
+        fencepost.race(deposit, deposit)
+
+
+def test_a_read_skew_within_one_table_names_it_once(clients):
+    def read_twice(db, _who):
+        return [db.value("SELECT balance FROM account WHERE id = 1") for _ in range(2)]
+
+    assert "A reads account before B commits, and again afterwards" in str(found(clients, read_twice, increment))

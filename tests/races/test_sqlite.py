@@ -1,3 +1,4 @@
+import itertools
 import sqlite3
 from contextlib import closing
 from functools import partial
@@ -89,6 +90,25 @@ def test_the_order_of_rowids_is_no_race(path):
         assert fencepost.race(partial(insert, "ann"), partial(insert, "bob")).complete
 
 
+def test_a_failure_says_that_returned_rowids_may_be_its_only_cause(plain_path):
+    execute(plain_path, "CREATE TABLE a (id INTEGER PRIMARY KEY); CREATE TABLE b (id INTEGER PRIMARY KEY)")
+
+    def insert():
+        with connect(plain_path) as connection:
+            return [connection.execute(f"INSERT INTO {table} DEFAULT VALUES").lastrowid for table in "ab"]
+
+    def insert_and_increment():
+        increment(plain_path)
+        return insert()
+
+    with fencepost.sqlite(plain_path):
+        with pytest.raises(fencepost.RaceFound, match="who got which new id"):
+            fencepost.race(insert, insert)
+        with pytest.raises(fencepost.RaceFound, match="lost update") as found:
+            fencepost.race(insert_and_increment, partial(increment, plain_path))
+    assert "who got which new id" not in str(found.value)
+
+
 def test_the_pool_of_an_engine_serves_several_blocks(path):
     engine = sqlalchemy.create_engine(f"sqlite:///{path}", pool_pre_ping=True)
 
@@ -102,6 +122,19 @@ def test_the_pool_of_an_engine_serves_several_blocks(path):
     with fencepost.sqlite(path), pytest.raises(fencepost.RaceFound):
         fencepost.race(partial(add, is_atomic=False), partial(add, is_atomic=False))
     engine.dispose()
+
+
+def test_a_connection_that_has_only_looked_for_temporary_tables_is_like_any_other(path):
+    with fencepost.sqlite(path), connect(path) as first, connect(path) as second:
+        first.execute(
+            "PRAGMA temp.table_info(counter)"
+        )  # as SQLAlchemy's create_all does with one connection of its pool
+        pool = itertools.cycle([first, second])
+
+        def add():
+            next(pool).execute(INCREMENT)
+
+        assert fencepost.race(add, partial(query, path, READ)).complete
 
 
 RICH_SCHEMA = """

@@ -3,6 +3,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from decimal import Decimal
 from types import SimpleNamespace
+from uuid import UUID
 
 import pytest
 
@@ -19,6 +20,22 @@ class Private:
         self._count = 2
 
 
+class Slotted:
+    __slots__ = ("_cache", "count", "unset")
+
+    def __init__(self):
+        self._cache = object()
+        self.count = 2
+
+
+class RowWithRepeatedName(list):
+    def keys(self):
+        return ["count"]
+
+    def items(self):
+        return [("count", self[-1])]
+
+
 @pytest.mark.parametrize(
     ("value", "expected"),
     [
@@ -32,6 +49,9 @@ class Private:
         (Receipt(Decimal("1.50")), {".total": "1.50"}),
         (SimpleNamespace(name="ann", _state=object()), {".name": "ann"}),
         (Private(), {"._count": "2"}),
+        (RowWithRepeatedName([1, 2]), {"[0]": "1", "[1]": "2"}),
+        (Slotted(), {".count": "2"}),
+        (UUID(int=1), {"": "00000000-0000-0000-0000-000000000001"}),
         (
             SimpleNamespace(status_code=409, content=b"sold", request=object()),
             {".status_code": "409", ".content": "sold"},

@@ -179,7 +179,8 @@ def _read_skew(mine: list[Statement], theirs: list[Statement]) -> Conclusion | N
         for later, seen in _sightings(mine, theirs):
             if later.began > miss.read.began and seen.committed >= miss.write.committed:
                 me, other = _names(miss)
-                sentence = f"{me} reads {miss.table} before {other} commits, and {_table(seen)} afterwards"
+                second = "again" if _table(seen) == miss.table else _table(seen)
+                sentence = f"{me} reads {miss.table} before {other} commits, and {second} afterwards"
                 anomaly = Anomaly.PHANTOM_READ if seen is miss.write and miss.is_phantom else Anomaly.READ_SKEW
                 return Conclusion(anomaly, sentence, [later, miss.read, miss.write, seen])
     return None

@@ -59,6 +59,8 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
     difference = None
     if verdict.problem is Problem.NOT_SERIALIZABLE and isinstance(oracle, SerialOracle):
         difference = difference_of(observation, oracle, verdict.refused)
+        if _may_differ_only_in_rowids(observation, oracle):
+            notes.append("if the results differ only in who got which new id, this is no race: use check= instead")
         if oracle.masked:
             notes.append(f"masked as volatile: {', '.join(oracle.masked)}")
     if anomaly is not Anomaly.SERIAL_FAILURE:
@@ -92,6 +94,12 @@ def _notes(observation: Observation, verdict: Verdict) -> list[str]:
         return [f"an assertion of {name} failed"]
     error_type = type(error).__name__
     return [f"no serial order raises {error_type}; if that is how {name} reports a conflict, add it to tolerate="]
+
+
+def _may_differ_only_in_rowids(observation: Observation, oracle: SerialOracle) -> bool:
+    normalizer = oracle.normalizer
+    serial_rows = [normalizer.state(reference, ()) for reference in oracle.references(observation.results)]
+    return normalizer.may_return_rowids(observation) and normalizer.state(observation, ()) in serial_rows
 
 
 def _location(

@@ -61,6 +61,10 @@ class Normalizer:
         """Whether some place has values so arbitrary that two of them may be equal by chance."""
         return Mask.WHOLE in self._volatility.masks.values()
 
+    def may_return_rowids(self, observation: Observation) -> bool:
+        """Return whether a result may hold one of SQLite's new ids, which are compared as plain numbers there."""
+        return self._rowids is not None and self._rowids.may_be_returned(observation)
+
     def learn(self, one: Observation, other: Observation) -> bool:
         """Learn from two executions of one serial order. Return whether they now have the same state."""
         for actor, leaves in one.results.items():

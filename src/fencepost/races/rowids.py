@@ -23,12 +23,21 @@ class Rowids:
         self._seed = seed
 
     def marked(self, observation: Observation) -> Observation:
+        marks = self._marks_by_column(observation)
+        return replace(observation, added=[self._marked_row(row, marks) for row in observation.added])
+
+    def may_be_returned(self, observation: Observation) -> bool:
+        """Return whether a number in a result equals a new rowid. It may also be a count, so it is not marked."""
+        rowids = {rowid for marks in self._marks_by_column(observation).values() for rowid in marks}
+        return any(leaf.text in rowids for leaves in observation.results.values() for leaf in leaves)
+
+    def _marks_by_column(self, observation: Observation) -> dict[_Column, dict[str, str]]:
         marks: dict[_Column, dict[str, str]] = {}
         for number, table in enumerate(sorted(observation.changed_tables)):
             for column in self._tables[table].columns:
                 if column.sequence:
                     marks[table, column.name] = self._marks(observation, table, column.name, number)
-        return replace(observation, added=[self._marked_row(row, marks) for row in observation.added])
+        return marks
 
     def _marks(self, observation: Observation, table: str, column: str, table_number: int) -> dict[str, str]:
         index = self._tables[table].stored_columns.index(column)

@@ -1,11 +1,13 @@
 """Takes results and stored values apart, so that one volatile part does not keep the others from being compared."""
 
 import dataclasses
+import inspect
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
-from typing import NamedTuple
+from typing import NamedTuple, TypeGuard
+from uuid import UUID
 
 MAX_OBJECT_DEPTH = 4
 """An object that lies within this many others is more likely a connection pool or a logger than a part of a result."""
@@ -92,9 +94,9 @@ def _is_lazy(value: object) -> bool:
 
 def _items(value: object) -> list[tuple[str, object]] | None:
     """Return the items of a container, or None if the value is not one."""
-    if isinstance(value, Mapping):
+    if _is_mapping(value):
         items = sorted(value.items(), key=lambda item: str(item[0]))
-        if all(_is_name(key) for key in value):
+        if all(_is_name(key) for key, _ in items):
             return [(f".{key}", item) for key, item in items]
         value = items
     elif isinstance(value, set | frozenset):
@@ -104,12 +106,22 @@ def _items(value: object) -> list[tuple[str, object]] | None:
     return None
 
 
+def _is_mapping(value: object) -> TypeGuard[Mapping[object, object]]:
+    """Also accept a row such as asyncpg's ``Record``, which is no ``Mapping`` because it iterates over its values."""
+    if isinstance(value, Mapping):
+        return True
+    if isinstance(value, Sequence):  # its items may leave out a column whose name is repeated
+        return False
+    has_methods = all(callable(getattr(type(value), name, None)) for name in ("keys", "items"))
+    return has_methods and not getattr(value, "__dict__", None)
+
+
 def _is_name(key: object) -> bool:
     return isinstance(key, str) and key.isidentifier() and len(key) <= MAX_KEY_LENGTH
 
 
 def _attributes(value: object) -> list[tuple[str, object]]:
-    if isinstance(value, str | int | float | Enum | BaseException | type):
+    if isinstance(value, str | int | float | UUID | Enum | BaseException | type):
         return []
     if response := _response_parts(value):
         return response
@@ -117,7 +129,14 @@ def _attributes(value: object) -> list[tuple[str, object]]:
         return [(f".{field.name}", getattr(value, field.name)) for field in dataclasses.fields(value) if field.compare]
     attributes = sorted(getattr(value, "__dict__", {}).items())
     public = [(name, part) for name, part in attributes if not name.startswith("_")]
+    public += _public_slots(value)
     return [(f".{name}", part) for name, part in public or attributes]
+
+
+def _public_slots(value: object) -> list[tuple[str, object]]:
+    classes = [cls for cls in type(value).__mro__ if "__slots__" in vars(cls)]
+    slots = {name for cls in classes for name, member in vars(cls).items() if inspect.ismemberdescriptor(member)}
+    return [(name, getattr(value, name)) for name in sorted(slots) if not name.startswith("_") and hasattr(value, name)]
 
 
 def _response_parts(value: object) -> list[tuple[str, object]]:

@@ -60,7 +60,7 @@ class Session:
     def find_files(self, connection: RoutedConnection) -> None:
         paths = files_of(connection)
         self.locks.files = tuple(path for path in paths if path)
-        self.has_one_database = len(paths) == 1
+        self.has_one_database = len(paths) == 1 or (len(paths) == 2 and _has_unused_temp(connection))
         self.locks.is_writer &= self.has_one_database
 
     @property
@@ -186,3 +186,12 @@ class Session:
         else:
             self.locks.change(everything(writes=True))
             self.locks.continue_transaction(Lock.ALL)
+
+
+def _has_unused_temp(connection: sqlite3.Connection) -> bool:
+    """Return whether the database of temporary tables is open only because something has looked for one.
+
+    SQLAlchemy's ``create_all`` does, and that connection must have the same footprints as the others in its pool.
+    """
+    names = [name for _, name, _ in query_unseen(connection, "PRAGMA database_list")]
+    return b"temp" in names and query_unseen(connection, "PRAGMA temp.schema_version") == [(0,)]
