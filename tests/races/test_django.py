@@ -67,6 +67,11 @@ def test_psycopg_with_a_pool(postgres):
     assert_passes({"default": postgres | {"OPTIONS": {"pool": True}}}, "both_verdicts")
 
 
+def test_the_actors_reach_the_server_that_hostaddr_names(postgres, tmp_path):
+    settings = postgres | {"HOST": str(tmp_path), "OPTIONS": {"hostaddr": postgres["HOST"]}}
+    assert_passes({"default": settings}, "both_verdicts", SHOP_WITHOUT_PSYCOPG="1")
+
+
 def test_sqlite(tmp_path):
     settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": str(tmp_path / "real.db")}
     settings |= {"TEST": {"NAME": str(tmp_path / "test.db")}, "OPTIONS": {"transaction_mode": "IMMEDIATE"}}

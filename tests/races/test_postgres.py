@@ -1,5 +1,6 @@
 """``fencepost.postgres()`` and the fixture ``fencepost_postgres``."""
 
+import importlib.util
 import os
 import select
 import signal
@@ -18,6 +19,7 @@ from fencepost.guard.addresses import ServerURL
 from fencepost.guard.rules import guard
 from fencepost.races.postgres import SERVER_VARIABLE, _embedded_server
 
+INVALID_URL = "postgresql://ann:hunter2@localhost:port"
 # The server is started by a thread that ends before the database is used.
 PRINT_THE_SERVER = """
 import sys, threading, fencepost, psycopg2
@@ -32,6 +34,14 @@ assert "psycopg" not in sys.modules
 print(*cursor.fetchone(), flush=True)
 sys.stdin.read()
 context.__exit__(None, None, None)
+"""
+USE_AFTER_A_FORK = """
+import os, sys, fencepost, psycopg2
+with fencepost.postgres() as url:
+    if os.fork() == 0:
+        sys.exit()
+    os.wait()
+    psycopg2.connect(url).cursor().execute("CREATE TABLE item ()")
 """
 TESTS_WITH_THE_FIXTURE = """
 import sys, psycopg2, pytest
@@ -97,6 +107,44 @@ def test_a_failed_login_is_reported_without_the_password():
     with pytest.raises(ConfigError, match=r"cannot connect .* authentication") as error, fencepost.postgres(server):
         pass
     assert "not-the-password" not in str(error.getrepr(style="short"))
+
+
+def test_a_failing_test_does_not_show_the_password():
+    def fail(_url):
+        raise AssertionError
+
+    with fencepost.postgres() as url, pytest.raises(AssertionError) as error:
+        fail(url)
+    report = str(error.getrepr(funcargs=True))
+    assert "postgresql://postgres:***@" in report
+    assert _embedded_server().password not in report
+
+
+def test_an_invalid_url_is_reported_without_the_password(monkeypatch):
+    monkeypatch.setenv(SERVER_VARIABLE, INVALID_URL)
+    with pytest.raises(ConfigError, match="invalid host or port") as error, fencepost.postgres():
+        pass
+    assert INVALID_URL not in str(error.getrepr(funcargs=True))
+
+
+def test_pg8000_does_not_log_in_without_the_tls_that_the_environment_demands(monkeypatch):
+    server = _embedded_server().text
+    find_spec = importlib.util.find_spec
+    monkeypatch.setattr("importlib.util.find_spec", lambda name: None if "psycopg" in name else find_spec(name))
+    monkeypatch.setenv("PGSSLMODE", "require")
+    with pytest.raises(ConfigError, match="refuses SSL"), fencepost.postgres(server):
+        pass
+
+
+def test_a_service_is_not_taken_for_the_default_server(monkeypatch, tmp_path):
+    monkeypatch.setenv("PGHOST", str(tmp_path))
+    with pytest.raises(ConfigError, match="name the host"), fencepost.postgres("postgresql://?service=staging"):
+        pass
+
+
+def test_a_fork_that_exits_leaves_the_database_and_the_server_alone():
+    process = subprocess.run([sys.executable, "-c", USE_AFTER_A_FORK], capture_output=True, text=True, check=False)  # noqa: S603
+    assert process.returncode == 0, process.stderr
 
 
 def test_mysql_is_refused(tmp_path):

@@ -44,6 +44,8 @@ def server_address(url: str) -> ServerAddress:
     port = int(setting("port", parts.port) or DEFAULT_POSTGRES_PORT)
     host = setting("hostaddr") or setting("host", unquote(parts.hostname or "")) or default_postgres_host(port)
     tls = {name: setting(name) for name in TLS_SETTINGS if setting(name)}
+    if tls.get("sslrootcert") == "system":
+        tls.setdefault("sslmode", "verify-full")  # as in libpq
     return ServerAddress(host, port, **tls)
 
 

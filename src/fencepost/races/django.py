@@ -117,7 +117,9 @@ def _postgres_database(wrapper: Wrapper) -> Iterator[Database]:
     info = connection.info
     given = info.dsn_parameters if hasattr(info, "dsn_parameters") else info.get_parameters()
     tls = {name: given[name] for name in TLS_SETTINGS if given.get(name)}
-    upstream = ServerAddress(info.host, info.port, **tls)
+    # With hostaddr, the host is only a name for authentication, and may resolve to another server.
+    host = wrapper.settings_dict["OPTIONS"].get("hostaddr") or os.environ.get("PGHOSTADDR") or info.host
+    upstream = ServerAddress(host, info.port, **tls)
     password = info.password or ""
     add_secret(password)
     role = wrapper.settings_dict["OPTIONS"].get("assume_role")

@@ -20,6 +20,7 @@ from fencepost.races.current import using
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, MAINTENANCE_DATABASE, Databases, new_run_name
 from fencepost.storage.resources import Resources
+from fencepost.text import redact
 
 SERVER_VARIABLE = "FENCEPOST_DATABASE"
 
@@ -35,7 +36,16 @@ def postgres(server: str | None = None) -> Iterator[str]:
     with _new_database(chosen) as name, PostgresProxy(chosen.address, tcp=True) as proxy:
         url = url_with_address(replace(chosen.url, database=name).text, proxy.address)
         with using(PostgresDatabase(proxy, functools.partial(chosen.connect, name))):
-            yield url
+            yield _SecretURL(url)
+
+
+class _SecretURL(str):
+    """Hides the password from pytest, which prints the arguments of each function in a traceback."""
+
+    __slots__ = ()
+
+    def __repr__(self) -> str:
+        return repr(redact(str(self)))
 
 
 @dataclass
@@ -55,6 +65,8 @@ def _choose_server(server: str | None) -> _Server:
     if url is None:
         url = _embedded_server()
         return _Server(url, ServerAddress(url.host, url.port or 0, sslmode="disable"), CONNECTION_OPTIONS)
+    if not url.host and (url.parameters.get("service") or os.environ.get("PGSERVICE")):
+        raise ConfigError("cannot take the PostgreSQL server from a service file; name the host in the URL")
     try:
         address = server_address(url.text)
     except ValueError as error:
@@ -73,7 +85,10 @@ def _named_server(server: str | None) -> ServerURL | None:
     text = os.environ.get(SERVER_VARIABLE)
     if not text:
         return None
-    url = parse_option(SERVER_VARIABLE, text, ServerKind.POSTGRES, ServerKind.REDIS)  # Redis is meant for the gate
+    try:
+        url = parse_option(SERVER_VARIABLE, text, ServerKind.POSTGRES, ServerKind.REDIS)  # Redis is meant for the gate
+    except ConfigError as error:
+        raise error.with_traceback(None) from None  # pytest would print the parser's arguments, with the password
     return url if url.kind is ServerKind.POSTGRES else None
 
 
@@ -86,6 +101,7 @@ def _new_database(server: _Server) -> Iterator[str]:
         client.query("SELECT 1")
     databases = Databases(server)
     name = server.run_name
+    owner = os.getpid()
     try:
         with _reporting_failure(f"cannot create a database at {server.address}"):
             databases.create(name, template=EMPTY_TEMPLATE)
@@ -93,8 +109,9 @@ def _new_database(server: _Server) -> Iterator[str]:
             databases.require_ours(connection, name)
         yield name
     finally:
-        with _reporting_failure(f"cannot drop the database {name} at {server.address}"):
-            databases.drop_all()
+        if os.getpid() == owner:  # a fork that calls sys.exit gets here, too
+            with _reporting_failure(f"cannot drop the database {name} at {server.address}"):
+                databases.drop_all()
 
 
 @contextlib.contextmanager

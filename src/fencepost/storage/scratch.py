@@ -34,12 +34,14 @@ def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
     sweep(parent)
     unlocked = Path(tempfile.mkdtemp(prefix=_UNLOCKED_PREFIX + SCRATCH_PREFIX, dir=parent))
     directory = unlocked.with_name(unlocked.name.removeprefix(_UNLOCKED_PREFIX))
+    owner = os.getpid()
     try:
         with _locked(unlocked):
             unlocked.rename(directory)
             yield directory
     finally:
-        remove_tree(directory)
+        if os.getpid() == owner:  # a fork that calls sys.exit gets here, too
+            remove_tree(directory)
 
 
 def sweep(parent: Path | None = None) -> None:

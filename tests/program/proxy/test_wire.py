@@ -132,6 +132,7 @@ def test_any_parameter_becomes_a_single_literal_or_none(data, oid, is_binary):
         ("postgresql:///shop?host=/run/Pg&port=6000", ServerAddress("/run/Pg", 6000)),
         ("postgresql://db/shop?hostaddr=127.0.0.2", ServerAddress("127.0.0.2")),
         ("postgresql://%2Frun%2FPg/shop", ServerAddress("/run/Pg")),
+        ("postgresql://db/shop?sslrootcert=system", ServerAddress("db", 5432, "verify-full", "system")),
         ("postgresql+asyncpg://localhost/shop?ssl=require", ServerAddress("localhost", 5432, "require")),
     ],
 )

@@ -108,9 +108,9 @@ def open_connection(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:
 
 
 def _open_with_pg8000(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:
-    sslmode = libpq_options.get("sslmode") or url.parameters.get("sslmode", "prefer")
+    sslmode = libpq_options.get("sslmode") or url.parameters.get("sslmode") or os.environ.get("PGSSLMODE") or "prefer"
     if url.parameters.keys() - {"sslmode"} or sslmode not in _PG8000_TLS:
-        raise ConfigError("pg8000 does not support the parameters in the server's URL; install psycopg2 or psycopg")
+        raise ConfigError("pg8000 does not support the server's connection parameters; install psycopg2 or psycopg")
     endpoint = url.endpoint
     address = {"unix_sock": endpoint.host} if endpoint.is_unix else {"host": endpoint.host, "port": endpoint.port}
     return importlib.import_module("pg8000.dbapi").connect(
