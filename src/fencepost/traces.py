@@ -94,6 +94,10 @@ class Event:
     time_ns: int
     repeats: int = 0
     """How often the same thing happened again at the same line, with nothing in between."""
+    completed_ns: int | None = None
+    """When the server had executed the statement. This is known only for an actor's statement on PostgreSQL."""
+    committed_ns: int | None = None
+    """When its automatic commit was executed, if that was a step of its own."""
 
 
 @dataclass(slots=True, eq=False)

@@ -96,6 +96,7 @@ class _Builder:
     def entries_of(self, episode: Episode) -> list[Entry]:
         remarks = [Entry(Role.NOTE, remark.rstrip(":")) for remark in episode.remarks if self._shows_remarks]
         timed = [entry for call in episode.calls for entry in self._timed_entries(call)]
+        timed += self._delays(episode.calls)
         if all(call.trace.started_ns for call in episode.calls):
             timed.sort(key=lambda pair: pair[0])
         return [*remarks, *(entry for _, entry in timed)]
@@ -117,6 +118,25 @@ class _Builder:
             text = shorten(" ".join(outcome(operation)), TEXT_WIDTH)
             timed.append((call.ended_ns, Entry(Role.RESULT, text, call.actor, location)))
         return sorted(timed, key=lambda pair: pair[0])
+
+    def _delays(self, calls: Sequence[TracedCall]) -> list[_Timed]:
+        """Return the lock waits and the delayed automatic commits, if there are both.
+
+        Without these, two statements in autocommit mode would seem to have run one after the other.
+        """
+        commits: list[_Timed] = []
+        waits: list[_Timed] = []
+        for call in filter(self.is_detailed, calls):
+            others = [other for other in calls if other is not call]
+            for step in call.own_steps:
+                event = step.event
+                if event.completed_ns is None:
+                    continue
+                if _run_between(others, event.time_ns, event.completed_ns):
+                    waits.append((event.time_ns, Entry(Role.NOTE, "waits for a lock", call.actor)))
+                if event.committed_ns and _run_between(others, event.completed_ns, event.committed_ns):
+                    commits.append((event.committed_ns, Entry(Role.ACCESS, "COMMIT -- automatic", call.actor)))
+        return [*commits, *waits] if commits and waits else []
 
     def _call_text(self, traced: TracedCall) -> str:
         """Write a call. If a later one uses the object that it returns, give that object its name."""
@@ -176,6 +196,12 @@ class _Builder:
             return steps[index] not in self._key_steps, min(abs(index - anchor) for anchor in anchors or [len(steps)])
 
         return {steps[index] for index in sorted(range(len(steps)), key=distance)[:MAX_STEPS]}
+
+
+def _run_between(calls: Sequence[TracedCall], start_ns: int, end_ns: int) -> bool:
+    """Return whether one of these calls sends a statement or an automatic commit between the two times."""
+    times = [time_ns for call in calls for step in call.steps for time_ns in (step.time_ns, step.event.committed_ns)]
+    return any(time_ns is not None and start_ns < time_ns < end_ns for time_ns in times)
 
 
 def _has_notable_result(operation: Operation) -> bool:

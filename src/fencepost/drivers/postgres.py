@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from time import monotonic_ns
 from typing import Protocol
 
 from fencepost.drivers.base import Interceptor
@@ -30,7 +31,7 @@ from fencepost.program.postgres_routing import ProcessProxies
 from fencepost.program.postgres_session import ProxySession
 from fencepost.program.turns import COMMIT
 from fencepost.schedules.actor import current_actor
-from fencepost.traces import Statement
+from fencepost.traces import CallTrace, Statement
 from fencepost.tracing import Recording, waiting_recording, working_for
 
 LOCK_NOT_AVAILABLE = "55P03"
@@ -151,6 +152,8 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
             yield lambda: self._poll(exchange, run_clock_if_blocked)
         if not exchange.executes and exchange.result.error:
             _record(exchange, recording)
+        if recording is not None and current_actor() is not None:
+            _record_completion(exchange, recording.trace)
 
     @contextlib.contextmanager
     def _marking_commit(self, exchange: Exchange) -> Iterator[None]:
@@ -218,3 +221,16 @@ def is_driver_return(function: object) -> bool:
 def _record(exchange: Exchange, recording: Recording | None) -> None:
     if recording is not None and is_statement(exchange):
         recording.add(Statement(exchange.text), recording.position())
+
+
+def _record_completion(exchange: Exchange, trace: CallTrace) -> None:
+    """Note when the latest statement, or its automatic commit, has ended. Other actors may have run before that."""
+    if not trace.events or not trace.is_complete:
+        return
+    event = trace.events[-1]
+    if event.repeats or not isinstance(event.what, Statement):  # the event of a repetition has the time of the first
+        return
+    if exchange.is_automatic_commit:
+        event.committed_ns = monotonic_ns()
+    elif exchange.executes and is_statement(exchange):
+        event.completed_ns = monotonic_ns()

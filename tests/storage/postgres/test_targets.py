@@ -253,3 +253,14 @@ def test_a_fork_that_takes_the_results_of_its_parent_is_found(tmp_path):
     with runner_for(tmp_path, source) as runner:
         results = (runner.run(Check("forks", "at the same time", seed, patience_s=2)) for seed in range(5))
         assert any(result.status is Status.FAILED for result in results)
+
+
+def test_the_timeline_of_a_double_claim_shows_the_wait_and_the_automatic_commit(tmp_path):
+    timeline = run_check(tmp_path, QUEUE, "interleave", "claim").finding.diagnostic.timeline
+    assert [(entry.actor, entry.text.partition(" jobs")[0]) for entry in timeline[-7:-2]] == [
+        (0, "UPDATE"),
+        (1, "claim()"),
+        (1, "UPDATE"),
+        (1, "waits for a lock"),
+        (0, "COMMIT -- automatic"),
+    ]
