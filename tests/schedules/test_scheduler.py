@@ -115,6 +115,17 @@ class TestPolling:
         assert execution.outcomes[0].value == "timeout"
         assert len(execution.actions) < 10
 
+    def test_the_rounds_that_are_not_recorded_keep_their_marks(self, memory):
+        def read_often():
+            for _ in range(30):
+                with memory.step("get x", data("x", writes=False)) as actor:
+                    actor.mark("statement")
+
+        with memory.running(read_often) as run:
+            actions = run(serial([0])).actions
+        assert len(actions) < 30
+        assert sum(len(action.marks) for action in actions) == 30
+
     def test_a_loop_over_different_requests_is_no_wait(self, memory):
         def fill():
             for key in range(50):

@@ -193,8 +193,7 @@ class _Run:
 
     def _wake(self, actor: Participant, stop: Stop) -> None:
         if isinstance(stop, Woken):  # only now does it report what it did before it fell asleep
-            last_action = [action for action in self._execution.actions if action.actor == actor.number][-1]
-            self._record(actor, last_action, stop)
+            self._record(actor, self._last_action_of(actor), stop)
             self._resume(actor)
             return
         action = Action(actor.number, None)  # a process is not held back, so it has reached its next stop already
@@ -228,11 +227,19 @@ class _Run:
             self._resume(actor)
             if actor.wait is not Wait.POLLING:
                 return True
-            self._step.resumed.pop()  # a round like all others is not worth recording
+            self._forget_round(actor)
             polls += 1
             if self._resume_from_server() or self._resume_from_sleep():
                 return True
         return polls > 0
+
+    def _forget_round(self, actor: Participant) -> None:
+        """A round like all others is not worth recording. But a reproducer counts its marks."""
+        marks = self._step.resumed.pop().marks
+        self._last_action_of(actor).marks += marks
+
+    def _last_action_of(self, actor: Participant) -> Action:
+        return next(action for action in reversed(self._execution.actions) if action.actor == actor.number)
 
     # When no actor can continue
 
