@@ -178,6 +178,27 @@ def open(url): return psycopg.connect(url, autocommit=True)
 def hour(q): return q.execute("SELECT pg_sleep(0.01)") and time.gmtime().tm_hour
 """
 
+READS_TWO_TABLES = """
+import psycopg
+from fencepost import Call, Model
+
+class Flags(Model):
+    empty, probes = (False, False), [Call("read")]
+    def actions(self, state): return [Call("read"), Call("put", (0,)), Call("put", (1,))]
+    def put(self, state, table): return (state[0] or table == 0, state[1] or table == 1), None
+    def read(self, state): return state, state
+
+MODEL = Flags()
+
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute("CREATE TABLE IF NOT EXISTS t0 (n int); CREATE TABLE IF NOT EXISTS t1 (n int)")
+    return con
+
+def put(con, table): con.execute(f"INSERT INTO t{table} VALUES (1)")
+def read(con): return tuple(bool(con.execute(f"SELECT n FROM t{table}").fetchall()) for table in (0, 1))
+"""
+
 
 def runner_for(directory, source):
     file = directory / "target.py"
@@ -264,3 +285,7 @@ def test_the_timeline_of_a_double_claim_shows_the_wait_and_the_automatic_commit(
         (1, "waits for a lock"),
         (0, "COMMIT -- automatic"),
     ]
+
+
+def test_a_race_that_needs_a_different_rival_for_each_statement_is_found(tmp_path):
+    assert run_check(tmp_path, READS_TWO_TABLES, "interleave", "read").status is Status.FAILED

@@ -5,14 +5,14 @@ from collections import deque
 from collections.abc import Generator, Hashable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import islice
+from itertools import islice, product
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.trial import failpoints_of
 from fencepost.errors import ConfigError, DeadlineExceeded
 from fencepost.explored import ExploredRace
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Step
-from fencepost.schedules.footprints import conflict
+from fencepost.schedules.footprints import Footprint, Space, conflict
 from fencepost.schedules.search import Search
 from fencepost.schedules.strategies import Chooser, sampled
 from fencepost.techniques.interleave.findings import confirm_and_shrink, is_beyond_the_model, new_independence
@@ -50,6 +50,8 @@ class Explorer:
         self.schedules = 0
         self.overtaken: set[str] = set()
         """The digests of the scenarios whose call is not one atomic step to other actors."""
+        self.divisible: set[str] = set()
+        """Those of the scenarios whose call uses separate data in separate steps, which a pair may not expose."""
         self._context = context
         self._session = context.session
         self._needs_processes = False
@@ -136,6 +138,8 @@ class Explorer:
         self.schedules += 1
         if explored.scenario not in self.overtaken and _is_overtaken(execution):
             self.overtaken.add(explored.scenario)
+        if not explored.schedules and _is_divisible(execution):
+            self.divisible.add(explored.scenario)
         first, *others = performances(execution)
         if first.failpoints:
             count_schedule(context, trials.race.scenario.call, sum(len(other.operations) for other in others))
@@ -176,6 +180,26 @@ def _is_overtaken(execution: Execution) -> bool:
 
 def _conflicts_with_first(step: Step, others: Iterable[Step]) -> bool:
     return any(other.actor == 0 and conflict(step.footprint, other.footprint) for other in others)
+
+
+def _is_divisible(execution: Execution) -> bool:
+    """Return whether the first actor commits a write, or reads without a lock, and later uses other data.
+
+    One rival can then conflict with the earlier step and the next with the later one, although none does with both.
+    """
+    footprints = [step.footprint for step in execution.steps if step.actor == 0]
+    has_locked = False
+    for index, footprint in enumerate(footprints):
+        has_locked |= any(access.space is Space.LOCK and access.writes for access in footprint)
+        commits = any(access.space is Space.DATA and access.writes for access in footprint)
+        if (commits or not has_locked) and any(_use_other_data(footprint, later) for later in footprints[index + 1 :]):
+            return True
+    return False
+
+
+def _use_other_data(one: Footprint, other: Footprint) -> bool:
+    regions = ([access.region for access in footprint if access.space is Space.DATA] for footprint in (one, other))
+    return any(not first.overlaps(second) for first, second in product(*regions))
 
 
 def _describe(race: Race) -> str:

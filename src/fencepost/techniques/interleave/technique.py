@@ -123,7 +123,10 @@ class _Stages:
     def _explore_sequences(self, explorer: Explorer) -> None:
         """An atomic call just falls between two calls of a sequence, which is like a pair in another scenario."""
         self._context.coverage.stage = "sequences of calls"
-        races = _in_turns(races.sequences() for races in self._overtaken(explorer))
+        overtaken = _in_turns(races.sequences() for races in self._overtaken(explorer))
+        others = explorer.divisible - explorer.overtaken
+        divisible = _in_turns(races.sequences() for races in self._prepared if digest(races.scenario) in others)
+        races = chain(overtaken, divisible)
         self._explore_some(explorer, races, SCHEDULES_PER_SEQUENCE, SCHEDULES_OF_ALL_SEQUENCES)
 
     def _explore_triples(self, explorer: Explorer) -> None:
