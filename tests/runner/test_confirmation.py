@@ -55,19 +55,25 @@ def test_a_lost_update_is_confirmed(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "fix",
+    ("fix", "detail"),
     [
-        """con.execute("INSERT INTO t VALUES ('a', 1) ON CONFLICT (k) DO UPDATE SET n = n + 1")""",
-        """con.execute("BEGIN IMMEDIATE"); _add(con, "a"); con.execute("COMMIT")""",
+        (
+            """con.execute("INSERT INTO t VALUES ('a', 1) ON CONFLICT (k) DO UPDATE SET n = n + 1")""",
+            'it printed "actual: 2.0", whereas the check got 1.0',
+        ),
+        (
+            # The concurrent call does not get through, so the final state is the same as with the bug.
+            """con.execute("BEGIN IMMEDIATE"); _add(con, "a"); con.execute("COMMIT")""",
+            'it never printed "B: add() returned"',
+        ),
     ],
     ids=["one statement", "a lock"],
 )
-def test_a_lost_update_is_not_shown_by_fixed_code(fix, tmp_path):
-    """The concurrent call does not get through, so the final state is the same as with the bug."""
+def test_a_lost_update_is_not_shown_by_fixed_code(fix, detail, tmp_path):
     source = f"{COUNTERS}def add(con):\n    if not _in_reproducer(): return _add(con, 'a')\n    {fix}\n"
     source = source.replace("isolation_level=None", "isolation_level=None, timeout=0")
     result = check_source(tmp_path, source, INTERLEAVE)
-    assert verdict_of(result) == (Reproduction.NOT_SHOWN, 'it never printed "B: add() returned"')
+    assert verdict_of(result) == (Reproduction.NOT_SHOWN, detail)
 
 
 @pytest.mark.parametrize(

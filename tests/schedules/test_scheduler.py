@@ -1,7 +1,9 @@
 import os
 import queue
 import threading
-from contextlib import closing
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 from functools import partial
 
 import pytest
@@ -9,7 +11,7 @@ import pytest
 from fencepost.engine.process_host import ActorExited, ProcessHost
 from fencepost.schedules import participant, scheduler
 from fencepost.schedules.actor import current_actor
-from fencepost.schedules.executions import Inconclusive, Wait
+from fencepost.schedules.executions import HiddenWait, Inconclusive, Wait
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import Search
@@ -180,8 +182,24 @@ class TestLocksInMemory:
         assert values == {1, 2}
         assert waits_in(executions) == {Wait.HIDDEN}
 
+    def test_a_wait_for_a_thread_is_no_deadlock(self, memory, monkeypatch):
+        monkeypatch.setattr(scheduler, "LOCK_GRACE_S", 0)
+
+        def wait_for_slow_io():
+            with memory.locked("l", can_time_out=False), ThreadPoolExecutor() as executor:
+                memory.get("x")
+                executor.submit(time.sleep, 0.2).result()
+
+        with memory.running(wait_for_slow_io, partial(memory.lock, "l", can_time_out=False)) as run:
+            execution = None
+            while execution is None:
+                with suppress(HiddenWait):
+                    execution = run(replay([0, 1]))
+        assert {Wait.HIDDEN, Wait.FOR_LOCK} <= waits_in([execution])
+        assert execution.deadlocked == ()
+
     def test_a_cycle_through_a_python_lock_is_a_deadlock(self, memory, monkeypatch):
-        monkeypatch.setattr(scheduler, "HELPER_GRACE_S", 0)
+        monkeypatch.setattr(scheduler, "LOCK_GRACE_S", 0)
         lock = threading.Lock()
 
         def python_lock_first():

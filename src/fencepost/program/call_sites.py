@@ -86,7 +86,7 @@ def _is_under_test(path: str, module: str) -> bool:
     package = module.partition(".")[0]
     if package == "fencepost":
         return module in SHIPPED_PROGRAMS
-    if INSTALLED_PACKAGES in path:
+    if INSTALLED_PACKAGES in path or path.endswith(".pyx"):  # the frames of Cython have relative paths
         return package not in PLUMBING
     return not path.startswith(("<", STANDARD_LIBRARY))
 

@@ -67,9 +67,10 @@ class SharedLoopHost(ThreadHost):
                 self._loop.is_abandoned = True
                 raise HiddenWait(self._actor.number, None)
             return None
-        if _is_in_asyncio_sleep(self._actor.coroutine) or not super().hidden_sleep():
+        awaited = _awaited_functions(self._actor.coroutine)
+        if asyncio.sleep.__code__ in awaited or not super().hidden_sleep():
             return None
-        return Sleep.FOREVER
+        return Sleep.FOREVER if asyncio.Lock.acquire.__code__ in awaited else Sleep.FOR_SIGNAL
 
     def hold_back(self) -> None:
         if not self._is_on_loop:
@@ -131,9 +132,9 @@ class SharedLoopHost(ThreadHost):
             pass
 
 
-def _is_in_asyncio_sleep(awaitable: object) -> bool:
+def _awaited_functions(awaitable: object) -> set[types.CodeType]:
+    functions = set()
     while frame := getattr(awaitable, "cr_frame", None):
-        if frame.f_code is asyncio.sleep.__code__:
-            return True
+        functions.add(frame.f_code)
         awaitable = getattr(awaitable, "cr_await", None)
-    return False
+    return functions

@@ -13,7 +13,10 @@ class Sleep(Enum):
     """How an actor sleeps in a lock that no backend sees."""
 
     WITH_TIMEOUT = auto()
+    FOR_SIGNAL = auto()
+    """In a condition, a queue or a future. That may be for another actor, or for a thread that does its I/O."""
     FOREVER = auto()
+    """In a plain lock, until its holder releases it."""
 
 
 class Host(Protocol):

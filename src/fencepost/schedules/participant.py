@@ -53,7 +53,7 @@ class Participant:
                 return stop
             self.sleep = self.host.hidden_sleep() if may_wait_for_others else None
             has_slept_long = self.wait is Wait.HIDDEN or time.monotonic() - started > SHORT_SLEEP_S
-            if self.sleep is Sleep.FOREVER or (self.sleep is Sleep.WITH_TIMEOUT and has_slept_long):
+            if self.sleep is not None and (self.sleep is not Sleep.WITH_TIMEOUT or has_slept_long):
                 return None
         raise self.stalled("has neither made a request nor finished")
 

@@ -19,8 +19,8 @@ from fencepost.schedules.strategies import Chooser
 MAX_STEPS = 5_000
 POLLS_BEFORE_TIMEOUT = 50
 """If some actors poll and the others wait for a lock with a timeout, that timeout expires after this many requests."""
-HELPER_GRACE_S = 2.0
-"""An actor in a hidden sleep may wait for a thread that does I/O, so it gets this long before it is deadlocked."""
+LOCK_GRACE_S = 2.0
+"""A lock in memory may be held by a thread that is no actor, so its waiter gets this long before it is deadlocked."""
 
 
 class Scheduler:
@@ -246,15 +246,15 @@ class _Run:
     def _wakes_by_itself(self) -> bool:
         """Wait for a hidden sleep that may end without the help of another actor. Return whether one did."""
         sleepers = self._waiting(Wait.HIDDEN)
-        timed = [actor for actor in sleepers if actor.sleep is Sleep.WITH_TIMEOUT]
-        deadline = time.monotonic() + (STALL_TIMEOUT_S if timed else HELPER_GRACE_S)
+        uncertain = [actor for actor in sleepers if actor.sleep is not Sleep.FOREVER]
+        deadline = time.monotonic() + (STALL_TIMEOUT_S if uncertain else LOCK_GRACE_S)
         while sleepers and time.monotonic() < deadline:
             for actor in sleepers:
                 if stop := actor.host.receive(0.01):
                     self._wake(actor, stop)
                     return True
-        if timed:
-            raise timed[0].stalled("has waited for a lock in memory")
+        if uncertain:
+            raise uncertain[0].stalled("has waited for a lock or a thread, while no other actor could continue,")
         return False
 
     def _break_deadlock(self) -> None:

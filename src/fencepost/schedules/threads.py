@@ -3,6 +3,7 @@
 import inspect
 import os
 import queue
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any
@@ -129,7 +130,10 @@ class ThreadHost(Host):
         # It may wait for a thread that works for it, and it also sleeps in a lock after it has reported a stop.
         if not sleeping.all_asleep(pid, ignoring=threading.get_native_id()) or self._is_active():
             return None
-        return sleeping.lock_sleep(pid, self._native_id)
+        sleep = sleeping.lock_sleep(pid, self._native_id)
+        frame = sys._current_frames().get(self._actor.thread or 0)  # noqa: SLF001 - documented
+        is_plain_lock = frame is not None and frame.f_globals is not vars(threading)
+        return Sleep.FOR_SIGNAL if sleep is Sleep.FOREVER and not is_plain_lock else sleep
 
     def hold_back(self) -> None:
         self._memory_locks.hold_back(self._actor, has_woken=self._has_woken)
