@@ -345,7 +345,8 @@ def add(con):
 """
     diagnostic = diagnose(tmp_path, source, "interleave", "add")
     accesses = [entry.text for entry in diagnostic.timeline if entry.role is Role.ACCESS and entry.actor == 0]
-    assert accesses == ["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)"]
+    assert accesses == ["INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (2)", "COMMIT -- automatic"]
+    assert diagnostic.kind is Kind.PARTIAL_WRITE
 
 
 def test_a_write_that_is_rolled_back_is_no_check_then_act(tmp_path):

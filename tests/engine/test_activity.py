@@ -10,8 +10,11 @@ from tests.engine.counter import check_counter
 
 MIN_READINGS = 200_000  # enough to see records that are half written
 
-HANGS_IN_A_THREAD = """
-if threading.current_thread() != threading.main_thread():
+HANGS_IF_ANOTHER_CALL_IS_RUNNING = """
+if not q["con"].execute("PRAGMA user_version").fetchone()[0]:
+    q["con"].execute("PRAGMA user_version = 1")
+    q["con"].execute("PRAGMA user_version = 0")
+else:
     threading.Event().wait()
 """
 HANGS_IN_THE_THIRD_FORK = """
@@ -85,7 +88,7 @@ def test_the_calls_of_a_detached_fork_are_invisible():
 
 
 def test_a_rival_that_hangs_is_found(tmp_path):
-    result = check_counter(tmp_path, HANGS_IN_A_THREAD)
+    result = check_counter(tmp_path, HANGS_IF_ANOTHER_CALL_IS_RUNNING)
     assert result.status is Status.FAILED
     assert result.message == "add() does not return within 2 s if another call runs concurrently"
 

@@ -89,7 +89,7 @@ class _Rules:
         for reader, writer in self._pairs:
             for commit in writer.commits:
                 for read in reader.own_steps:
-                    sees_commit = read.effect.reads & commit.writes and read.time_ns > commit.step.time_ns
+                    sees_commit = read.effect.reads & commit.writes and read.time_ns > commit.time_ns
                     if sees_commit and _is_unfinished(writer, commit, read) and self._is_only_wrong_reader(reader):
                         message = f"a concurrent call of {reader.name} sees a partial write of {writer.name}"
                         return self._conclusion(
@@ -147,7 +147,7 @@ class _Rules:
     def _stale_reads(self) -> Iterator[_StaleRead]:
         for reader, writer in self._pairs:
             for commit in writer.all_commits:
-                earlier = [step for step in reader.steps if step.time_ns < commit.step.time_ns]
+                earlier = [step for step in reader.steps if step.time_ns < commit.time_ns]
                 reads = [step for step in earlier if step.effect.reads & commit.writes]
                 # The latest read explains the most, and a read of the content more than a ``stat``.
                 for read in sorted(reads, key=lambda step: (step.is_stat, -step.time_ns)):
@@ -227,4 +227,4 @@ def _is_unfinished(writer: TracedCall, commit: Commit, read: Step) -> bool:
     """Return whether the writer had more to write, after this commit, when the read took place."""
     if commit.step.writes_in_place and read.time_ns < writer.ended_ns:
         return True
-    return any(later.step.time_ns > read.time_ns for later in writer.commits)
+    return any(later.time_ns > read.time_ns for later in writer.commits)

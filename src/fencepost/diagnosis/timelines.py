@@ -120,12 +120,11 @@ class _Builder:
         return sorted(timed, key=lambda pair: pair[0])
 
     def _delays(self, calls: Sequence[TracedCall]) -> list[_Timed]:
-        """Return the lock waits and the delayed automatic commits, if there are both.
+        """Return the lock waits, and the automatic commits before which another call has run.
 
-        Without these, two statements in autocommit mode would seem to have run one after the other.
+        Without these, each statement would seem to have taken effect when it was sent.
         """
-        commits: list[_Timed] = []
-        waits: list[_Timed] = []
+        delays: list[_Timed] = []
         for call in filter(self.is_detailed, calls):
             others = [other for other in calls if other is not call]
             for step in call.own_steps:
@@ -133,10 +132,10 @@ class _Builder:
                 if event.completed_ns is None:
                     continue
                 if _run_between(others, event.time_ns, event.completed_ns):
-                    waits.append((event.time_ns, Entry(Role.NOTE, "waits for a lock", call.actor)))
+                    delays.append((event.time_ns, Entry(Role.NOTE, "waits for a lock", call.actor)))
                 if event.committed_ns and _run_between(others, event.completed_ns, event.committed_ns):
-                    commits.append((event.committed_ns, Entry(Role.ACCESS, "COMMIT -- automatic", call.actor)))
-        return [*commits, *waits] if commits and waits else []
+                    delays.append((event.committed_ns, Entry(Role.ACCESS, "COMMIT -- automatic", call.actor)))
+        return delays
 
     def _call_text(self, traced: TracedCall) -> str:
         """Write a call. If a later one uses the object that it returns, give that object its name."""

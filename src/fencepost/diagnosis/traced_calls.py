@@ -49,6 +49,11 @@ class Commit:
     step: Step
     writes: frozenset[str]
 
+    @property
+    def time_ns(self) -> int:
+        """When that was. The scheduler can hold back the automatic commit of a statement."""
+        return self.step.event.committed_ns or self.step.time_ns
+
 
 @dataclass(eq=False)
 class TracedCall:

@@ -5,7 +5,7 @@ import mmap
 import pickle
 import time
 from collections.abc import Iterator
-from concurrent.futures import Future, wait
+from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass, field, replace
 from functools import partial
 
@@ -50,20 +50,20 @@ class Cast(Backend):
         """Open a handle for each actor, unless it has one, and run an execution. The outcomes are ``Performance``s."""
         clients = self._session.clients
         clients.threads.enable()
-        jobs: list[Future[None]] = []
+        jobs: dict[Future[None], _Player] = {}
 
-        def submit(client: int, job: Job) -> None:
-            jobs.append(clients.threads.submit(client, job))
+        def submit(client: int, player: _Player, job: Job) -> None:
+            jobs[clients.threads.submit(client, job)] = player
 
         hosts = []
         for client, player in enumerate(self._players, FIRST_CLIENT + 1):  # the scheduler has the first one's thread
             clients.open(client)
-            hosts.append(ThreadHost(partial(player.play, client), partial(submit, client)))
+            hosts.append(ThreadHost(partial(player.play, client), partial(submit, client, player)))
         with self._restoring_activity():
             try:
                 return Scheduler(self._backends).run(hosts, choose)
             finally:
-                wait(jobs)  # an abandoned actor that never ends is a hang, which the supervisor must get to see
+                _await_abandoned(jobs)
 
     def run_in_processes(self, choose: Chooser) -> Execution:
         """Like ``run_in_threads``, with a new process and a new handle for each actor. All handles must be closed."""
@@ -155,6 +155,13 @@ class _Player:
         elif failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
             _mark(STATEMENT)
         self._performance.failpoints += 1
+
+
+def _await_abandoned(jobs: dict[Future[None], _Player]) -> None:
+    """An abandoned actor that never ends is a hang. The supervisor must see its call, whatever the others do."""
+    while running := [job for job in jobs if not job.done()]:
+        jobs[running[0]].resume()
+        wait(running, return_when=FIRST_COMPLETED)
 
 
 def _mark(point: str) -> None:
