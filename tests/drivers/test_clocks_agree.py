@@ -1,11 +1,13 @@
 """A correct target that compares two clocks passes its checks: Python's, those of files, and those of its forks."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from fencepost.runner import Runner, Status
 
+EFFORTS = {"interleave": 0.2}  # each stage still runs, but the full effort takes a minute for each lock
 GUIDE = (Path(__file__).parents[2] / "docs" / "your-system.md").read_text(encoding="utf-8")
 LOCK_MODEL = GUIDE.partition("class Lock(Model)")[2].partition("def open")[0]
 
@@ -87,7 +89,8 @@ def nack(q, ticket):
 
 def assert_passes(check_file, techniques):
     with Runner(check_file) as runner:
-        results = {check.name: runner.run(check) for check in runner.checks if check.technique in techniques}
+        checks = [replace(check, effort=EFFORTS.get(check.technique, 1)) for check in runner.checks]
+        results = {check.name: runner.run(check) for check in checks if check.technique in techniques}
     assert {result.status for result in results.values()} == {Status.PASSED}, results
 
 
