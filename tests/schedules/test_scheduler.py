@@ -223,7 +223,7 @@ def test_an_actor_that_stalls_gives_no_verdict(monkeypatch):
     release = threading.Event()
     with closing(ThreadHost(release.wait)) as host:
         monkeypatch.setattr(host, "abandon", release.set)
-        with pytest.raises(Inconclusive, match="actor 1 has neither made a request nor finished"):
+        with pytest.raises(Inconclusive, match="actor A has neither made a request nor finished"):
             Scheduler().run([host], serial([0]))
 
 

@@ -152,7 +152,7 @@ def test_actors_that_do_not_repeat_themselves_are_refused(memory):
             memory.put("x", 1)
         memory.put("x", 2)
 
-    with memory.running(fickle, partial(increment, memory)) as run, pytest.raises(Diverged, match="'get x' of actor 1"):
+    with memory.running(fickle, partial(increment, memory)) as run, pytest.raises(Diverged, match="'get x' of actor A"):
         list(Search(run, Independence(), budget=100))
 
 

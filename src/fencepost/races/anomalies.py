@@ -11,10 +11,10 @@ from itertools import chain, pairwise, permutations
 
 from fencepost.backends.sql.effects import Regions
 from fencepost.kinds import Kind
-from fencepost.races.observations import ACTOR_NAMES, Observation, serial_order
+from fencepost.races.observations import Observation, serial_order
 from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
 from fencepost.races.statements import Statement, statements_of
-from fencepost.schedules.executions import Refusal
+from fencepost.schedules.executions import ACTOR_NAMES, Refusal
 from fencepost.text import listed
 
 _RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=[\s(]*("?\w+"?\.)?"?\1\b', re.IGNORECASE | re.DOTALL)

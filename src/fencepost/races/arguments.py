@@ -6,8 +6,7 @@ import inspect
 from collections.abc import Callable, Collection, Sequence
 
 from fencepost.races.callbacks import takes_arguments
-from fencepost.races.observations import ACTOR_NAMES
-from fencepost.schedules.executions import Refusal
+from fencepost.schedules.executions import ACTOR_NAMES, Refusal
 from fencepost.text import one_line, shorten
 
 MIN_ACTORS = 2

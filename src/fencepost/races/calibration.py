@@ -4,11 +4,11 @@ from collections.abc import Iterator, Sequence
 from itertools import permutations
 
 from fencepost.races.executor import Executor
-from fencepost.races.observations import ACTOR_NAMES, Observation
+from fencepost.races.observations import Observation
 from fencepost.races.oracle import Order, describe_order
 from fencepost.races.statements import statements_of
 from fencepost.races.values import error_text
-from fencepost.schedules.executions import Diverged, Inconclusive
+from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Inconclusive
 from fencepost.schedules.strategies import require_repeated
 from fencepost.text import listed, one_line
 

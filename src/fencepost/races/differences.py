@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from fencepost.diagnostics import Difference
 from fencepost.races.normalization import NAMED, MaskedRow, State
-from fencepost.races.observations import ACTOR_NAMES, RAISED, Observation
+from fencepost.races.observations import RAISED, Observation
 from fencepost.races.oracle import SerialOracle
+from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.text import listed
 
 

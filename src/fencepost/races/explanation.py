@@ -6,13 +6,14 @@ from fencepost.kinds import Trigger
 from fencepost.program.call_sites import raising_stack
 from fencepost.races.anomalies import Anomaly, Conclusion, conclude
 from fencepost.races.differences import difference_of
-from fencepost.races.observations import ACTOR_NAMES, Observation
+from fencepost.races.observations import Observation
 from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure
 from fencepost.races.timelines import Timeline
 from fencepost.report import layout, styles
 from fencepost.results import Finding
+from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.text import shorten
 
 NOTE_WIDTH = 300

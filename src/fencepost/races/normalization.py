@@ -9,10 +9,11 @@ from typing import NamedTuple
 
 from fencepost.backends.database import Seed
 from fencepost.backends.sql.dialects import SQLITE
-from fencepost.races.observations import ACTOR_NAMES, Observation, TableRow
+from fencepost.races.observations import Observation, TableRow
 from fencepost.races.rowids import Rowids
 from fencepost.races.values import leaves_of
 from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous
+from fencepost.schedules.executions import ACTOR_NAMES
 
 LINKS_FOLLOWED = 3
 """The name of an identifier depends on the rows that are up to this many references away."""

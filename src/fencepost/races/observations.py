@@ -9,7 +9,6 @@ from fencepost.backends.database import Contents, Row
 from fencepost.races.values import Leaf, error_text, leaves_of
 from fencepost.schedules.executions import Execution, Outcome, Refusal
 
-ACTOR_NAMES = "ABC"
 RAISED = " raised"
 """The path of the one leaf of an actor that has raised an exception."""
 

@@ -7,8 +7,8 @@ from itertools import combinations, permutations
 from typing import Protocol
 
 from fencepost.races.normalization import Normalizer
-from fencepost.races.observations import ACTOR_NAMES, RAISED, Observation
-from fencepost.schedules.executions import Diverged, Refusal
+from fencepost.races.observations import RAISED, Observation
+from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Refusal
 
 ROUNDS_AGAINST_CHANCE = 10
 

@@ -3,8 +3,7 @@
 import re
 from itertools import groupby
 
-from fencepost.races.observations import ACTOR_NAMES
-from fencepost.schedules.executions import Schedule
+from fencepost.schedules.executions import ACTOR_NAMES, Schedule
 
 MAX_SPELLED_OUT = 4
 _TURN = re.compile(r"(?P<name>[A-Z])(?P<count>[1-9]\d{0,4})?")

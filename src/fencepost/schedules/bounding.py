@@ -7,9 +7,9 @@ bound is a depth-first search from the start, which repeats a few schedules but 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from fencepost.schedules.executions import Diverged, Execution, Step
+from fencepost.schedules.executions import Execution, Step
 from fencepost.schedules.independence import Independence
-from fencepost.schedules.strategies import Run, replay, require_repeated
+from fencepost.schedules.strategies import Run, replay, require_branch
 
 
 @dataclass
@@ -63,9 +63,7 @@ class PreemptionBounding:
             expected = tuple(state.chosen for state in path)
             execution = self._run(replay(expected))
             yield execution
-            require_repeated(prefix, execution.steps)
-            if execution.schedule[: len(expected)] != expected:
-                raise Diverged(f"after the same {len(prefix)} steps, actor {expected[-1] + 1} could not continue")
+            require_branch(prefix, expected, execution)
 
             _extend(path, execution.steps)
             self._mark_contention(path, execution.steps)

@@ -9,10 +9,10 @@ The search is stateless: it reaches a state by repeating the steps before it. So
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fencepost.schedules.executions import Diverged, Execution, Step
+from fencepost.schedules.executions import Execution, Step
 from fencepost.schedules.footprints import Footprint
 from fencepost.schedules.independence import Independence
-from fencepost.schedules.strategies import Run, require_repeated, without_preemption
+from fencepost.schedules.strategies import Run, require_branch, without_preemption
 
 
 @dataclass
@@ -41,9 +41,7 @@ class Dpor:
             expected = tuple(state.chosen for state in self._path)
             execution = self._run(self._choose)
             yield execution
-            require_repeated(prefix, execution.steps)
-            if execution.schedule[: len(expected)] != expected:
-                raise Diverged(f"after the same {len(prefix)} steps, actor {expected[-1] + 1} could not continue")
+            require_branch(prefix, expected, execution)
 
             steps = execution.steps[: len(self._path)]
             self._reverse_races(steps, start=len(prefix))

@@ -7,6 +7,9 @@ from itertools import pairwise
 from fencepost.program.call_sites import CallSite, CallStack
 from fencepost.schedules.footprints import Footprint
 
+ACTOR_NAMES = "ABC"
+"""What messages call the actors."""
+
 Schedule = tuple[int, ...]
 """For each step, the number of the actor that takes it. Actors are numbered from 0."""
 
@@ -145,5 +148,5 @@ class HiddenWait(Inconclusive):
     """
 
     def __init__(self, actor: int, site: CallSite | None) -> None:
-        super().__init__(f"actor {actor + 1} waits for a lock in memory")
+        super().__init__(f"actor {ACTOR_NAMES[actor]} waits for a lock in memory")
         self.site = site

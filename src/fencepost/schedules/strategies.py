@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from random import Random
 
-from fencepost.schedules.executions import Diverged, Execution, Step
+from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Execution, Schedule, Step
 
 Chooser = Callable[[Sequence[Step], tuple[int, ...]], int]
 """Receives the steps so far and the enabled actors, and returns one of those."""
@@ -58,6 +58,13 @@ def require_repeated(before: Sequence[Step], now: Sequence[Step]) -> None:
             raise Diverged(f"the same schedule ran differently at step {index + 1}: {_difference(old, new)}")
 
 
+def require_branch(prefix: Sequence[Step], schedule: Schedule, execution: Execution) -> None:
+    """Raise ``Diverged`` unless an execution has repeated these steps, and then followed the rest of the schedule."""
+    require_repeated(prefix, execution.steps)
+    if execution.schedule[: len(schedule)] != schedule:
+        raise Diverged(f"after the same {len(prefix)} steps, actor {ACTOR_NAMES[schedule[-1]]} could not continue")
+
+
 def _difference(old: Step, new: Step | None) -> str:
     if new is None:
         return f"{_describe(old)} did not happen again"
@@ -71,4 +78,4 @@ def _difference(old: Step, new: Step | None) -> str:
 def _describe(step: Step) -> str:
     request = step.action.request
     text = repr(request.text) if request else "the start"
-    return f"{text} of actor {step.actor + 1}"
+    return f"{text} of actor {ACTOR_NAMES[step.actor]}"

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.program.call_sites import CallSite
 from fencepost.schedules import sleeping
 from fencepost.schedules.actor import Actor, Backend
-from fencepost.schedules.executions import Inconclusive
+from fencepost.schedules.executions import ACTOR_NAMES, Inconclusive
 from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.memory_locks import MemoryLocks
 from fencepost.schedules.messages import Command, Stop
@@ -108,7 +108,7 @@ class ThreadHost(Host):
 
     def prepare(self, number: int, backends: Sequence[Backend]) -> None:
         if not self._has_ended.is_set():
-            raise Inconclusive(f"actor {number + 1} is still running from an earlier schedule")
+            raise Inconclusive(f"actor {ACTOR_NAMES[number]} is still running from an earlier schedule")
         self._link = QueueLink()
         self._actor = Actor(number, self._link, backends)
         self._backends = backends

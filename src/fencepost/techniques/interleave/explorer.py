@@ -22,8 +22,8 @@ from fencepost.techniques.interleave.trials import (
     ScheduleFailed,
     ThreadsDiffer,
     Trials,
+    actor_logs,
     count_schedule,
-    performances,
 )
 
 SCHEDULES_PER_TURN = 8  # enough for most pairs, and most bugs show in the second schedule
@@ -140,7 +140,7 @@ class Explorer:
             self.overtaken.add(explored.scenario)
         if not explored.schedules and _is_divisible(execution):
             self.divisible.add(explored.scenario)
-        first, *others = performances(execution)
+        first, *others = actor_logs(execution)
         if first.failpoints:
             count_schedule(context, trials.race.scenario.call, sum(len(other.operations) for other in others))
             if not explored.schedules:

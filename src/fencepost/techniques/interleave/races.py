@@ -160,7 +160,7 @@ class Races:
 
     @cached_property
     def _rivals(self) -> list[_Rival]:
-        """At least one rival of each operation that can run beside the call. Those of its own operation come first."""
+        """At least one rival of each operation that may race with the call. Those of its own operation come first."""
         operations = [name for name in self._model.operations if name != WAIT]
         operations.sort(key=lambda name: name != self.scenario.call.function)
         rivals = [rival for operation in operations for rival in self._best_rivals(operation)]

@@ -52,7 +52,7 @@ class Interleave(ScenarioTechnique):
 
 
 def explore_race(context: CheckContext, scenario: Scenario, rivals: Sequence[Call]) -> None:
-    """Explore the call of a scenario beside one other actor. The session must have been entered."""
+    """Explore the call of a scenario against one other actor. The session must have been entered."""
     race = Race(scenario, (tuple(rivals),))
     limits = Limits(_budget(context, SCHEDULES_PER_SEQUENCE))
     explored = list(context.coverage.explored)

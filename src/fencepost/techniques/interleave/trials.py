@@ -16,7 +16,7 @@ from fencepost.reproducer.turns import turns_of
 from fencepost.schedules.executions import Execution, HiddenWait
 from fencepost.schedules.strategies import Chooser
 from fencepost.stats import Stat
-from fencepost.techniques.interleave.cast import Cast, Performance
+from fencepost.techniques.interleave.actors import ActorLog, Actors
 from fencepost.techniques.interleave.races import Race
 from fencepost.timeline import FaultEvent
 from fencepost.violations import Violation
@@ -63,12 +63,12 @@ class Trials:
 
     def run(self, choose: Chooser) -> Execution:
         """Run and check one execution. Raise ``ScheduleFailed``, ``ThreadsDiffer`` or ``Inconclusive``."""
-        cast = Cast(self.session, self.race)
+        actors = Actors(self.session, self.race)
         reuse = self.session.reuse
         with reuse.on_reused_handles() if self.hosting is Hosting.REUSED_HANDLES else reuse.on_new_handles():
             trial = Trial(self.session, self.race.scenario)
             prefix = list(trial.steps)
-            execution = self._execute(cast, choose)
+            execution = self._execute(actors, choose)
             _raise_actors_error(trial, execution)
             trial.steps[:] = prefix
             try:
@@ -77,19 +77,19 @@ class Trials:
                 raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
         return execution
 
-    def _execute(self, cast: Cast, choose: Chooser) -> Execution:
+    def _execute(self, actors: Actors, choose: Chooser) -> Execution:
         if self.hosting is Hosting.PROCESSES:
-            return cast.run_in_processes(choose)
+            return actors.run_in_processes(choose)
         try:
-            return cast.run_in_threads(choose)
+            return actors.run_in_threads(choose)
         except HiddenWait:  # a lock in memory keeps only threads apart, so it would hide the races between processes
             raise ThreadsDiffer from None
 
 
-def performances(execution: Execution) -> list[Performance]:
+def actor_logs(execution: Execution) -> list[ActorLog]:
     """Return what each actor of an execution from ``Trials.run`` has done."""
     values = [execution.outcomes[actor].value for actor in sorted(execution.outcomes)]
-    return [value for value in values if isinstance(value, Performance)]
+    return [value for value in values if isinstance(value, ActorLog)]
 
 
 def _raise_actors_error(trial: Trial, execution: Execution) -> None:
@@ -102,7 +102,7 @@ def _raise_actors_error(trial: Trial, execution: Execution) -> None:
 
 
 def _check(trial: Trial, execution: Execution) -> None:
-    actors = performances(execution)
+    actors = actor_logs(execution)
     if not actors[0].operations:  # its call needs an object that the prefix has not returned
         return
     operations = [operation for actor in actors for operation in actor.operations]

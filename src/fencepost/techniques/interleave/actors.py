@@ -29,36 +29,36 @@ from fencepost.tracing import switch_to
 
 
 @dataclass
-class Performance:
+class ActorLog:
     """What one actor has done. The client of each operation is the number of the actor."""
 
     operations: list[Operation] = field(default_factory=list)
     failpoints: int = 0
 
 
-class Cast(Backend):
+class Actors(Backend):
     """Runs the actors of a race once. As a backend, it tells the engine whose turn it is."""
 
     def __init__(self, session: Session, race: Race) -> None:
         self._session = session
         self._backends = [self, *session.backends()]
-        self._players = [_Player(session, race, number) for number in range(len(race.actors))]
+        self._callers = [_Caller(session, race, number) for number in range(len(race.actors))]
         # Each fork has a frozen clock of its own, so they pass the time on in shared memory.
         self._shared_time: memoryview[float] | None = None
 
     def run_in_threads(self, choose: Chooser) -> Execution:
-        """Open a handle for each actor, unless it has one, and run an execution. The outcomes are ``Performance``s."""
+        """Open a handle for each actor, unless it has one, and run an execution. The outcomes are ``ActorLog``s."""
         clients = self._session.clients
         clients.threads.enable()
-        jobs: dict[Future[None], _Player] = {}
+        jobs: dict[Future[None], _Caller] = {}
 
-        def submit(client: int, player: _Player, job: Job) -> None:
-            jobs[clients.threads.submit(client, job)] = player
+        def submit(client: int, caller: _Caller, job: Job) -> None:
+            jobs[clients.threads.submit(client, job)] = caller
 
         hosts = []
-        for client, player in enumerate(self._players, FIRST_CLIENT + 1):  # the scheduler has the first one's thread
+        for client, caller in enumerate(self._callers, FIRST_CLIENT + 1):  # the scheduler has the first one's thread
             clients.open(client)
-            hosts.append(ThreadHost(partial(player.play, client), partial(submit, client, player)))
+            hosts.append(ThreadHost(partial(caller.make_calls, client), partial(submit, client, caller)))
         with self._restoring_activity():
             try:
                 return Scheduler(self._backends).run(hosts, choose)
@@ -72,8 +72,8 @@ class Cast(Backend):
         self._shared_time[0] = session.clock.now()
         session.progress.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
         hosts = [
-            ProcessHost(player.play_in_fork, on_entry=session.clients.open, on_exit=session.clients.close)
-            for player in self._players
+            ProcessHost(caller.make_calls_in_fork, on_entry=session.clients.open, on_exit=session.clients.close)
+            for caller in self._callers
         ]
         with self._restoring_activity():
             execution = Scheduler(self._backends).run(hosts, choose)
@@ -89,7 +89,7 @@ class Cast(Backend):
         clock = self._session.clock
         if self._shared_time is not None and self._shared_time[0] > clock.now():
             clock.move_to(self._shared_time[0])
-        self._players[actor.number].resume()
+        self._callers[actor.number].resume()
 
     @contextlib.contextmanager
     def _restoring_activity(self) -> Iterator[None]:
@@ -100,7 +100,7 @@ class Cast(Backend):
             self._session.activity.show(outer)
 
 
-class _Player:
+class _Caller:
     """One actor. Its requests become steps through the storage's backends, and everything else does here."""
 
     def __init__(self, session: Session, race: Race, number: int) -> None:
@@ -109,27 +109,27 @@ class _Player:
         self._calls = race.actors[number]
         # The code before a call's first request belongs to the step of that request. But it may read the clock.
         self._pauses_at_start = race.lets_time_pass and number == 0
-        self._performance = Performance()
+        self._log = ActorLog()
         self._trace: CallTrace | None = None
         self._activity = Activity()
 
-    def play(self, client: int) -> Performance:
+    def make_calls(self, client: int) -> ActorLog:
         """Make the calls, except for those that need an object which no earlier call has returned."""
         with on_failpoint(self._pass_failpoint):
             for call in filter(self._session.progress.has_tickets_for, self._calls):
                 operation = replace(self._make(call, client), client=self._number)
-                self._performance.operations.append(operation)
+                self._log.operations.append(operation)
                 self._session.progress.completed.append(operation)  # for the report, if another actor hangs
-        return self._performance
+        return self._log
 
-    def play_in_fork(self) -> Performance:
-        performance = self.play(FIRST_CLIENT)
-        for operation in performance.operations:
+    def make_calls_in_fork(self) -> ActorLog:
+        log = self.make_calls(FIRST_CLIENT)
+        for operation in log.operations:
             try:
                 pickle.loads(pickle.dumps(operation))  # noqa: S301 - pickled just now
             except Exception as error:  # noqa: BLE001 - pickling runs arbitrary code
                 raise Inconclusive(f"the result of {operation.call.function}() cannot be pickled: {error}") from None
-        return performance
+        return log
 
     def resume(self) -> None:
         """Take note that this actor runs, and that the others do not."""
@@ -154,10 +154,10 @@ class _Player:
             _take_step(failpoint.text, is_opaque=True)  # it may lie between two uses of something that no backend sees
         elif failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
             _mark(STATEMENT)
-        self._performance.failpoints += 1
+        self._log.failpoints += 1
 
 
-def _await_abandoned(jobs: dict[Future[None], _Player]) -> None:
+def _await_abandoned(jobs: dict[Future[None], _Caller]) -> None:
     """An abandoned actor that never ends is a hang. The supervisor must see its call, whatever the others do."""
     while running := [job for job in jobs if not job.done()]:
         jobs[running[0]].resume()
