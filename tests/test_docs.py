@@ -19,7 +19,8 @@ CODE_BLOCK = re.compile(
 TRAILING_FILE_NAME = re.compile(r"`([\w.]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 PROGRESS_LINE = re.compile(r"^(\d+ of \d+ checks, |loading the check files).*\n", re.MULTILINE)
-OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])")
+OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
+EXPLORED_RACES = re.compile(r"(?<=; all schedules: ).*")  # which they are depends on the effort
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
 RELATIVE_LINK = re.compile(r"\]\(([^)#:]+)\)")
 
@@ -82,6 +83,7 @@ def normalized_lines(page):
     text = re.sub(r"[\d,.]*\d", "0", page)
     text = re.sub(r" +", " ", text)
     text = OPTIONAL_COUNTER.sub("", text)
+    text = EXPLORED_RACES.sub("", text)
     text = COUNTED_PHRASE.sub(lambda phrase: re.sub(r"s\b", "", phrase[0]), text)
     return text.splitlines()
 

@@ -75,6 +75,8 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         self._clock = clock
         self._proxies = ProcessProxies(self)
         self._scheduling: _Scheduling | None = None
+        self._announcing: set[ProxySession] = set()
+        self._unsent: set[ProxySession] = set()
         self._unanswered: set[ProxySession] = set()
         self._about_to_commit: set[ProxySession] = set()
 
@@ -97,6 +99,13 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         A statement that belongs to no actor then gets its lock timeout from the proxy.
         """
         return patched(self, "_scheduling", _Scheduling(scheduler, waits_for_lock))
+
+    def lose_request(self, session: ProxySession) -> None:
+        """Break the connection before the server receives anything more."""
+        if session in self._announcing:
+            self._unsent.add(session)  # not yet, or the call could fail before its statement is in the trace
+        else:
+            session.close()
 
     def lose_response(self, session: ProxySession) -> None:
         """Break the connection once the server has executed the session's current statement, or else its next one."""
@@ -146,11 +155,16 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         recording = waiting_recording()
         if exchange.is_first and is_statement(exchange):
             self._announce(exchange, recording)
-        if exchange.executes:  # only now are the parameters known
+        is_lost = exchange.session in self._unsent
+        is_recorded = exchange.executes or is_lost  # the parameters are known only once it executes
+        if is_recorded:
             _record(exchange, recording)
+        if is_lost:
+            self._unsent.remove(exchange.session)
+            exchange.session.close()
         with self._clock.running(exchange) as run_clock_if_blocked, self._marking_commit(exchange):
             yield lambda: self._poll(exchange, run_clock_if_blocked)
-        if not exchange.executes and exchange.result.error:
+        if not is_recorded and exchange.result.error:
             _record(exchange, recording)
         if recording is not None and current_actor() is not None:
             _record_completion(exchange, recording.trace)
@@ -175,8 +189,12 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
         self.last_session = exchange.session
         failpoint = Failpoint(FailpointKind.REQUEST, exchange.text)
         pattern = _NUMBER.sub("", exchange.sql)  # psycopg2 puts the parameters, such as the time, into the SQL
-        with working_for(recording):
-            announce_for(recording.thread if recording else None, failpoint, pattern)
+        self._announcing.add(exchange.session)
+        try:
+            with working_for(recording):
+                announce_for(recording.thread if recording else None, failpoint, pattern)
+        finally:
+            self._announcing.remove(exchange.session)
         try:
             self._clock.require_control(exchange.sql)
         except ConfigError as error:

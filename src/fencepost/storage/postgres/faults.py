@@ -23,7 +23,7 @@ def connection_faults(interceptor: PostgresInterceptor, server: PostgresServer) 
         ConnectionFault(
             ConnectionFaultKind.REQUEST_LOST,
             "the statement is lost",
-            partial(inject, ProxySession.close),
+            partial(inject, interceptor.lose_request),
         ),
         ConnectionFault(
             ConnectionFaultKind.RESPONSE_LOST,
