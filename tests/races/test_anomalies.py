@@ -298,7 +298,7 @@ def test_a_lock_in_memory_must_be_held_until_the_commit(clients):
 
 
 def test_a_cycle_through_a_lock_in_memory_and_a_row_lock(clients, monkeypatch):
-    monkeypatch.setattr("fencepost.schedules.scheduler.HELPER_GRACE_S", 0.05)
+    monkeypatch.setattr("fencepost.schedules.scheduler.LOCK_GRACE_S", 0.05)
     lock = threading.Lock()
 
     def handler(db, who):

@@ -79,9 +79,10 @@ class Volatility:
         for place in first.keys() & second.keys():
             texts = self._pieces(first[place])
             other_texts = self._pieces(second[place])
-            self._repeated[place] |= texts & other_texts
+            self._repeated[place].update(texts & other_texts)
             if len(first[place]) == len(second[place]):
-                self._varying[place] |= texts ^ other_texts
+                # Count them: if a clock ticks in the middle of one execution, both have the earlier time.
+                self._varying[place].update((texts - other_texts) + (other_texts - texts))
                 self._widen(place, first[place], second[place])
 
     def masked(self, sample: Sample, name: Namer) -> str:
@@ -111,14 +112,12 @@ class Volatility:
 
         return _ID.sub(replace, text)
 
-    def _pieces(self, samples: Iterable[Sample]) -> set[str]:
-        """Return all that a mask may hide: the whole texts, their UUIDs, and their long words."""
-        pieces = set()
+    def _pieces(self, samples: Iterable[Sample]) -> Counter[str]:
+        """Count the samples that have each piece that a mask may hide: the whole text, a UUID, or a long word."""
+        pieces: Counter[str] = Counter()
         for sample in samples:
             text = self._name_ids(sample.text, anonymous)
-            pieces.add(text)
-            pieces.update(_UUID.findall(text))
-            pieces.update(_LONG_WORD.findall(_relative_times(text, sample.time)))
+            pieces.update({text, *_UUID.findall(text), *_LONG_WORD.findall(_relative_times(text, sample.time))})
         return pieces
 
     def _is_constant(self, place: Place, text: str) -> bool:
