@@ -113,11 +113,16 @@ def test_a_failing_test_does_not_show_the_password():
     def fail(_url):
         raise AssertionError
 
-    with fencepost.postgres() as url, pytest.raises(AssertionError) as error:
+    with fencepost.postgres(_embedded_server().text) as url, pytest.raises(AssertionError) as error:
         fail(url)
     report = str(error.getrepr(funcargs=True))
     assert "postgresql://postgres:***@" in report
     assert _embedded_server().password not in report
+
+
+def test_the_url_of_a_temporary_server_is_a_plain_string():
+    with fencepost.postgres() as url:
+        assert type(url) is str
 
 
 def test_an_invalid_url_is_reported_without_the_password(monkeypatch):

@@ -36,7 +36,8 @@ def postgres(server: str | None = None) -> Iterator[str]:
     with _new_database(chosen) as name, PostgresProxy(chosen.address, tcp=True) as proxy:
         url = url_with_address(replace(chosen.url, database=name).text, proxy.address)
         with using(PostgresDatabase(proxy, functools.partial(chosen.connect, name))):
-            yield _SecretURL(url)
+            # Some code accepts only a plain str, and the password of a temporary server is worth nothing.
+            yield url if _named_server(server) is None else _SecretURL(url)
 
 
 class _SecretURL(str):
