@@ -16,6 +16,7 @@ from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Command, Finished, Stop, Work
 
 EXIT_TIMEOUT_S = 10.0
+"""How long ``on_exit`` may take before the fork is killed."""
 
 
 class ActorExited(Exception):

@@ -24,6 +24,7 @@ END = "end"
 TURN_TIMEOUT_S = 2
 """A process that has not reached its point by then waits for a lock, so the next turn begins."""
 START_TIMEOUT_S = 60
+"""Opening a handle may run the migrations of a large project."""
 
 Watcher = Callable[[Callable[[str], None]], AbstractContextManager[object]]
 """Within its context, calls the function with the name of each point, just before the process passes it."""

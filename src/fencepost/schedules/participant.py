@@ -14,6 +14,7 @@ from fencepost.schedules.polling import LoopDetector
 STALL_TIMEOUT_S = 30.0
 """After this long without progress, there is no verdict at all."""
 FIRST_LOOK_S = 0.002
+"""Most steps end sooner, so they do not pay for a look at the actor's thread."""
 LONGEST_LOOK_INTERVAL_S = 0.05
 SHORT_SLEEP_S = 0.05
 """A wait with a timeout may be just a pause, so it first gets this long to end by itself."""

@@ -13,10 +13,11 @@ from fencepost.schedules.executions import Action, Execution, HiddenWait, Inconc
 from fencepost.schedules.footprints import OPAQUE
 from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Command, InServer, LockBusy, Paused, Stop, Woken
-from fencepost.schedules.participant import STALL_TIMEOUT_S, Participant
+from fencepost.schedules.participant import LONGEST_LOOK_INTERVAL_S, STALL_TIMEOUT_S, Participant
 from fencepost.schedules.strategies import Chooser
 
 MAX_STEPS = 5_000
+"""Ends an execution whose loop was not recognized as polling. Even a large web request has only hundreds of steps."""
 POLLS_BEFORE_TIMEOUT = 50
 """If some actors poll and the others wait for a lock with a timeout, that timeout expires after this many requests."""
 LOCK_GRACE_S = 2.0
@@ -250,7 +251,7 @@ class _Run:
         deadline = time.monotonic() + (STALL_TIMEOUT_S if uncertain else LOCK_GRACE_S)
         while sleepers and time.monotonic() < deadline:
             for actor in sleepers:
-                if stop := actor.host.receive(0.01):
+                if stop := actor.host.receive(LONGEST_LOOK_INTERVAL_S):
                     self._wake(actor, stop)
                     return True
         if uncertain:

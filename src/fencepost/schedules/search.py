@@ -12,6 +12,7 @@ from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, Run
 
 SHRINK_BUDGET = 300
+"""The failure is known by then, so a simpler schedule is not worth more executions than this."""
 
 
 @dataclass

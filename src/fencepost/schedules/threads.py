@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 THREAD_NAME = "fencepost actor"
 JOIN_TIMEOUT_S = 10.0
+"""How long an abandoned actor gets to finish. A thread cannot be killed, so it is left behind after that."""
 
 Job = Callable[[], None]
 
