@@ -32,7 +32,7 @@ LAYERS = [
     {"model", "failpoints", "notices", "host", "diagnostics"},
     {"tracing"},
     {"traces"},
-    {"errors", "explored", "kinds", "patching", "program", "settings", "stats", "text"},
+    {"declarations", "errors", "explored", "kinds", "patching", "program", "settings", "stats", "text"},
 ]
 """From top to bottom. A part of the package may import itself, and the parts in lower layers."""
 

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fencepost.declarations import busy
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.program.inside import did
@@ -72,6 +73,7 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "Raised",
     "Step",
     "Ticket",
+    "busy",
     "checks",
     "did",
     # For reproducers.

@@ -30,6 +30,10 @@ class Counterfactuals:
         remaining = [operation for operation in self._history if not _is_among(operation, calls)]
         return len(remaining) < len(self._history) and self._explains(remaining)
 
+    def model_excuses(self, call: TracedCall) -> bool:
+        """Return whether the model already accepts the result of this call under contention."""
+        return self._model.excused(call.operation.call, call.operation.result)
+
     def explained_by_any_result(self, call: TracedCall) -> bool:
         """Return whether only the result of this call is wrong: it took effect completely, or not at all."""
         return self._explains(self._with_result(call, INDETERMINATE))

@@ -12,6 +12,7 @@ from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.faults import explain_lock, explain_power_loss, explain_write
 from fencepost.diagnosis.locations import Locator, location_of
 from fencepost.diagnosis.races import explain_race
+from fencepost.diagnosis.refusals import note_on_refusal
 from fencepost.diagnosis.remedies import remedy
 from fencepost.diagnosis.symptoms import explain_generally, explain_symptom
 from fencepost.diagnosis.timelines import access_text, timeline_of
@@ -57,6 +58,8 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     locator = Locator(target.module.__file__, statements)
     difference = difference_of(evidence, counterfactuals)
     notes = notes_on(evidence, difference)
+    if refusal := note_on_refusal(evidence, counterfactuals, target):
+        notes.append(refusal)
     if evidence.shares_handle_between_tasks:
         notes.append(SHARED_HANDLE_NOTE)
     if evidence.violation.has_untraced_statements:

@@ -169,6 +169,10 @@ class Evidence:
         """Return whether the results of this race are the problem, as opposed to something that was seen later."""
         return isinstance(self.problem, NotLinearizable) and race is self.episodes[-1].calls
 
+    def is_contended(self, call: TracedCall) -> bool:
+        """Return whether another client was active during a call."""
+        return id(call.operation.trace) in self._rounds
+
     def call_of(self, operation: Operation) -> TracedCall | None:
         """Find an operation among the calls. The checker and the reports make copies, which share only the trace."""
         for call in reversed(self.calls):

@@ -89,6 +89,8 @@ def _for_sharing(evidence: Evidence, trigger: Trigger) -> str | None:
         return "fork before any thread starts, or open the handle after the fork"
     if evidence.fails_to_open_concurrently:
         return "create the schema or the files once, before the processes start, or under a lock that all of them take"
+    if trigger is Trigger.LOCK_TIMEOUT and evidence.failing and evidence.failing is evidence.faulted:
+        return "wait for the lock, or let the lock error reach the caller"
     if trigger is Trigger.FORK:
         return "open a new handle in each process, and never use or close an inherited one"
     if trigger is Trigger.MIXED_VERSIONS:

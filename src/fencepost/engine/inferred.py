@@ -7,10 +7,10 @@ from dataclasses import replace
 from functools import cached_property
 
 from fencepost.engine.baseline import Baseline
+from fencepost.engine.excuses import KnownCall, declared_results, idle_results, is_among
 from fencepost.engine.snapshots import Prefix
 from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, ExplorationLimits, Model, Raised, Step, Ticket
-from fencepost.model.comparison import same_result
 from fencepost.storage.resources import Resources
 from fencepost.target.arguments import Domain, ResultOf, domains_by_operation
 from fencepost.target.operations import operation_error
@@ -115,10 +115,8 @@ class InferredModel(Model):
         return tuple(probes)
 
     def excused(self, call: Call, reply: object) -> bool:
-        """Under contention, also accept "nothing to do" from a writer, as from a queue that skips locked rows."""
-        if super().excused(call, reply):
-            return True
-        return any(same_result(reply, result) for result in self._idle_results.get(call.function, ()))
+        """Under contention, also accept a result that is declared as busy, and "nothing to do" from a writer."""
+        return super().excused(call, reply) or is_among(reply, self._excuses.get(call.function, ()))
 
     @cached_property
     def _writers(self) -> set[str]:
@@ -126,14 +124,16 @@ class InferredModel(Model):
         return {call.function for (state, call), (after, _) in self._known_steps.items() if state and after != state}
 
     @cached_property
-    def _idle_results(self) -> dict[str, list[object]]:
-        """For each writer, the results by which it says that it had nothing to do, such as None for an empty queue."""
-        idle: dict[str, list[object]] = {}
+    def _excuses(self) -> dict[str, list[object]]:
+        """For each operation, the results by which it may give up."""
+        calls: defaultdict[str, list[KnownCall]] = defaultdict(list)
         for (state, call), (after, result) in self._known_steps.items():
-            says_nothing = result in (None, []) or isinstance(result, Raised)
-            if call.function in self._writers and after == state and says_nothing:
-                idle.setdefault(call.function, []).append(result)
-        return idle
+            if state or after == state:  # the very first call may only create the tables
+                calls[call.function].append(KnownCall(call, result, changes_state=after != state))
+        return {
+            name: declared_results(self._target.function(name).function) + idle_results(calls[name])
+            for name in self._domains
+        }
 
     def require_useful_calls(self) -> None:
         """Raise ``ConfigError`` if the exploration shows that checks would pass without trying anything."""

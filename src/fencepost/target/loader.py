@@ -2,6 +2,7 @@
 
 from types import ModuleType
 
+from fencepost.declarations import busy_results
 from fencepost.errors import ConfigError
 from fencepost.guard.rules import guard
 from fencepost.model.base import WAIT, Model
@@ -101,6 +102,13 @@ def _validate(target: Target, file_name: str) -> None:
     if missing:
         functions = ", ".join(f"{operation}()" for operation in missing)
         raise ConfigError(f"{file_name}: missing {functions}; define a function for each operation of MODEL")
+
+    for operation in required:
+        if busy_results(getattr(target.module, operation)):
+            raise ConfigError(
+                f"{location_of(target.module, operation)}: @fencepost.busy cannot be used with a MODEL;"
+                " accept the result in the model's method excused(call, reply) instead"
+            )
 
     opener = target.function("open")
     if not opener.parameters and not opener.variadic:

@@ -2,17 +2,43 @@
 
 import ast
 import functools
+import inspect
 from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
+
+from fencepost import declarations
 
 Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 
 @functools.cache
 def syntax_tree(module: ModuleType) -> ast.Module:
-    """Parse the file of this module. The tree is cached and shared, so copy it before changing it."""
-    return ast.parse(Path(module.__file__ or "").read_bytes())
+    """Parse the file of this imported module. The tree is cached and shared, so copy it before changing it.
+
+    Fencepost's own decorators are left out, since they do not change what a function does.
+    """
+    tree = ast.parse(Path(module.__file__ or "").read_bytes())
+    for node in ast.walk(tree):
+        if isinstance(node, Definition):
+            node.decorator_list = [each for each in node.decorator_list if not _is_declaration(module, each)]
+    return tree
+
+
+def _is_declaration(module: ModuleType, decorator: ast.expr) -> bool:
+    function = decorator.func if isinstance(decorator, ast.Call) else decorator
+    value = _value_of(module, function)
+    return inspect.isfunction(value) and value.__module__ == declarations.__name__
+
+
+def _value_of(module: ModuleType, expression: ast.expr) -> object:
+    """Return what a global name, or an attribute of an imported module, refers to. None for anything else."""
+    match expression:
+        case ast.Name(id=name):
+            return vars(module).get(name)
+        case ast.Attribute(value=owner, attr=name) if inspect.ismodule(imported := _value_of(module, owner)):
+            return vars(imported).get(name)
+    return None
 
 
 @functools.cache
@@ -54,7 +80,9 @@ def _may_be_in_effect(module: ModuleType, statement: ast.stmt) -> bool:
     if not isinstance(statement, Definition) or statement.decorator_list:
         return True  # only an undecorated function reveals where it was defined
     code = getattr(getattr(module, statement.name, None), "__code__", None)
-    return code is not None and code.co_firstlineno == statement.lineno
+    lines = range(statement.lineno, (statement.end_lineno or statement.lineno) + 1)
+    # Not the first line of the code, which may be that of a decorator that ``syntax_tree`` has left out.
+    return code is not None and any(line in lines for _, _, line in code.co_lines())
 
 
 def module_level(node: ast.AST) -> Iterator[ast.stmt]:
