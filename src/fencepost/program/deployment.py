@@ -6,6 +6,7 @@ A *deployment* is the set of worker processes of one run. A *successor* is any w
 import contextlib
 import os
 import select
+import signal
 import socket
 import time
 from collections import Counter
@@ -143,6 +144,10 @@ class Deployment:
         """Send a signal to one process of a worker."""
         os.kill(pid, number)
 
+    def kill_orphans(self, worker: psutil.Popen, orphans: Sequence[psutil.Process]) -> None:
+        """Kill what is left of a worker whose main process has exited."""
+        signal_process_tree(signal.SIGKILL, worker, orphans)
+
     def disconnect(self, worker: PausedWorker) -> None:
         """Resume the paused thread as if its connection had broken before the response to its statement."""
         self.resume(worker.failpoint, FailpointResponse.LOSE_RESULT)
@@ -156,9 +161,11 @@ class Deployment:
         """Let the workers run for ``settle_s`` seconds, or until ``is_settled`` returns True."""
         self.wait(self._settle_s, self._is_settled)
 
-    def wait_for_exit(self, process: psutil.Popen, timeout_s: float) -> bool:
+    def wait_for_exit(
+        self, process: psutil.Popen, timeout_s: float, observer: Callable[[ReachedFailpoint], None] | None = None
+    ) -> bool:
         """Let the workers run until this process exits. Return whether it did so in time."""
-        return self.wait(timeout_s, lambda: process.poll() is not None)
+        return self.wait(timeout_s, lambda: process.poll() is not None, observer)
 
     def wait(
         self,

@@ -15,6 +15,14 @@ def descendants_of(process: psutil.Process) -> list[psutil.Process]:
         return []
 
 
+def is_alive(process: psutil.Process) -> bool:
+    """Return whether this process has not exited yet."""
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
+
+
 def signal_process_tree(number: int, process: psutil.Process, others: Iterable[psutil.Process] = ()) -> None:
     """Send a signal to the process group that ``process`` leads, to its descendants, and to ``others``.
 

@@ -4,9 +4,11 @@ import signal
 
 from fencepost.program.deployment import Deployment, PausedWorker
 from fencepost.program.processes import descendants_of
+from fencepost.program.worker_protocol import WorkerFailpointKind
 
 STOP_GRACE_S = 10  # Docker kills a container this long after SIGTERM; Kubernetes waits for 30 s
 SIGNAL_HANDLING_S = 0.4  # the time that the main thread gets to run a signal handler
+CHILD_JOB_S = 2  # how long the job of a child process lasts after a stop signal, so that its parent must wait for it
 
 
 def kill_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) -> None:
@@ -17,11 +19,28 @@ def kill_worker(deployment: Deployment, worker: PausedWorker, lease_s: float) ->
 
 
 def stop_worker(deployment: Deployment, worker: PausedWorker, stop_signal: int) -> bool:
-    """Ask the worker to stop, and return whether it exits within the grace period. A successor starts next."""
-    descendants = descendants_of(worker.process)  # they cannot be found once their parent has exited
-    signal_and_resume(deployment, worker, stop_signal, worker.process.pid)
-    exits_in_time = deployment.wait_for_exit(worker.process, STOP_GRACE_S)
-    deployment.signal_worker(worker.process, signal.SIGKILL, descendants)  # as when a container stops
+    """Ask the worker to stop, and return whether it exits within the grace period. A successor starts next.
+
+    As in a container, no process outlives the main one.
+    """
+    main = worker.process
+    report = worker.failpoint.report
+    descendants = descendants_of(main)  # they cannot be found once their parent has exited
+
+    def kill_orphans(*_: object) -> None:
+        if main.poll() is not None:
+            deployment.kill_orphans(main, descendants)
+
+    deployment.signal_process(main, stop_signal, main.pid)
+    if report.thread_id != main.pid:  # see ``signal_and_resume``
+        is_job_of_child = report.pid != main.pid and report.kind is WorkerFailpointKind.JOB_START
+        deployment.wait_for_exit(main, CHILD_JOB_S if is_job_of_child else SIGNAL_HANDLING_S, kill_orphans)
+    kill_orphans()
+    deployment.resume(worker.failpoint)
+    exits_in_time = deployment.wait_for_exit(main, STOP_GRACE_S, kill_orphans)
+    kill_orphans()
+    if not exits_in_time:
+        deployment.signal_worker(main, signal.SIGKILL, descendants)
     deployment.start_successor(delay_s=0)
     return exits_in_time
 

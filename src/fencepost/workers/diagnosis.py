@@ -159,6 +159,8 @@ def _notes(evidence: Evidence) -> list[str]:
     notes = []
     if evidence.exceeded_grace_period:
         notes.append(f"worker 1 was killed because it did not exit within {STOP_GRACE_S} s, Docker's grace period")
+    if evidence.left_orphans:
+        notes.append("the main process of worker 1 exited before its children, which died with it, as in a container")
     if isinstance(evidence.problem, WorkerCrashed) and evidence.problem.error:
         name = evidence.history.name_of(evidence.problem.worker)
         notes.append(f"{name} printed: {shorten(evidence.problem.error, ERROR_WIDTH)}")

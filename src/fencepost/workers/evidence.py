@@ -9,6 +9,7 @@ from fencepost.workers.events import Event
 from fencepost.workers.findings import JobProblem, Problem
 from fencepost.workers.history import History
 from fencepost.workers.pending import StoredWord
+from fencepost.workers.records import OrphansKilled
 
 
 @dataclass(frozen=True)
@@ -46,3 +47,8 @@ class Evidence:
     def exceeded_grace_period(self) -> bool:
         """Whether the first worker was asked to stop, and then had to be killed."""
         return self.event is Event.STOPPED and self.history.was_killed(self.history.workers[0])
+
+    @property
+    def left_orphans(self) -> bool:
+        """Whether the main process of the first worker exited before its children."""
+        return OrphansKilled(self.history.workers[0]) in self.history.records

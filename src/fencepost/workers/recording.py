@@ -1,14 +1,15 @@
 """A deployment that adds its own actions to the history of the run."""
 
 import signal
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import psutil
 
 from fencepost.program.deployment import Deployment, PausedWorker, ReachedFailpoint
 from fencepost.program.launcher import Launcher
-from fencepost.workers.records import Disconnected, Exited, HistoryFile, Signaled, Started
+from fencepost.program.processes import is_alive
+from fencepost.workers.records import Disconnected, Exited, HistoryFile, OrphansKilled, Signaled, Started
 
 
 class RecordingDeployment(Deployment):
@@ -19,6 +20,7 @@ class RecordingDeployment(Deployment):
         self.history = HistoryFile(launcher.directory)
         self._running: list[psutil.Popen] = []
         self._has_signaled = False
+        self._has_killed_orphans = False
 
     def start_worker(self, delay_s: float = 0) -> psutil.Popen:
         self._record_exits()
@@ -34,6 +36,13 @@ class RecordingDeployment(Deployment):
     def signal_process(self, worker: psutil.Popen, number: int, pid: int) -> None:
         self._record_signal(worker, number)
         super().signal_process(worker, number, pid)
+
+    def kill_orphans(self, worker: psutil.Popen, orphans: Sequence[psutil.Process]) -> None:
+        self._record_exits()
+        if not self._has_killed_orphans and any(is_alive(orphan) for orphan in orphans):
+            self._has_killed_orphans = True
+            self.history.append(OrphansKilled(self.index_of(worker)))
+        super().kill_orphans(worker, orphans)
 
     def disconnect(self, worker: PausedWorker) -> None:
         self.history.append(Disconnected(self.index_of(worker.process)))

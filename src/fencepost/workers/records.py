@@ -86,6 +86,11 @@ class Exited(Record):
     """As in ``subprocess``: negative if a signal terminated the worker."""
 
 
+@dataclass(frozen=True)
+class OrphansKilled(Record):
+    """The deployment kills the processes that have outlived the main process of a worker."""
+
+
 FaultRecord = Signaled | Disconnected
 
 

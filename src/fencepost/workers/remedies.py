@@ -76,6 +76,8 @@ def _graceful_shutdown(evidence: Evidence) -> str:
         return f"on {stop.name}, stop polling, interrupt any wait, and exit within {STOP_GRACE_S} s"
     if evidence.exceeded_grace_period:
         return f"on {stop.name}, finish or release every claimed job, and exit within {STOP_GRACE_S} s"
+    if evidence.left_orphans:
+        return f"on {stop.name}, wait for the child processes, and acknowledge or release their jobs, before exiting"
     if history.exit_status(history.workers[0]) == -stop:
         return f"handle {stop.name}: finish and acknowledge the current job, or release it, before exiting"
     return f"on {stop.name}, finish or release every claimed job before exiting, even one that was only just claimed"

@@ -15,7 +15,7 @@ from fencepost.program.worker_protocol import WorkerFailpointKind
 from fencepost.text import counted, shorten
 from fencepost.workers.history import CONTEXT_STATEMENTS, History
 from fencepost.workers.messages import describe_exit
-from fencepost.workers.records import Disconnected, Exited, Record, Signaled, Started
+from fencepost.workers.records import Disconnected, Exited, OrphansKilled, Record, Signaled, Started
 
 STATEMENT_WIDTH = 120
 LONG_COLUMN_LIST = re.compile(r"(?<=^SELECT )(?:(?! FROM ).){40,}(?= FROM )", re.IGNORECASE)
@@ -127,6 +127,8 @@ class _Writer:
                 self.add(Role.NOTE, "resumes", worker)
             case Signaled(worker, number):
                 self.add(Role.FAULT, f"receives {number.name}", worker)
+            case OrphansKilled(worker):
+                self.add(Role.FAULT, "its child processes are killed", worker)
             case Disconnected(worker):
                 self.add(Role.FAULT, "the response is lost", worker)
             case Exited(worker, status) if self._is_notable(record):
