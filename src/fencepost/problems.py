@@ -124,6 +124,11 @@ class ForkBlocked:
 
 
 @dataclass(frozen=True)
+class SharedConnection:
+    """Two forks both await a response on one connection that they have inherited, so each may read the other's."""
+
+
+@dataclass(frozen=True)
 class AfterPowerLoss:
     """After a power loss, the storage can have this problem."""
 
@@ -165,6 +170,7 @@ Problem = (
     | Deadlock
     | ResourceLeaked
     | ForkBlocked
+    | SharedConnection
     | AfterPowerLoss
     | AcknowledgedWriteLost
     | BaselineChanged

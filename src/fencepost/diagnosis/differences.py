@@ -17,6 +17,7 @@ from fencepost.problems import (
     NotLinearizable,
     OpenFailed,
     ResourceLeaked,
+    SharedConnection,
     UnreadableState,
     WrongResult,
     WrongState,
@@ -65,6 +66,8 @@ def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
             return [without_scratch_path(f"open() raised {error}")]
         case ResourceLeaked(leak):
             return [f"after all handles have been closed, {leak.text}"]
+        case SharedConnection():
+            return ["two children each sent a request on their parent's connection before either had a response"]
         case AcknowledgedWriteLost(operation, count):
             others = f" and {counted(count - 1, 'later call')}" if count > 1 else ""
             return [f"{operation.call}{others} had returned, but the effect is missing after the restart"]

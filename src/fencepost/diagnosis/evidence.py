@@ -20,7 +20,9 @@ from fencepost.violations import AcrossVersions, Violation
 
 _THREAD_FAULTS = (faults.ThreadPreempted, faults.ThreadsRacing)
 _TASK_FAULTS = (faults.TaskOvertaken, faults.TaskCancelled, faults.TaskCancelledBeforeResult)
-_FORK_FAULTS = (faults.CalledInFork, faults.ForkedDuringCall, faults.RacingWithFork)
+_CHILD_FAULTS = (faults.CalledInFork, faults.CalledInTwoForks)
+"""With these, the operation itself runs in a fork."""
+_FORK_FAULTS = (*_CHILD_FAULTS, faults.ForkedDuringCall, faults.RacingWithFork)
 
 
 @dataclass(frozen=True)
@@ -158,7 +160,8 @@ class Evidence:
         if isinstance(self.violation.layout, AcrossVersions):
             return ["new version" if actor.client > 0 else "old version" for actor in actors]
         if self._has_fault(_FORK_FAULTS):
-            return ["forked child" if actor.is_guest else "parent process" for actor in actors]
+            child = "each of two forked children" if self._has_fault((faults.CalledInTwoForks,)) else "forked child"
+            return [child if actor.is_guest else "parent process" for actor in actors]
         names = []
         for actor, letter in zip(actors, itertools.cycle(string.ascii_uppercase)):
             noun = self._noun_on_shared_handle if actor.client == 0 else "process"
@@ -233,7 +236,7 @@ class Evidence:
                 return [self._call(Operation(call, INDETERMINATE, trace=trace))]
             case FaultEvent(fault, operation, rivals):
                 self._injected.append(fault)
-                first = self._call(operation, is_guest=isinstance(fault, faults.CalledInFork))
+                first = self._call(operation, is_guest=isinstance(fault, _CHILD_FAULTS))
                 return [first, *(self._call(rival, is_guest=rival.client == operation.client) for rival in rivals)]
             case _:
                 return []

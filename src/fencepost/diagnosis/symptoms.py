@@ -22,6 +22,7 @@ from fencepost.problems import (
     PartialSchema,
     ProcessExited,
     ResourceLeaked,
+    SharedConnection,
     UnreadableState,
     WrongResult,
     WrongState,
@@ -56,13 +57,8 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
             name = evidence.faulted.name if evidence.faulted else "a call"
             message = f"{name} leaks {_LEAKED[leak]}{condition(evidence.triggers)}"
             return _conclusion(evidence, Kind.RESOURCE_LEAK, message, _fault_stack(evidence.faulted))
-        case ForkBlocked(gives_up):
-            name = last_call.name if last_call else "a call"
-            symptom = "raises a lock error" if gives_up else "hangs"
-            message = f"{name} {symptom} in a forked process, although no call is running in its parent"
-            return _conclusion(
-                evidence, Kind.LOCK_NOT_RELEASED if gives_up else Kind.HANG, message, _race_stack(evidence)
-            )
+        case ForkBlocked() | SharedConnection():
+            return _explain_fork(evidence, problem)
         case PartialSchema(tables):
             message = f"open() creates only {joined(tables)} and not the other tables{condition(evidence.triggers)}"
             return _conclusion(evidence, Kind.PARTIAL_WRITE, message, _fault_stack(evidence.faulted))
@@ -81,6 +77,17 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
             return None
         case _:
             return _conclusion(evidence, Kind.CONTRACT_VIOLATION, problem.headline(), _last_stack(last_call))
+
+
+def _explain_fork(evidence: Evidence, problem: ForkBlocked | SharedConnection) -> Conclusion:
+    name = evidence.calls[-1].name if evidence.calls else "a call"
+    if isinstance(problem, SharedConnection):
+        message = f"{name} can receive the response to another process's request, because forks share one connection"
+        return _conclusion(evidence, Kind.RACE_CONDITION, message, ())
+    symptom = "raises a lock error" if problem.gives_up else "hangs"
+    message = f"{name} {symptom} in a forked process, although no call is running in its parent"
+    kind = Kind.LOCK_NOT_RELEASED if problem.gives_up else Kind.HANG
+    return _conclusion(evidence, kind, message, _race_stack(evidence))
 
 
 def _explain_deadlock(evidence: Evidence, operations: tuple[Operation, ...]) -> Conclusion:

@@ -7,6 +7,7 @@ proxy's threads, while the client waits in its driver.
 import contextlib
 import re
 import signal
+import socket
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
@@ -110,6 +111,10 @@ class PostgresInterceptor(Interceptor, ProxyObserver):
     def lose_response(self, session: ProxySession) -> None:
         """Break the connection once the server has executed the session's current statement, or else its next one."""
         self._unanswered.add(session)
+
+    def is_proxied(self, connection: socket.socket) -> bool:
+        """Return whether a connected socket leads to a proxy of this process."""
+        return any(connection.getpeername() == (each.address.host, each.address.port) for each in self._proxies.running)
 
     def is_busy(self) -> bool:
         """Return whether this process has sent a request that the server has not completed."""

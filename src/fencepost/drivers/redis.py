@@ -86,6 +86,10 @@ class RedisInterceptor(Interceptor):
             return self._server_of(getattr(function, "__self__", None)) is not None
         return function in self._send_methods
 
+    def is_watched(self, connection: socket.socket) -> bool:
+        """Return whether a socket is connected to the watched server."""
+        return self._server_of(connection) is not None
+
     def _server_of(self, connection: Any) -> WatchedServer | None:
         """Return the watched server if this is a socket that is connected to it."""
         try:

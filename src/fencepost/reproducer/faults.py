@@ -12,11 +12,13 @@ from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.forks import beside_a_copy, copied_within, in_a_copy
 from fencepost.program.network import cancelled_unanswered
+from fencepost.program.shared_connections import forks_share_connection
 from fencepost.program.signals import interrupted
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.program.threads import at_once, in_two_threads
 from fencepost.program.turns import CALL, COMMIT, STATEMENT, TURN_TIMEOUT_S, in_turns
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
+from fencepost.reproducer.expectation import ACTUAL
 from fencepost.reproducer.fault_writer import FaultWriter, Tool
 from fencepost.reproducer.lines import indented, suppressing_errors
 from fencepost.reproducer.turns import Turn
@@ -286,6 +288,21 @@ class RacingWithFork:
             *_on_shared_handle(writer, writer.after_fork()),
             *writer.comment("Fork process B, and run it concurrently with process A."),
             *writer.invoke(beside_a_copy, writer.rival_name),
+        ]
+
+
+@dataclass(frozen=True)
+class CalledInTwoForks:
+    """Two child processes run the call on a handle that has been used, and get no response on its connections."""
+
+    def render(self, writer: FaultWriter) -> list[str]:
+        (invocation,) = writer.invoke(forks_share_connection)
+        return [
+            *writer.handles.open([0]),
+            *writer.define_synchronously(writer.call_name, [*writer.after_fork(), *writer.call_lines]),
+            *writer.comment("Run the call in two child processes. Do both await a response on the same connection?"),
+            *writer.calls.expect("False"),
+            *writer.calls.show(ACTUAL, invocation, "True"),
         ]
 
 

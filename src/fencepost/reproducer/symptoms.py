@@ -13,6 +13,7 @@ from fencepost.problems import (
     OpenFailed,
     ProcessExited,
     ResourceLeaked,
+    SharedConnection,
     UnreadableState,
     WrongResult,
     WrongState,
@@ -60,16 +61,21 @@ class FailedOpen:
 
 
 @dataclass(frozen=True)
+class ShownByFault:
+    """The lines of the last fault print what is wrong."""
+
+
+@dataclass(frozen=True)
 class Invisible:
     """A reproducer can run the calls, but cannot show what is wrong."""
 
     reason: str
 
 
-Symptom = WrongCall | WrongCalls | WrongObservation | Unfinished | FailedOpen | Leak | Invisible
+Symptom = WrongCall | WrongCalls | WrongObservation | Unfinished | FailedOpen | Leak | ShownByFault | Invisible
 
 
-def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: C901 - one case for each problem
+def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: C901, PLR0912 - one case for each problem
     """``has_observe`` says whether the check file has an ``observe`` function that a reproducer can call."""
     match violation.problem:
         case WrongResult(expected=results):
@@ -93,6 +99,8 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return Unfinished(Ending.HANGS)
         case ForkBlocked():
             return Invisible("it cannot tell a lock that the child process inherited from one that its parent holds")
+        case SharedConnection():
+            return ShownByFault()
         case ResourceLeaked(leak=leak):
             return leak
         case AfterPowerLoss() | AcknowledgedWriteLost():

@@ -1,6 +1,7 @@
 """The interface between the engine and the storage in which a target keeps its state."""
 
 import re
+import socket
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -209,6 +210,9 @@ class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
     @property
     def connection_faults(self) -> Sequence[ConnectionFault]:
         """The faults that a connection can suffer, in the order in which they are tried."""
+
+    def serves(self, connection: socket.socket) -> bool:
+        """Return whether a connected socket of this process leads to the server, as those of a driver do."""
 
     def share(self, address: str) -> None:
         """Let the code under test use the storage at an address that another process of this run manages.

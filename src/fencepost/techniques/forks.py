@@ -7,6 +7,7 @@ in the middle of a call.
 
 import contextlib
 import gc
+import os
 from collections.abc import Callable, Sequence
 from multiprocessing.connection import Connection
 
@@ -15,15 +16,18 @@ from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.fork import Fork
 from fencepost.engine.session import Session
+from fencepost.engine.stopwatch import Stopwatch
 from fencepost.engine.trial import Trial
 from fencepost.failpoints import at_failpoint
 from fencepost.model.base import CLOSE, LOCKED, Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.problems import ForkBlocked
+from fencepost.problems import ForkBlocked, SharedConnection
+from fencepost.program.shared_connections import forks_share_connection, inherited_connections
 from fencepost.program.threads import preempt_at_moment
-from fencepost.reproducer.faults import CalledInFork, ForkedDuringCall, RacingWithFork
+from fencepost.reproducer.faults import CalledInFork, CalledInTwoForks, ForkedDuringCall, RacingWithFork
 from fencepost.stats import Stat
+from fencepost.storage.base import ServerStorage
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
 from fencepost.techniques.forked_calls import die_at, receive_operation, send_outcome
@@ -59,6 +63,8 @@ class Forks(Technique):
         with context.session:
             if context.part in (AT_THE_SAME_TIME, IN_THE_MIDDLE):
                 for scenario in context.short_scenarios(MAX_SCENARIOS):
+                    if context.part == AT_THE_SAME_TIME:
+                        _look_for_shared_connection(context.session, scenario)
                     _race_with_forks(context, scenario)
             else:
                 for scenario in context.scenarios(MAX_SCENARIOS):
@@ -114,6 +120,27 @@ def _fork_makes_call(session: Session, scenario: Scenario, killed_at: int | None
     else:
         trial.check(FaultEvent(CalledInFork(), operation))
     trial.check_recovery(clients=[FIRST_CLIENT])
+
+
+def _look_for_shared_connection(session: Session, scenario: Scenario) -> None:
+    """Run one trial in which the parent makes the call, and two forks then make the next one without a response."""
+    storage = session.storage
+    if not isinstance(storage, ServerStorage):
+        return
+    trial = Trial(session, scenario)
+    trial.call_and_check(scenario.call)  # many clients connect only when they are first used
+    call = trial.choose_next_call() if trial.states else None
+    connections = inherited_connections(storage.serves)
+    if call is None or not connections:
+        return
+
+    def make_call() -> None:
+        session.activity.detach()  # this call is meant to hang
+        trial.call(call)
+
+    if forks_share_connection(make_call, connections, Stopwatch(os.getpid()).elapsed):
+        trial.record_unchecked(FaultEvent(CalledInTwoForks(), Operation(call, INDETERMINATE)))
+        raise trial.violation(SharedConnection())
 
 
 def _race_with_forks(context: CheckContext, scenario: Scenario) -> None:

@@ -4,6 +4,7 @@ from importlib.util import find_spec
 
 import pytest
 
+from fencepost.results import Reproduction
 from fencepost.runner import Check, Runner, Status
 
 QUEUE = """
@@ -92,7 +93,7 @@ def add(url):
         con.execute('INSERT INTO "my own".adds DEFAULT VALUES')
         return con.execute('SELECT count(*) FROM "my own".adds').fetchone()[0]
 """
-"""Opens a connection for each call. The next three are appended to it."""
+"""Opens a connection for each call. The next four are appended to it."""
 
 LISTENS = """
 
@@ -117,6 +118,22 @@ def close(con):
 
 def add(con):
     return con.execute('INSERT INTO "my own".adds DEFAULT VALUES RETURNING id').fetchone()[0]
+"""
+RECONNECTS_IN_FORK = """
+FORKS = True
+_open = open
+
+def open(url):
+    return [psycopg.connect(_open(url), autocommit=True), url]
+
+def forked(handle):
+    handle.insert(0, psycopg.connect(handle[-1], autocommit=True))
+
+def close(handle):
+    handle[0].close()
+
+def add(handle):
+    return handle[0].execute('INSERT INTO "my own".adds DEFAULT VALUES RETURNING id').fetchone()[0]
 """
 
 CREATES_OBJECTS = """
@@ -269,11 +286,15 @@ def test_a_worker_may_create_tables_before_and_after_it_starts(tmp_path):
 
 
 def test_a_fork_that_takes_the_results_of_its_parent_is_found(tmp_path):
-    """Both use one connection at the same time, and one of them may wait forever."""
-    source = COUNTER.replace("OPTIONS", "FORKS = True\nOPTIONS", 1) + KEEPS_CONNECTION
-    with runner_for(tmp_path, source) as runner:
-        results = (runner.run(Check("forks", "at the same time", seed, patience_s=2)) for seed in range(5))
-        assert any(result.status is Status.FAILED for result in results)
+    with runner_for(tmp_path, COUNTER + KEEPS_CONNECTION + "FORKS = True\n") as runner:
+        result = runner.run(Check("forks", "at the same time", seed=1))
+    assert result.message.endswith("because forks share one connection")
+    assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+def test_a_fork_that_reconnects_passes(tmp_path):
+    with runner_for(tmp_path, COUNTER + RECONNECTS_IN_FORK) as runner:
+        assert runner.run(Check("forks", "at the same time", seed=1, effort=0.2)).status is Status.PASSED
 
 
 def test_the_timeline_of_a_double_claim_shows_the_wait_and_the_automatic_commit(tmp_path):

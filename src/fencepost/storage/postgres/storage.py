@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import socket
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -304,6 +305,10 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def has_connections(self, directory: Path) -> bool:
         """Return whether any other client is connected to the database."""
         return self._any_session(directory, _OTHER_SESSIONS)
+
+    def serves(self, connection: socket.socket) -> bool:
+        """Return whether a socket is connected to a proxy of this process."""
+        return self._interceptor.is_proxied(connection)
 
     def is_driver_return(self, function: object) -> bool:
         """Return whether a driver has just received a result."""

@@ -246,6 +246,10 @@ class Redis(ServerStorage[RedisSnapshot]):
         """Return False: an idle connection to Redis holds nothing."""
         return False
 
+    def serves(self, connection: socket.socket) -> bool:
+        """Return whether a socket is connected to the server."""
+        return self._interceptor.is_watched(connection)
+
     def is_driver_return(self, function: object) -> bool:
         """Return whether a client has just sent commands, or received their results."""
         return self._interceptor.is_driver_return(function)
