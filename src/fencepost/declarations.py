@@ -1,10 +1,12 @@
-"""Decorators with which a check file tells Fencepost what it cannot infer.
+"""The functions with which a check file tells Fencepost what it cannot infer.
 
 They are imported, and not options with a fixed name, because an existing check file may use any name for itself.
-They only mark a function, so reproducers leave them out.
+They only mark another function, so reproducers leave them out.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum, auto
 from typing import TypeVar
 
 FunctionT = TypeVar("FunctionT", bound=Callable[..., object])
@@ -38,3 +40,54 @@ def busy_results(function: object) -> tuple[object, ...]:
 
 def is_exception_class(value: object) -> bool:
     return isinstance(value, type) and issubclass(value, BaseException)
+
+
+class Delivery(Enum):
+    """How often an effect may happen, compared with a sequential run without faults."""
+
+    AT_MOST_ONCE = auto()
+    """Never more often. Only a fault may make it happen less often."""
+    AT_LEAST_ONCE = auto()
+    """Never less often. It may be repeated, and may come from a call that fails."""
+    UNCHECKED = auto()
+
+
+@dataclass(frozen=True)
+class DeclaredEffect:
+    """An entry of ``EFFECTS``, with what is declared about it."""
+
+    function: object
+    delivery: Delivery
+    compensation: object = None
+
+    @property
+    def __func__(self) -> object:
+        """The function to stub, under the same name as for a bound method."""
+        return getattr(self.function, "__func__", self.function)
+
+
+def at_least_once(effect: Callable[..., object], /) -> DeclaredEffect:
+    """Declare that an effect may be repeated, or come from a call that then fails, but must never be lost.
+
+    That is what an outbox relay guarantees: ``EFFECTS = [fencepost.at_least_once(send)]``.
+    """
+    return _declare(effect, Delivery.AT_LEAST_ONCE)
+
+
+def compensated(effect: Callable[..., object], /, *, by: Callable[..., object]) -> DeclaredEffect:
+    """Declare that another effect undoes this one: ``EFFECTS = [fencepost.compensated(charge, by=refund), refund]``.
+
+    A call that fails must then undo the effect, unless it is killed, interrupted or cancelled.
+    """
+    return _declare(effect, Delivery.AT_MOST_ONCE, by)
+
+
+def unchecked(effect: Callable[..., object], /) -> DeclaredEffect:
+    """Declare that a function is only to be stubbed: ``EFFECTS = [fencepost.unchecked(count_metric)]``."""
+    return _declare(effect, Delivery.UNCHECKED)
+
+
+def _declare(effect: object, delivery: Delivery, compensation: object = None) -> DeclaredEffect:
+    if isinstance(effect, DeclaredEffect):
+        raise TypeError("an effect can have only one of at_least_once(), compensated() and unchecked()")
+    return DeclaredEffect(effect, delivery, compensation)

@@ -51,6 +51,7 @@ class Listener:
 
     on_failpoint: FailpointAction | None = None
     on_blocked: Callable[[], object] | None = None
+    on_effect: Callable[[str], object] | None = None
     recent_texts: deque[str] = field(default_factory=lambda: deque(maxlen=RECENT_FAILPOINTS))
     repeats: int = 0  # how many failpoints in a row have not been new
 
@@ -148,6 +149,13 @@ def reach(hook_name: str) -> None:
     announce(Failpoint(FailpointKind.HOOK, hook_name))
 
 
+def announce_effect(text: str) -> None:
+    """Report that the calling thread is just before or after an effect. That is not a numbered failpoint."""
+    action = current_listener().on_effect
+    if action is not None:
+        action(text)
+
+
 def report_blocked() -> None:
     """Report that the calling thread waits, perhaps for a lock that only a paused client can release."""
     action = current_listener().on_blocked
@@ -175,3 +183,8 @@ def at_failpoint(number: int, action: FailpointAction) -> AbstractContextManager
 def on_blocked(action: Callable[[], object]) -> AbstractContextManager[None]:
     """Run ``action`` each time that this thread waits within the context."""
     return patched(current_listener(), "on_blocked", action)
+
+
+def on_effect(action: Callable[[str], object]) -> AbstractContextManager[None]:
+    """Run ``action`` just before and just after each effect of this thread within the context, with a description."""
+    return patched(current_listener(), "on_effect", action)

@@ -47,6 +47,14 @@ class Kind(StrEnum):
     FAILED_RECOVERY = "failed-recovery"
     """General: after a fault, a call or the stored state is wrong."""
 
+    # The functions in EFFECTS
+    ORPHANED_EFFECT = "orphaned-effect"
+    """An effect happens without the write that it belongs to."""
+    DUPLICATE_EFFECT = "duplicate-effect"
+    """An effect happens more often than in any sequential run."""
+    LOST_EFFECT = "lost-effect"
+    """A write is stored without the effect that belongs to it."""
+
     # Any call
     WRONG_RESULT = "wrong-result"
     """General: without any fault or concurrency, a call or the stored state differs from the model."""

@@ -6,9 +6,11 @@ Problems travel between processes, so a problem describes a state as text, not w
 from dataclasses import dataclass
 from typing import Protocol, Self
 
+from fencepost.kinds import Kind
 from fencepost.model.history import Operation
 from fencepost.program.call_sites import CallStack
 from fencepost.timeline import Leak
+from fencepost.traces import EffectCall
 
 
 @dataclass(frozen=True)
@@ -73,6 +75,27 @@ class PartialSchema:
 
 StateProblem = WrongState | UnreadableState | CorruptDatabase | PartialSchema
 """A problem that shows in the storage after the calls have ended."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class WrongEffects:
+    """No sequential order that explains the results and the state has these calls of the ``EFFECTS``."""
+
+    kind: Kind
+    effect: EffectCall
+    """A call that is surplus, or missing."""
+    operation: Operation | None
+    """The operation that made a surplus call."""
+    has_failed: bool
+    """Whether that operation failed, and left nothing in the storage."""
+    is_repeatable: bool
+    """Whether declaring the effect as at-least-once would make it correct."""
+    sequel: str
+    """The name of an effect by which that operation may have tried to undo this one, if there is one."""
+    pattern: str
+    """Which calls the counts refer to, such as ``send(...)``. They include all calls since the storage was new."""
+    actual_count: int
+    expected_count: int
 
 
 @dataclass(frozen=True)
@@ -164,6 +187,7 @@ Problem = (
     WrongResult
     | NotLinearizable
     | StateProblem
+    | WrongEffects
     | OpenFailed
     | ProcessExited
     | CallHangs

@@ -1,7 +1,8 @@
 """The trace of a call: the statements and file operations that it executed, and the faults that were injected into it.
 
-``fencepost.tracing`` records traces, and ``fencepost.diagnosis`` reads them. No verdict depends on one. A trace can be
-pickled, and its times come from a clock that all processes share, so the traces of concurrent calls can be merged.
+``fencepost.tracing`` records traces, and ``fencepost.diagnosis`` reads them. No verdict depends on one, except on its
+calls of effects and its faults. A trace can be pickled, and its times come from a clock that all processes share, so
+the traces of concurrent calls can be merged.
 """
 
 from dataclasses import dataclass, field
@@ -9,6 +10,7 @@ from enum import Enum
 
 from fencepost.kinds import Trigger
 from fencepost.program.call_sites import CallStack
+from fencepost.program.effect_log import effect_text
 
 MAX_EVENTS = 1000  # a call that polls can have any number
 
@@ -64,6 +66,20 @@ Access = Statement | Command | FileOperation
 
 
 @dataclass(frozen=True, slots=True)
+class EffectCall:
+    """A call of one of the ``EFFECTS``."""
+
+    name: str
+    arguments: tuple[tuple[str, str], ...] = ()
+    """The name and the text of each."""
+    idempotency_key: str = ""
+    """The text of the argument by which the receiver recognizes a repetition, if there is one."""
+
+    def __str__(self) -> str:
+        return effect_text(self.name, self.arguments)
+
+
+@dataclass(frozen=True, slots=True)
 class InjectedFault:
     """A fault. ``text`` describes it for a timeline."""
 
@@ -89,7 +105,7 @@ class Milestone(Enum):
 class Event:
     """Something that happened during a call."""
 
-    what: Access | InjectedFault | Milestone
+    what: Access | EffectCall | InjectedFault | Milestone
     stack: CallStack
     time_ns: int
     repeats: int = 0
@@ -113,11 +129,19 @@ class CallTrace:
     is_complete: bool = True
     """False if accesses are known to be missing. Then nothing may be concluded from the absence of one."""
 
+    @property
+    def effects(self) -> list[EffectCall]:
+        return [event.what for event in self.events if isinstance(event.what, EffectCall)]
+
+    @property
+    def faults(self) -> list[InjectedFault]:
+        return [event.what for event in self.events if isinstance(event.what, InjectedFault)]
+
     def add(self, event: Event) -> None:
         events = self.events
         is_repetition = events and events[-1].what == event.what and events[-1].stack == event.stack
         is_retry_after_fault = len(events) > 1 and isinstance(events[-2].what, InjectedFault)
-        if is_repetition and not is_retry_after_fault:
+        if is_repetition and not is_retry_after_fault and not isinstance(event.what, EffectCall):
             events[-1].repeats += 1
         elif len(events) < MAX_EVENTS or not isinstance(event.what, Access):
             events.append(event)

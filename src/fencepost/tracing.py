@@ -14,7 +14,7 @@ from typing import Self
 from fencepost.kinds import Trigger
 from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, raising_stack
 from fencepost.program.threads import PREEMPTED_THREADS
-from fencepost.traces import Access, CallTrace, Event, InjectedFault, Milestone
+from fencepost.traces import Access, CallTrace, EffectCall, Event, InjectedFault, Milestone
 
 NO_THREAD = -1
 """The value of ``Recording.paused_in`` for a call that is held up without occupying a thread."""
@@ -71,7 +71,7 @@ class Recording:
             self.is_active = False
             _active.remove(self)
 
-    def add(self, what: Access | InjectedFault | Milestone, stack: CallStack) -> None:
+    def add(self, what: Access | EffectCall | InjectedFault | Milestone, stack: CallStack) -> None:
         self.trace.add(Event(what, stack, monotonic_ns()))
 
     def stack(self) -> CallStack:
@@ -115,6 +115,23 @@ def current_recording() -> Recording | None:
     if any(recording.paused_in == thread for recording in _active):
         return None
     return waiting_recording()
+
+
+def responsible_recording() -> Recording | None:
+    """Return the recording of the call that answers for what the current code does, or None if no call is sure to.
+
+    None does for ``open``, or for work that continues after a call has ended. But a call that had a fault answers for
+    its cleanup, however late that is.
+    """
+    own = _current.get()
+    recording = own if own is not None and own.trace.faults else current_recording()
+    if recording is None or (own is not None and own is not recording):
+        return None
+    trace = recording.trace
+    milestones = [event.what for event in trace.events]
+    is_opening = Milestone.OPENING in milestones and Milestone.OPENED not in milestones
+    has_ended = trace.ended_ns is not None and not trace.faults
+    return None if is_opening or has_ended else recording
 
 
 def waiting_recording() -> Recording | None:

@@ -6,6 +6,7 @@ from difflib import SequenceMatcher
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.evidence import Evidence
 from fencepost.diagnosis.phrases import outcome, value_text, without_scratch_path
+from fencepost.diagnosis.wrong_effects import difference_in_effects, notes_on_effects
 from fencepost.diagnostics import Difference
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.comparison import same_result
@@ -19,6 +20,7 @@ from fencepost.problems import (
     ResourceLeaked,
     SharedConnection,
     UnreadableState,
+    WrongEffects,
     WrongResult,
     WrongState,
 )
@@ -43,6 +45,8 @@ def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Diffe
         case WrongState(path, actual, expected_texts):
             subject = f"afterwards, {path} is" if path[:1].isalpha() else f"afterwards, the state{path} is"
             return Difference(subject, actual, EXPECTED, _most_similar_first(actual, expected_texts))
+        case WrongEffects() as problem:
+            return difference_in_effects(problem)
         case _:
             return None
 
@@ -62,6 +66,8 @@ def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
             return [without_scratch_path(f"reading the stored state raised {error_type}: {message}")]
         case CorruptDatabase(message):
             return [f"SQLite's integrity check reports: {message}"]
+        case WrongEffects() as problem:
+            return notes_on_effects(problem)
         case OpenFailed(error):
             return [without_scratch_path(f"open() raised {error}")]
         case ResourceLeaked(leak):

@@ -3,8 +3,9 @@
 from enum import Enum, auto
 
 from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.wrong_effects import remedy_for_effects
 from fencepost.kinds import Kind, Trigger
-from fencepost.problems import CorruptDatabase, ForkBlocked
+from fencepost.problems import CorruptDatabase, ForkBlocked, WrongEffects
 from fencepost.target.target import Target
 from fencepost.traces import Command, FileAction, FileOperation, Statement
 
@@ -69,6 +70,8 @@ def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
     """Return the line of help for a conclusion. It is empty for a contract, whose clauses say what to do."""
     if conclusion.kind is Kind.WRONG_RESULT and not target.traits.may_have_mistakes:  # the model is Fencepost's own
         return ""
+    if isinstance(evidence.problem, WrongEffects):
+        return remedy_for_effects(evidence.problem, conclusion.trigger)
     medium = _medium(conclusion, target)
     return (
         _for_sharing(evidence, conclusion.trigger)

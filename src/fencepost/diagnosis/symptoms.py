@@ -6,6 +6,7 @@ from dataclasses import replace
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.phrases import condition, joined, subject
 from fencepost.diagnosis.traced_calls import Step, TracedCall
+from fencepost.diagnosis.wrong_effects import explain_effects
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import Operation
@@ -24,6 +25,7 @@ from fencepost.problems import (
     ResourceLeaked,
     SharedConnection,
     UnreadableState,
+    WrongEffects,
     WrongResult,
     WrongState,
 )
@@ -33,7 +35,7 @@ from fencepost.timeline import Leak
 _LEAKED = {Leak.SESSION: "a server session", Leak.TASK: "a task", Leak.THREAD: "a thread"}
 
 
-def explain_symptom(evidence: Evidence) -> Conclusion | None:
+def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - one case for each problem
     """Return the conclusion for a problem whose kind does not depend on its cause. None for a wrong result or state."""
     problem = evidence.problem
     last_call = evidence.calls[-1] if evidence.calls else None
@@ -62,6 +64,8 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:
         case PartialSchema(tables):
             message = f"open() creates only {joined(tables)} and not the other tables{condition(evidence.triggers)}"
             return _conclusion(evidence, Kind.PARTIAL_WRITE, message, _fault_stack(evidence.faulted))
+        case WrongEffects():
+            return explain_effects(evidence, problem)
         case BaselineChanged(file_name):
             return _conclusion(evidence, Kind.CHANGED_RESULT, f"the results differ from those saved in {file_name}", ())
         case (

@@ -108,6 +108,7 @@ class _Builder:
         timed: list[_Timed] = [(call.trace.started_ns, Entry(Role.CALL, self._call_text(call), call.actor))]
         if self.is_detailed(call):
             timed += self._accesses(call)
+        timed += self._effects(call)
         timed += self._faults(call)
         if event := call.preemption:
             timed.append((event.time_ns, Entry(Role.NOTE, "suspended", call.actor, self._locator.locate(event.stack))))
@@ -144,6 +145,15 @@ class _Builder:
             return "open()"
         is_used = any(isinstance(argument, Ticket) and argument == call.ticket for argument in self._arguments)
         return f"{call.ticket!r} = {call}" if is_used else str(call)
+
+    def _effects(self, call: TracedCall) -> list[_Timed]:
+        timed: list[_Timed] = []
+        for event, effect in call.effects[:MAX_STEPS]:
+            text = shorten(f"effect: {without_scratch_path(str(effect))}", TEXT_WIDTH)
+            timed.append((event.time_ns, Entry(Role.ACCESS, text, call.actor, self._locator.locate(event.stack))))
+        if left_out := call.effects[MAX_STEPS:]:
+            timed.append((left_out[0][0].time_ns, Entry(Role.NOTE, counted(len(left_out), "more effect"), call.actor)))
+        return timed
 
     def _faults(self, call: TracedCall) -> list[_Timed]:
         timed: list[_Timed] = []

@@ -9,7 +9,7 @@ from fencepost.diagnosis.effects import Boundary, Effect, effect_of
 from fencepost.model.base import Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.call_sites import CallStack
-from fencepost.traces import Access, CallTrace, Event, FileAction, FileOperation, InjectedFault, Milestone
+from fencepost.traces import Access, CallTrace, EffectCall, Event, FileAction, FileOperation, InjectedFault, Milestone
 
 _WRITES_IN_PLACE = (FileAction.OVERWRITE, FileAction.UPDATE, FileAction.APPEND)
 
@@ -118,6 +118,10 @@ class TracedCall:
     @cached_property
     def faults(self) -> list[tuple[Event, InjectedFault]]:
         return [(event, event.what) for event in self.trace.events if isinstance(event.what, InjectedFault)]
+
+    @cached_property
+    def effects(self) -> list[tuple[Event, EffectCall]]:
+        return [(event, event.what) for event in self.trace.events if isinstance(event.what, EffectCall)]
 
     @property
     def error_stack(self) -> CallStack:

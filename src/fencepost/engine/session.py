@@ -9,6 +9,7 @@ from typing import Any, Self
 
 from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.clients import Clients, OpenErrors
+from fencepost.engine.effect_oracle import EffectOracle
 from fencepost.engine.fork import Fork
 from fencepost.engine.handles import Handles, LocalHandles
 from fencepost.engine.invoker import Invoker
@@ -75,6 +76,11 @@ class Session:
         self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.single_client)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.progress)
         self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity)
+        self.effect_oracle: EffectOracle | None = None
+        if effects := target.effects:
+            self.effect_oracle = EffectOracle(
+                target, effects, self.clients, self.invoker, self.snapshots, self.progress
+            )
 
         self._exit_stack = contextlib.ExitStack()
         self._backends: Sequence[Backend] | None = None

@@ -6,6 +6,7 @@ from itertools import zip_longest
 from typing import Any
 
 from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
+from fencepost.engine.effect_oracle import Outcome
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.errors import ConfigError
@@ -48,6 +49,9 @@ class Trial:
         The state is not checked from then on, and the caller must not check any further result.
         """
         self._history = list(start.history)
+        self._start = start
+        self._scenario = scenario
+        self._never_opened = never_opened
         self._untraced_before = session.target.instruments.sqlite.untraced_count
 
     # Recording
@@ -147,8 +151,19 @@ class Trial:
         return common[0] if common else None
 
     def check_final_state(self) -> None:
-        """Check what the storage holds. This ends the trial."""
+        """Check what the storage holds, and then the effects. This ends the trial."""
         self._check_observation(self.session.observer.observe_final, may_be_locked=False)
+        self._check_effects()
+
+    def _check_effects(self) -> None:
+        oracle = self.session.effect_oracle
+        if oracle is None or not self.states or self.session.layout is not None:  # with a layout, calls run elsewhere
+            return
+        prefix = self._start.history
+        history = self._history[len(prefix) :]
+        outcome = Outcome(self._scenario, self._never_opened, prefix, history, self._start.states, self.states)
+        if problem := oracle.check(outcome):
+            raise self.violation(problem)
 
     def check_current_state(self) -> None:
         """Check what the storage holds while the handles stay open, if it can be read directly.
@@ -173,6 +188,8 @@ class Trial:
             cause = error.__cause__ or error
             raise self.violation(UnreadableState(type(cause).__name__, str(cause))) from None
         if observation in allowed:
+            if self.session.effect_oracle:  # it must know which of the calls took effect
+                self.states = {state for state in self.states if observation in observer.allowed_in(state)}
             return
         if self.session.target.observer:
             raise self._wrong_state(observation, sorted(allowed, key=repr))

@@ -48,7 +48,7 @@ class Operation:
     contended: bool = False
     """Whether other clients may have been active during the call, so ``Model.excused`` and ``Model.beside`` apply."""
     trace: CallTrace | None = field(default=None, compare=False, repr=False)
-    """What the call did, if that was recorded. It explains a violation, but never decides one."""
+    """What the call did, if that was recorded. The model never sees it."""
 
     def timed(self, start: float, end: float, *, contended: bool) -> "Operation":
         """Return a copy with these times. ``dataclasses.replace`` would be too slow for the engine's hottest path."""

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from fencepost.diagnosis.diagnose import diagnose
 from fencepost.model.linearizability import final_states
+from fencepost.problems import WrongEffects
 from fencepost.results import Check, Citation, Finding, Result, Status
 from fencepost.target.target import Target
 from fencepost.violations import Clause, Force, Violation
@@ -34,6 +35,6 @@ def citations(clauses: Sequence[Clause]) -> list[Citation]:
 
 
 def _variants_that_allow(violation: Violation, target: Target) -> list[str]:
-    if violation.history is None:
+    if violation.history is None or isinstance(violation.problem, WrongEffects):  # no model knows about effects
         return []
     return [repr(variant) for variant in target.model.variants if final_states(variant, violation.history)]

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from signal import Signals
 
+from fencepost.program.effect_log import killed_at_effect
 from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.forks import beside_a_copy, copied_within, in_a_copy
@@ -62,6 +63,25 @@ class Killed:
             *writer.define_synchronously(writer.call_name, body),
             *writer.comment(f"Run the call in a child process, and kill that process {when}."),
             *writer.invoke(writer.storage_tool("killed"), *arguments),
+        ]
+
+
+@dataclass(frozen=True)
+class KilledAtEffect:
+    """The process is killed just before or just after its call of an effect with this number, counted from 1."""
+
+    number: int
+    is_after: bool
+
+    def render(self, writer: FaultWriter) -> list[str]:
+        when = f"just {'after' if self.is_after else 'before'} its effect number {self.number}"
+        body = [*writer.opening_for_program(), *writer.call_lines]
+        return [
+            *writer.no_handles(),
+            *writer.handles.declare(client=0),
+            *writer.define_synchronously(writer.call_name, body),
+            *writer.comment(f"Run the call in a child process, and kill that process {when}."),
+            *writer.invoke(killed_at_effect, self.number, f"after={self.is_after}"),
         ]
 
 

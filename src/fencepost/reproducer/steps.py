@@ -5,6 +5,7 @@ from itertools import takewhile
 
 from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.problems import WrongEffects
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display
 from fencepost.reproducer.expectation import ACTUAL, Ending
@@ -15,7 +16,7 @@ from fencepost.reproducer.inliner import Expression, call_expression
 from fencepost.reproducer.lines import awaits, finally_running
 from fencepost.reproducer.symptoms import Symptom, Unfinished, WrongCall, WrongCalls, WrongObservation
 from fencepost.target.async_libraries import uses_anyio
-from fencepost.text import shorten
+from fencepost.text import counted, shorten
 from fencepost.timeline import (
     CancelledCall,
     FaultEvent,
@@ -123,8 +124,13 @@ class StepWriter:
         return [*self._expectation(), *lines] if is_last else lines
 
     def observation(self) -> list[str]:
-        """Return the lines that call ``observe``, if that shows the symptom. They must run outside an event loop."""
+        """Return the lines that show a symptom after the last step, if any. They must run outside an event loop."""
         symptom = self._symptom
+        if isinstance(symptom, WrongEffects):
+            return [
+                *self._calls.expect(f"{counted(symptom.expected_count, 'call')} of {symptom.pattern}"),
+                *self._calls.show(ACTUAL, f"times_called({symptom.pattern!r})", str(symptom.actual_count)),
+            ]
         if not isinstance(symptom, WrongObservation):
             return []
         observe = self._calls.check_file.function("observe")

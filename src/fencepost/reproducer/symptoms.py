@@ -15,6 +15,7 @@ from fencepost.problems import (
     ResourceLeaked,
     SharedConnection,
     UnreadableState,
+    WrongEffects,
     WrongResult,
     WrongState,
 )
@@ -72,7 +73,9 @@ class Invisible:
     reason: str
 
 
-Symptom = WrongCall | WrongCalls | WrongObservation | Unfinished | FailedOpen | Leak | ShownByFault | Invisible
+Symptom = (
+    WrongCall | WrongCalls | WrongEffects | WrongObservation | Unfinished | FailedOpen | Leak | ShownByFault | Invisible
+)
 
 
 def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: C901, PLR0912 - one case for each problem
@@ -90,6 +93,8 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return WrongObservation(expected, violation.observation, values)
         case UnreadableState(error_type=error_type, message=message) if has_observe:
             return WrongObservation("no exception", Raised(error_type, message))
+        case WrongEffects() as problem:
+            return problem
         case OpenFailed(error=description):
             error_type, _, message = description.partition(": ")
             return FailedOpen(Raised(error_type, message))

@@ -11,7 +11,7 @@ from fencepost import public_tools
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.notices import post_internal_error
-from fencepost.program.effects import stub_effects
+from fencepost.program.effect_log import show_effects, times_called
 from fencepost.program.event_loops import awaited, in_own_loop
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.tasks import cancelled
@@ -53,7 +53,17 @@ from fencepost.violations import AcrossVersions, FirstOpens, Listing, OpenOnly, 
 VERSION_NAMES = ("old", "new")
 """For clients 0 and 1, the variable that holds the interpreter with that client's version of the library."""
 
-_COMMON_TOOLS = (stub_effects, in_own_loop, awaited, cancelled, cancelled_unanswered, at_once, other_threads, python)
+_COMMON_TOOLS = (
+    show_effects,
+    times_called,
+    in_own_loop,
+    awaited,
+    cancelled,
+    cancelled_unanswered,
+    at_once,
+    other_threads,
+    python,
+)
 """The tools that are not specific to a storage, and that a program may use without ``FaultWriter.use``."""
 
 
@@ -177,7 +187,7 @@ class _Program:
         """Return what a separate interpreter must run before these calls."""
         setup = [self._assign_address()]
         if self._has_effects:
-            setup += ["from fencepost.program.effects import stub_effects", "stub_effects(EFFECTS)"]
+            setup += ["from fencepost.program.effect_log import show_effects", "show_effects(EFFECTS)"]
         setup += self._calls.open()
         dependencies = self._check_file.dependencies([*setup, *calls], self._calls.values.imports)
         return [*sorted_imports(dependencies.imports), *dependencies.definitions, *setup]
@@ -199,7 +209,7 @@ class _Program:
         self, preparation: Sequence[str], body: Sequence[str], epilogue: Sequence[str] = (), *, with_setup: bool = True
     ) -> list[str]:
         """Return the whole program. Only the body may be asynchronous."""
-        start = ["stub_effects(EFFECTS)"] if self._has_effects else []
+        start = ["show_effects(EFFECTS)"] if self._has_effects else []
         start.append(ENTER_TEMPORARY_DIRECTORY)
         if not self._dialect.url:
             start.append(self._assign_address())

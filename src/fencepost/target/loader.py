@@ -8,8 +8,8 @@ from fencepost.guard.rules import guard
 from fencepost.model.base import WAIT, Model
 from fencepost.model.lease_queue import VARIANT_OPTIONS, LeaseQueue
 from fencepost.notices import Topic, post
-from fencepost.program.effects import stub_effects
 from fencepost.target.arguments import is_hashable
+from fencepost.target.effects import Effects
 from fencepost.target.environment import Environment
 from fencepost.target.options import (
     OPTIONS_WITH_A_MODEL,
@@ -48,7 +48,10 @@ def load_target(source: Source, environment: Environment) -> Target:
     environment.hide_other_servers()  # again, because the import may have loaded a .env file
     environment.storage.keep_imported(environment.import_directory)
     reader = OptionReader(module)
-    stub_effects(reader.effects())
+    effects = None
+    if entries := reader.effects():
+        effects = Effects(entries, location_of(module, "EFFECTS"))
+        effects.install()
 
     is_inferred = "MODEL" not in source.names
     warn_of_ignored_options(source, OPTIONS_WITHOUT_A_MODEL if is_inferred else OPTIONS_WITH_A_MODEL)
@@ -63,6 +66,7 @@ def load_target(source: Source, environment: Environment) -> Target:
         instruments=environment.instruments,
         options=reader.options(is_inferred=is_inferred),
         is_inferred=is_inferred,
+        effects=effects,
     )
     if not is_inferred:
         _validate_model(model, location_of(module, "MODEL"))

@@ -8,6 +8,7 @@ from types import ModuleType
 
 from fencepost.errors import ConfigError
 from fencepost.notices import Topic, post
+from fencepost.program.effects import effect_function
 from fencepost.target.functions import CheckFunction, function_of
 from fencepost.target.syntax import Definition, bindings, names_read, syntax_tree
 
@@ -59,7 +60,7 @@ def _is_candidate(module: ModuleType, name: str) -> bool:
     value = getattr(module, name)
     if name.startswith("_") or name in RESERVED_NAMES or inspect.isclass(value) or not callable(value):
         return False
-    if any(value is effect for effect in getattr(module, "EFFECTS", ())):
+    if any(value is effect_function(effect) for effect in getattr(module, "EFFECTS", ())):
         return False
     statement = bindings(module).get(name)
     if isinstance(statement, Definition):

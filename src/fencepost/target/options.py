@@ -12,8 +12,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NoReturn
 
+from fencepost.declarations import DeclaredEffect
 from fencepost.errors import ConfigError
 from fencepost.notices import Topic, post
+from fencepost.program.effects import effect_function
 from fencepost.storage.registry import storage_named
 from fencepost.target.source import Source
 from fencepost.target.syntax import location_of
@@ -92,6 +94,13 @@ class OptionReader:
         value = getattr(self.module, "EFFECTS", ())
         if not isinstance(value, list | tuple | set | dict) or not all(map(_can_be_stubbed, value)):
             self.reject("EFFECTS", "a list of Python functions (not generators), or a dict from each to its result")
+        functions = [effect_function(effect) for effect in value]
+        for effect in value:
+            compensation = effect.compensation if isinstance(effect, DeclaredEffect) else None
+            if compensation is not None and effect_function(compensation) not in functions:
+                name = getattr(compensation, "__name__", repr(compensation))
+                location = location_of(self.module, "EFFECTS")
+                raise ConfigError(f"{location}: {name} compensates an effect, but would really run; add it to EFFECTS")
         return value
 
     def check_storage(self, source: Source) -> None:
@@ -130,7 +139,7 @@ class OptionReader:
 
 
 def _can_be_stubbed(effect: object) -> bool:
-    function = getattr(effect, "__func__", effect)  # a bound method is stubbed through its function
+    function = effect_function(effect)
     is_generator = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
     return inspect.isfunction(function) and not is_generator
 

@@ -16,13 +16,27 @@ Definition = ast.FunctionDef | ast.AsyncFunctionDef
 def syntax_tree(module: ModuleType) -> ast.Module:
     """Parse the file of this imported module. The tree is cached and shared, so copy it before changing it.
 
-    Fencepost's own decorators are left out, since they do not change what a function does.
+    Fencepost's own declarations are left out, since they do not change what a function does.
     """
     tree = ast.parse(Path(module.__file__ or "").read_bytes())
     for node in ast.walk(tree):
         if isinstance(node, Definition):
             node.decorator_list = [each for each in node.decorator_list if not _is_declaration(module, each)]
+    _WithoutDeclaredEffects(module).visit(tree)
     return tree
+
+
+class _WithoutDeclaredEffects(ast.NodeTransformer):
+    """Replaces ``fencepost.unchecked(log)`` and the like by ``log``."""
+
+    def __init__(self, module: ModuleType) -> None:
+        self._module = module
+
+    def visit_Call(self, node: ast.Call) -> ast.AST:
+        self.generic_visit(node)
+        function = _value_of(self._module, node.func)
+        wrappers = (declarations.at_least_once, declarations.compensated, declarations.unchecked)
+        return node.args[0] if node.args and any(function is wrapper for wrapper in wrappers) else node
 
 
 def _is_declaration(module: ModuleType, decorator: ast.expr) -> bool:

@@ -10,6 +10,7 @@ from fencepost.drivers.instruments import Instruments
 from fencepost.model.base import WAIT, Model
 from fencepost.storage.base import Storage
 from fencepost.target.direct_state import DirectState
+from fencepost.target.effects import Effects
 from fencepost.target.functions import CheckFunction, CloseStyle, function_of
 from fencepost.target.options import Options
 from fencepost.violations import Clause
@@ -46,6 +47,8 @@ class Target:
     traits: Traits = field(default_factory=Traits)
     direct_state: DirectState | None = None
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""
+    effects: Effects | None = None
+    """What the check file lists in ``EFFECTS``, if anything."""
     close_style: CloseStyle = CloseStyle.PLAIN
     """How the last handle was closed, for the reproducer of a file without a ``close`` function."""
 

@@ -32,6 +32,7 @@ from fencepost.target.target import Target
 from fencepost.techniques.atomicity import CrashChecker, parts_with_first_open, scenarios_with_first_open, start_trial
 from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.techniques.forked_calls import record_kill
+from fencepost.techniques.kill_at_effects import killed_at_effects
 from fencepost.techniques.tally import tally
 from fencepost.timeline import CancelledCall, FaultEvent
 from fencepost.traces import CallTrace
@@ -75,6 +76,10 @@ class Kill(ScenarioTechnique):
 
 
 def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenario: Scenario) -> None:
+    for trial in killed_at_effects(context, scenario):
+        checker.check(trial)
+        context.count_fault(scenario.call, KILLS, during_call=False)  # only a failpoint shows that the storage is seen
+
     # Such as {"after-claim": False, "after-commit": True}: whether the change survives a kill at each hook.
     hooks = context.target.model.hooked(scenario.before, scenario.call, scenario.after, scenario.result)
     passed: list[Failpoint] = []

@@ -12,6 +12,7 @@ from typing import Any
 
 from fencepost.engine.session import Session
 from fencepost.model.explore import Scenario
+from fencepost.program.effects import STUB_FILE
 from fencepost.program.moments import MomentMatcher, at_moment, nth_return
 from fencepost.reproducer.faults import FunctionReturn
 from fencepost.target.target import Target
@@ -73,7 +74,7 @@ def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
             at = FunctionReturn(function.__name__, returns[function.__name__])
             if session.storage.is_driver_return(function):
                 moments.append(Moment(at, location=None))
-            elif package in own_packages:
+            elif package in own_packages or caller.f_code.co_filename == STUB_FILE:
                 moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))
         return False  # never match, so that the profiler sees the whole call
 

@@ -1,0 +1,109 @@
+"""The reproducer tools that show and count the calls of effects, and that kill a process next to one."""
+
+import enum
+import itertools
+import os
+import re
+import signal
+import sys
+import tempfile
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import IO, Any
+
+from fencepost.program.effects import Arguments, watch_effects
+from fencepost.program.forks import in_a_copy
+
+ANY = "..."
+"""In a pattern for the text of a call, this stands for anything."""
+MAX_NESTING = 4  # a container may contain itself
+MAX_LENGTH = 2000  # of the text of an argument, which may be an attachment
+PLAIN_MODULES = ("datetime", "decimal", "fractions", "pathlib", "uuid")
+
+
+def describe_value(value: Any, depth: int = MAX_NESTING) -> str:
+    """Return the text of an argument. Most objects show only their type, because their ``repr`` may run a query."""
+    kind = type(value)
+    is_plain = issubclass(kind, int | float | str | bytes | enum.Enum)
+    if value is None or is_plain or kind.__module__.split(".")[0] in PLAIN_MODULES:
+        return repr(value)
+    if depth and issubclass(kind, dict):
+        items = [f"{describe_value(key, depth - 1)}: {describe_value(item, depth - 1)}" for key, item in value.items()]
+        return f"{{{', '.join(sorted(items))}}}"
+    if depth and issubclass(kind, set | frozenset):
+        return f"{{{', '.join(sorted(describe_value(item, depth - 1) for item in value))}}}"
+    if depth and issubclass(kind, list | tuple):
+        return f"[{', '.join(describe_value(item, depth - 1) for item in value)}]"
+    return f"<{kind.__name__}>"
+
+
+def describe_arguments(arguments: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return the name and the text of each argument, without ``self``. One that has no name gets its position."""
+    described = []
+    for name, value in arguments.items():
+        if name == "*":
+            described += [(str(position), describe_value(item)) for position, item in enumerate(value)]
+        elif name not in ("self", "cls"):
+            described.append((name, describe_value(value)))
+    return [(name, text if len(text) <= MAX_LENGTH else ANY) for name, text in described]
+
+
+def effect_text(name: str, arguments: Iterable[tuple[str, str]]) -> str:
+    """Write the call of an effect, given its described arguments."""
+    texts = [text if parameter.isdigit() else f"{parameter}={text}" for parameter, text in arguments]
+    return f"{name}({', '.join(texts)})"
+
+
+def count_matches(pattern: str, texts: Iterable[str]) -> int:
+    """Return how many of these calls match a pattern such as ``send(to='ann', token=...)``."""
+    expression = re.compile(".*".join(map(re.escape, pattern.split(ANY))))
+    return sum(1 for text in texts if expression.fullmatch(text))
+
+
+class EffectLog:
+    """The calls of effects in this process and its forks."""
+
+    file: IO[bytes]
+
+    def __init__(self) -> None:
+        self.at_point: Callable[[], object] = lambda: None
+        """Called just before and just after each effect."""
+
+    def add(self, name: str, arguments: Arguments) -> None:
+        text = effect_text(name, describe_arguments(arguments))
+        self.at_point()
+        self.file.write(f"{text}\n".encode())
+        sys.stdout.write(f"effect: {text}\n")
+        sys.stdout.flush()  # the process may be killed next
+        self.at_point()
+
+
+EFFECT_LOG = EffectLog()
+
+
+def show_effects(effects: Collection[Any]) -> None:
+    """Replace these functions with stubs that print and count their calls."""
+    EFFECT_LOG.file = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115 - it lasts as long as the stubs
+    watch_effects(effects, EFFECT_LOG.add)
+
+
+def times_called(pattern: str) -> int:
+    """Return how many calls of effects so far match the pattern, in which ``...`` stands for anything."""
+    descriptor = EFFECT_LOG.file.fileno()
+    content = os.pread(descriptor, os.fstat(descriptor).st_size, 0)
+    return count_matches(pattern, content.decode().splitlines())
+
+
+def killed_at_effect(call: Callable[[], object], number: int, *, after: bool) -> None:
+    """Run ``call`` in a child process that is killed just before or after its effect with this number, from 1."""
+    points = itertools.count(1)
+    fatal_point = 2 * number if after else 2 * number - 1
+
+    def at_point() -> None:
+        if next(points) == fatal_point:
+            signal.raise_signal(signal.SIGKILL)
+
+    def run() -> None:
+        EFFECT_LOG.at_point = at_point
+        call()
+
+    in_a_copy(run)
