@@ -78,6 +78,8 @@ class Kind(StrEnum):
     """A job stays claimed by a worker that is not running it."""
     SLOW_SHUTDOWN = "slow-shutdown"
     """A worker is still running when the grace period after its stop signal ends."""
+    WORKER_STALLED = "worker-stalled"
+    """A worker stays alive after a broken connection, but takes no more jobs."""
     LEFTOVER_DATA = "leftover-data"
     """All jobs have completed, but the storage still shows one as pending."""
 
@@ -86,7 +88,9 @@ class Kind(StrEnum):
         match self:
             case Kind.RESOURCE_LEAK | Kind.LEFTOVER_DATA:
                 return Severity.LOW
-            case Kind.LOCK_NOT_RELEASED | Kind.HANG | Kind.PROCESS_EXIT | Kind.JOB_DELAYED | Kind.SLOW_SHUTDOWN:
+            case Kind.LOCK_NOT_RELEASED | Kind.HANG | Kind.PROCESS_EXIT:
+                return Severity.MEDIUM
+            case Kind.JOB_DELAYED | Kind.SLOW_SHUTDOWN | Kind.WORKER_STALLED:
                 return Severity.MEDIUM
             case _:
                 return Severity.HIGH
@@ -105,6 +109,8 @@ class Trigger(Enum):
     """Another process, thread or task makes a call at the same time."""
     LOCK_TIMEOUT = auto()
     """Another connection holds a lock for longer than the call waits."""
+    SLOW_JOB = auto()
+    """A job takes longer than its lease."""
     MIXED_VERSIONS = auto()
     """Two versions of the code share the storage, as during a deployment."""
     FORK = auto()

@@ -93,9 +93,9 @@ def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path
         ("def worker(): sys.exit('no terminal')", "no terminal"),
         ("def worker(): input()", "exits with status 1 (last output: EOFError"),
         (MARKING_WORKER + "def put(job): 1 / 0", "cannot enqueue the jobs: make() or put() failed: ZeroDivisionError"),
-        (marking_worker("did('a')"), "mine.py: job 'a' completed 2 times in a fault-free run"),
+        ("def worker(): did('a'); did('a')", "mine.py: job 'a' completed 2 times in a fault-free run"),
     ],
-    ids=["does nothing", "exits", "reads stdin", "put raises", "runs a job twice"],
+    ids=["does nothing", "exits", "reads stdin", "put raises", "runs only one job, twice"],
 )
 def test_a_worker_that_fails_without_any_fault_is_rejected_in_one_line(source, message, tmp_path):
     with pytest.raises(ConfigError) as error, runner_for(tmp_path, SQLITE_QUEUE + source):

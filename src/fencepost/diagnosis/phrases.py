@@ -15,6 +15,7 @@ from fencepost.text import listed, shorten
 _CONDITIONS = {
     Trigger.CONCURRENCY: "another call runs concurrently",
     Trigger.LOCK_TIMEOUT: "another client holds a lock that it needs",
+    Trigger.SLOW_JOB: "it takes longer than its lease",
     Trigger.MIXED_VERSIONS: "two versions share the storage",
     Trigger.FORK: "a forked process inherits the handle",
     Trigger.CANCELLATION: "its task is cancelled",

@@ -60,8 +60,11 @@ class DeploymentClock:
         self.board = Board.open(directory)
 
     def poll(self) -> float:
-        """Return the time in seconds, from an arbitrary origin. A subclass may first skip idle time."""
+        """Return the time in seconds, from an arbitrary origin."""
         return time.monotonic()
+
+    def skip_idle_time(self, waited_s: float, remaining_s: float) -> None:
+        """Do nothing. A subclass may move the clock during a wait that has come this far."""
 
     def poll_interval_s(self) -> float:
         """Return how long the deployment may wait before it calls ``poll`` again."""
@@ -91,6 +94,7 @@ class Deployment:
         self.clock = clock or DeploymentClock(launcher.directory)
         self.board = self.clock.board
         self.completions: Counter[str] = Counter()  # by job
+        self.starts: Counter[str] = Counter()
         self._settle_s = settle_s
         self._is_settled = is_settled
         self._times_reached: Counter[str] = Counter()  # by label
@@ -112,14 +116,24 @@ class Deployment:
         self.wait_for_exit(producer, STARTUP_TIMEOUT_S)
         self._times_reached.clear()  # the failpoints of the producer do not count
         self.completions.clear()
+        self.starts.clear()
         return producer
+
+    def put_more(self, job: str) -> bool:
+        """Enqueue another job while the workers are running. Return whether that has succeeded."""
+        producer = self.launcher.spawn_producer([job], is_first=False)
+        if not self.wait_for_exit(producer, STARTUP_TIMEOUT_S):
+            signal_process_tree(signal.SIGKILL, producer)
+        return bool(producer.poll() == 0)
 
     def start_worker(self, delay_s: float = 0) -> psutil.Popen:
         """Advance the clock of all workers, and start another one."""
         self.clock.advance(delay_s)
         return self.launcher.start_worker()
 
-    def start_paused(self, failpoint: str, timeout_s: float = STARTUP_TIMEOUT_S) -> PausedWorker | None:
+    def start_paused(
+        self, failpoint: str, timeout_s: float = STARTUP_TIMEOUT_S, job_s: float = JOB_DURATION_S
+    ) -> PausedWorker | None:
         """Start the first worker and let it run to the failpoint of this name. Return None if it does not get there."""
         self._pause_at = failpoint
         self.board.reports_statements = True
@@ -128,7 +142,7 @@ class Deployment:
         if self._paused_at is None:
             return None
         if self._paused_at.report.kind is WorkerFailpointKind.JOB_START:
-            self.wait(JOB_DURATION_S)
+            self.wait(job_s)
         return PausedWorker(worker, self._paused_at)
 
     def start_successor(self, delay_s: float) -> None:
@@ -151,6 +165,10 @@ class Deployment:
     def disconnect(self, worker: PausedWorker) -> None:
         """Resume the paused thread as if its connection had broken before the response to its statement."""
         self.resume(worker.failpoint, FailpointResponse.LOSE_RESULT)
+
+    def prolong_job(self, worker: PausedWorker) -> None:
+        """Let the job that is about to start last until it is resumed. The worker's other tasks keep running."""
+        self.resume(worker.failpoint, FailpointResponse.TAKE_LONG)
 
     def resume(self, failpoint: ReachedFailpoint, response: FailpointResponse = FailpointResponse.RESUME) -> None:
         """Let the thread that waits at this failpoint continue."""
@@ -177,10 +195,12 @@ class Deployment:
 
         ``observer`` is called at each failpoint, while the thread that reached it is still waiting.
         """
-        deadline = self.clock.poll() + timeout_s
+        started = self.clock.poll()
         while until is None or not until():
-            if self.clock.poll() >= deadline:
+            waited_s = self.clock.poll() - started
+            if waited_s >= timeout_s:
                 return False
+            self.clock.skip_idle_time(waited_s, timeout_s - waited_s)
             self._serve(self.clock.poll_interval_s(), observer)
         return True
 
@@ -206,6 +226,8 @@ class Deployment:
         datagram, address = self._socket.recvfrom(MAX_DATAGRAM_BYTES)
         report = FailpointReport.decode(datagram)
         self._times_reached[report.label] += 1
+        if report.kind is WorkerFailpointKind.JOB_START and report.job:
+            self.starts[report.job] += 1
         if report.kind is WorkerFailpointKind.JOB_DONE and report.job:
             self.completions[report.job] += 1
         return ReachedFailpoint(report, self._times_reached[report.label], address)

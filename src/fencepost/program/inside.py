@@ -3,11 +3,13 @@
 import os
 import signal
 import socket
+import sys
 import threading
 from collections.abc import Callable
 from typing import NamedTuple, NoReturn
 
 from fencepost.program.call_sites import CallStack
+from fencepost.program.slow_job import can_await, job_style, run_other_tasks
 from fencepost.program.worker_protocol import (
     DEPLOYMENT_SOCKET,
     DEPLOYMENT_VARIABLE,
@@ -15,6 +17,7 @@ from fencepost.program.worker_protocol import (
     MAX_DATAGRAM_BYTES,
     FailpointReport,
     FailpointResponse,
+    JobStyle,
     WorkerFailpointKind,
 )
 
@@ -44,10 +47,16 @@ def did(*given: object) -> None:
 
     Outside a check of a whole worker, nothing is recorded.
     """
+    report_jobs(given, is_awaited=can_await(sys._getframe(1)))  # noqa: SLF001 - documented
+
+
+def report_jobs(given: object, *, is_awaited: bool) -> None:
+    """Report the effect of each job that ``given`` names. ``is_awaited`` says whether the real effect would be."""
     for job in jobs_in(given):
+        style = job_style(is_awaited=is_awaited)
         THIS_WORKER_PROCESS.runs_jobs = True
         THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_START, job, None)
-        report_failpoint(WorkerFailpointKind.JOB_START, f"the start of job {job}", job=job)
+        report_failpoint(WorkerFailpointKind.JOB_START, f"the start of job {job}", job=job, style=style)
         THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.JOB_DONE, job, None)
         report_failpoint(WorkerFailpointKind.JOB_DONE, f"did {job}", job=job)
 
@@ -91,12 +100,14 @@ def report_failpoint(
     job: str | None = None,
     sent_at: float | None = None,
     caller: StatementCaller | None = None,
+    style: JobStyle | None = None,
 ) -> FailpointResponse:
     """Report that this thread has reached a failpoint, and wait until the deployment, if any, resumes it."""
     directory = os.environ.get(DEPLOYMENT_VARIABLE)
     if directory is None:
         return FailpointResponse.RESUME
     report = FailpointReport(kind, label, job, sent_at, os.getpid(), threading.get_native_id(), time_limit_signal())
+    report = report._replace(job_style=style)
     if caller:
         report = report._replace(caller_thread_id=caller.thread_id, is_implicit=caller.is_implicit)
     # Each report has its own socket, so threads and forks never receive each other's messages. It is not connected:
@@ -104,6 +115,12 @@ def report_failpoint(
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
         connection.bind("")  # Linux picks an abstract address, to which the deployment responds
         connection.sendto(report.encode(), os.path.join(directory, DEPLOYMENT_SOCKET))
+        response = FailpointResponse(connection.recv(MAX_DATAGRAM_BYTES))
+        if response is not FailpointResponse.TAKE_LONG:
+            return response
+        connection.connect(os.path.join(directory, DEPLOYMENT_SOCKET))  # now time may be skipped
+        if style is JobStyle.AWAITS:
+            run_other_tasks(connection)
         return FailpointResponse(connection.recv(MAX_DATAGRAM_BYTES))
 
 

@@ -53,9 +53,9 @@ class Launcher:
         self._standby.append(worker)
         return worker
 
-    def spawn_producer(self, jobs: Sequence[str]) -> psutil.Popen:
-        """Start a process that sets up the storage, enqueues these jobs, and exits."""
-        return self._spawn(self._python_calling(f"put_jobs({self._module!r}, {list(jobs)!r})"))
+    def spawn_producer(self, jobs: Sequence[str], *, is_first: bool = True) -> psutil.Popen:
+        """Start a process that enqueues these jobs and exits. The first producer also sets up the storage."""
+        return self._spawn(self._python_calling(f"put_jobs({self._module!r}, {list(jobs)!r}, is_first={is_first})"))
 
     def log_path(self, process: psutil.Popen) -> Path:
         """Return the file that receives the output of this process."""

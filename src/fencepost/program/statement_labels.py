@@ -19,6 +19,11 @@ def statement_label(statement: str) -> str:
     return textwrap.shorten(" ".join(stable_words[:LABEL_WORDS]), LABEL_WIDTH, placeholder="")
 
 
+def is_subscription(statement: str) -> bool:
+    """Return whether a statement, or its label, asks for notifications. They end with its connection."""
+    return statement.lstrip().upper().startswith(("LISTEN", "SUBSCRIBE", "PSUBSCRIBE"))
+
+
 class TransactionLabels:
     """Labels SQL statements, and each COMMIT by what its transaction did.
 

@@ -5,11 +5,14 @@ has not acted on the change. A statement that raises has no failpoint.
 """
 
 import contextlib
+import os
 import re
 import select
 import shlex
+import socket
 import sqlite3
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from typing import Any
@@ -18,7 +21,7 @@ from fencepost.program.inside import THIS_WORKER_PROCESS, report_failpoint
 from fencepost.program.resp import RedisCommand, data_commands
 from fencepost.program.socket_patch import Packet, discard_result, intercept_packets
 from fencepost.program.sqlite_patch import patch_sqlite
-from fencepost.program.statement_labels import TransactionLabels, statement_label
+from fencepost.program.statement_labels import TransactionLabels, is_subscription, statement_label
 from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
 from fencepost.program.worker_proxy import failpoints_in_postgres
 
@@ -155,16 +158,27 @@ def failpoints_in_asyncpg(_board: Board) -> AbstractContextManager[None]:
 
 def failpoints_in_redis(board: Board) -> AbstractContextManager[None]:
     """Report the commands of any Redis client that uses Python's sockets."""
+    subscribers: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+    os.register_at_fork(after_in_child=subscribers.clear)
+
+    def break_connections(connection: socket.socket) -> None:
+        discard_result(connection)
+        # An outage would also break the connections that only listen, and they have no failpoints.
+        for subscriber in list(subscribers):
+            with contextlib.suppress(OSError):  # it is closed already
+                subscriber.shutdown(socket.SHUT_RDWR)
 
     def send_and_report(packet: Packet) -> bool:
         commands = data_commands(packet.data)
         if not commands:
             return False
+        if is_subscription(commands[0][0].decode("latin1")):
+            subscribers.add(packet.connection)
         THIS_WORKER_PROCESS.on_step(WorkerFailpointKind.STATEMENT, redis_packet_text(commands), None)
         label = redis_packet_label(commands) if board.reports_statements else None
         if not label:
             return False
-        with failpoint_after(board, None, label, lambda: discard_result(packet.connection)):
+        with failpoint_after(board, None, label, lambda: break_connections(packet.connection)):
             packet.send()
             select.select([packet.connection], [], [], REDIS_RESULT_WAIT_S)  # the client reads the result later
         return True

@@ -1,8 +1,8 @@
-"""The faults that can be injected into a worker that is paused at a failpoint. Each also starts a successor."""
+"""The faults that can be injected into a worker that is paused at a failpoint. Most also start a successor."""
 
 import signal
 
-from fencepost.program.deployment import Deployment, PausedWorker
+from fencepost.program.deployment import STARTUP_TIMEOUT_S, Deployment, PausedWorker
 from fencepost.program.processes import descendants_of
 from fencepost.program.worker_protocol import WorkerFailpointKind
 
@@ -69,6 +69,31 @@ def lose_statement_result(deployment: Deployment, worker: PausedWorker, lease_s:
     deployment.disconnect(worker)
     deployment.settle()
     deployment.start_successor(lease_s)
+
+
+def takes_new_job(deployment: Deployment, worker: PausedWorker, job: str, lease_s: float, timeout_s: float) -> bool:
+    """Break the connection, and enqueue a job. Return whether the worker runs it, or exits so that it is replaced."""
+    deployment.disconnect(worker)
+    deployment.settle()
+    deployment.clock.advance(lease_s)
+    if not deployment.put_more(job):
+        raise RuntimeError(f"cannot enqueue job {job!r}")
+    return deployment.wait(timeout_s, lambda: deployment.completions[job] > 0 or worker.process.poll() is not None)
+
+
+def outlast_lease(deployment: Deployment, worker: PausedWorker, job_s: float) -> None:
+    """Let the job take this long, or until it starts again. Other workers start at its beginning and near its end."""
+    job = worker.failpoint.report.job or ""
+
+    def has_restarted() -> bool:
+        return deployment.starts[job] > 1
+
+    deployment.prolong_job(worker)
+    deployment.start_worker()
+    if not deployment.wait(job_s, has_restarted):
+        deployment.start_worker()
+        deployment.wait(STARTUP_TIMEOUT_S, has_restarted)
+    deployment.resume(worker.failpoint)
 
 
 def signal_and_resume(deployment: Deployment, worker: PausedWorker, number: int, pid: int) -> None:

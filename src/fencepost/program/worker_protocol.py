@@ -29,6 +29,15 @@ class WorkerFailpointKind(enum.StrEnum):
     JOB_DONE = enum.auto()  # caused the effect of the job
 
 
+class JobStyle(enum.StrEnum):
+    """What a job does to its thread while it runs."""
+
+    BLOCKS_THREAD = enum.auto()
+    BLOCKS_LOOP = enum.auto()  # it is a plain function in the thread of an event loop
+    AWAITS = enum.auto()
+    AWAITS_IN_OTHER_LOOP = enum.auto()  # such as that of uvloop or Trio
+
+
 class FailpointReport(NamedTuple):
     """A thread of a worker has reached a failpoint, and waits for a ``FailpointResponse``."""
 
@@ -41,6 +50,7 @@ class FailpointReport(NamedTuple):
     time_limit_signal: int | None  # the signal that would end the current job, if the process handles one
     caller_thread_id: int | None = None  # the thread that has sent the statement, if ``thread_id`` is the proxy's
     is_implicit: bool = False  # whether the driver has sent the statement on its own
+    job_style: JobStyle | None = None  # only at the start of a job
 
     def encode(self) -> bytes:
         return json.dumps(self._asdict()).encode()
@@ -49,6 +59,7 @@ class FailpointReport(NamedTuple):
     def decode(cls, datagram: bytes) -> Self:
         fields = json.loads(datagram)
         fields["kind"] = WorkerFailpointKind(fields["kind"])
+        fields["job_style"] = fields["job_style"] and JobStyle(fields["job_style"])
         return cls(**fields)
 
 
@@ -57,6 +68,7 @@ class FailpointResponse(enum.Enum):
 
     RESUME = b"resume"
     LOSE_RESULT = b"lose result"
+    TAKE_LONG = b"take long"  # stay in the job until the next response
 
 
 class Board(ctypes.Structure):

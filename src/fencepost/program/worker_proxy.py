@@ -14,10 +14,11 @@ from typing import NamedTuple
 from fencepost.program.inside import THIS_WORKER_PROCESS, StatementCaller, report_failpoint
 from fencepost.program.postgres_exchange import Exchange
 from fencepost.program.postgres_numbering import is_statement
+from fencepost.program.postgres_proxy import OPEN_PROXIES
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_routing import ProcessProxies, routed_connections
 from fencepost.program.postgres_session import ProxySession
-from fencepost.program.statement_labels import TransactionLabels
+from fencepost.program.statement_labels import TransactionLabels, is_subscription
 from fencepost.program.worker_protocol import Board, FailpointResponse, WorkerFailpointKind
 from fencepost.program.worker_startup import abort_worker_on_error
 
@@ -41,6 +42,7 @@ class WorkerObserver(ProxyObserver):
         self._find_caller = find_caller
         self._labels = TransactionLabels()
         self._batches: dict[ProxySession, SentStatement] = {}  # statements that the next exchange may repeat
+        self._listeners: set[ProxySession] = set()
 
     def exchange(self, exchange: Exchange) -> None:
         with abort_worker_on_error():
@@ -54,6 +56,8 @@ class WorkerObserver(ProxyObserver):
             statement = SentStatement(exchange, label, batch.sent_at if batch else time.monotonic())
             if exchange.result.error or not label:
                 return
+            if is_subscription(exchange.sql):
+                self._listeners.add(exchange.session)
             if exchange.has_successor:
                 self._batches[exchange.session] = statement
             else:
@@ -61,6 +65,7 @@ class WorkerObserver(ProxyObserver):
 
     def disconnected(self, session: ProxySession) -> None:
         self._batches.pop(session, None)
+        self._listeners.discard(session)
         session.close()
 
     def _report(self, statement: SentStatement) -> None:
@@ -71,7 +76,10 @@ class WorkerObserver(ProxyObserver):
         if self._board.reports_statements:
             response = report_failpoint(WorkerFailpointKind.STATEMENT, label, sent_at=sent_at, caller=caller)
             if response is FailpointResponse.LOSE_RESULT:
-                exchange.session.close()
+                # An outage would also break the connections that only listen, and they have no failpoints.
+                own_sessions = {session for proxy in list(OPEN_PROXIES) for session in proxy.sessions}
+                for session in {exchange.session} | (own_sessions & self._listeners):
+                    session.close()
 
 
 @contextlib.contextmanager

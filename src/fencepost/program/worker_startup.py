@@ -6,18 +6,19 @@ every process of a worker has failpoints, whether it is started by a console scr
 
 import contextlib
 import ctypes
+import functools
 import importlib.util
 import inspect
 import os
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import AbstractContextManager
 from pathlib import Path
 from types import ModuleType
-from typing import NoReturn
+from typing import Any, NoReturn
 
 from fencepost.program.effects import stub_effects
-from fencepost.program.inside import abort_worker, did
+from fencepost.program.inside import abort_worker, report_jobs
 from fencepost.program.worker_protocol import DEPLOYMENT_VARIABLE, Board
 
 DriverFailpoints = Callable[[Board], AbstractContextManager[object]]
@@ -44,9 +45,17 @@ def join_deployment(
         for failpoints_in_driver in drivers:
             hold_until_exit(failpoints_in_driver(board))
         module = import_check_file(check_file, package)
-        stub_effects(getattr(module, "EFFECTS", ()), did)
+        report_effects(getattr(module, "EFFECTS", ()))
     os.environ[DEPLOYMENT_VARIABLE] = directory
     return True
+
+
+def report_effects(effects: Collection[Any]) -> None:
+    """Make each of these functions act like ``did``."""
+    for effect in effects:
+        is_awaited = any(inspect.iscoroutinefunction(function) for function in (effect, inspect.unwrap(effect)))
+        only_this = {effect: effects[effect]} if isinstance(effects, dict) else [effect]
+        stub_effects(only_this, functools.partial(report_jobs, is_awaited=is_awaited))
 
 
 def run_worker(module: str) -> None:
@@ -54,9 +63,10 @@ def run_worker(module: str) -> None:
     call_if_defined(module, "worker")
 
 
-def put_jobs(module: str, jobs: Iterable[str]) -> NoReturn:
+def put_jobs(module: str, jobs: Iterable[str], *, is_first: bool = True) -> NoReturn:
     """Call ``make()`` of the check file, then ``put(job)`` for each job, and exit. The producer process runs this."""
-    call_if_defined(module, "make")
+    if is_first:
+        call_if_defined(module, "make")
     for job in jobs:
         call_if_defined(module, "put", job)
     os._exit(0)  # a normal exit would wait for any thread that the library started

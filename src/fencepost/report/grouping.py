@@ -18,7 +18,14 @@ _NOUNS = {Status.FAILED: "bug", Status.ERROR: "error", Status.WARNING: "warning"
 _REPRODUCTION_ORDER = (Reproduction.CONFIRMED, Reproduction.NOT_RUN, Reproduction.NOT_SHOWN)
 
 # The location of these findings is where the fault struck, and a fault at many points shows the same bug.
-_WORKER_KINDS = (Kind.JOB_LOST, Kind.JOB_DUPLICATED, Kind.JOB_DELAYED, Kind.SLOW_SHUTDOWN, Kind.LEFTOVER_DATA)
+_WORKER_KINDS = (
+    Kind.JOB_LOST,
+    Kind.JOB_DUPLICATED,
+    Kind.JOB_DELAYED,
+    Kind.SLOW_SHUTDOWN,
+    Kind.WORKER_STALLED,
+    Kind.LEFTOVER_DATA,
+)
 
 _SortKey = tuple[int | str, ...]
 

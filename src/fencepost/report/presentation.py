@@ -18,6 +18,7 @@ TRIGGER_NAMES = {
     Trigger.NONE: "no fault",
     Trigger.CONCURRENCY: "concurrent calls",
     Trigger.LOCK_TIMEOUT: "lock timeout",
+    Trigger.SLOW_JOB: "slow job",
     Trigger.MIXED_VERSIONS: "mixed versions",
     Trigger.FORK: "fork",
     Trigger.CANCELLATION: "task cancellation",

@@ -32,12 +32,13 @@ _STATUS_VALUES = {
 _NO_ACTOR = -1  # in "lanes", for an entry that concerns all actors
 
 # The value of "harm" ranks the findings about whole workers. It is 0 for a lost job, and for all other findings.
-_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "together"})
+_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "slow", "together"})
 _WORKER_RANKS = {
     Kind.JOB_DUPLICATED: 1,
     Kind.JOB_DELAYED: 2,
     Kind.SLOW_SHUTDOWN: 2,
     Kind.PROCESS_EXIT: 2,
+    Kind.WORKER_STALLED: 2,
     Kind.LEFTOVER_DATA: 3,
 }
 

@@ -28,8 +28,9 @@ from fencepost.workers.diagnosis import diagnose
 from fencepost.workers.events import TOGETHER, Event
 from fencepost.workers.evidence import Evidence
 from fencepost.workers.script import Reproducer, write_reproducer
+from fencepost.workers.slow import check_slow
 from fencepost.workers.target import WorkerTarget
-from fencepost.workers.verdict import CONCURRENT_JOBS, check_event, check_together
+from fencepost.workers.verdict import check_event, check_together, concurrent_jobs
 
 OutcomeT = TypeVar("OutcomeT")
 
@@ -40,6 +41,7 @@ TOGETHER_PART = "1"
 
 INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
 CONCURRENT_JOBS_RUN = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
+SLOW_JOB_SECONDS = Stat("seconds of a slow job", plural="seconds in one job")
 
 
 @dataclass(frozen=True)
@@ -111,9 +113,15 @@ class WorkerSuite(Suite):
         raise ConfigError(first.message)
 
     def _check(self, check: Check, scratch: Path) -> Result | _Failure:
+        duplicate = self._baseline.duplicate
+        if duplicate and not duplicate.is_warning:  # any other check would blame its fault for the same duplicate
+            return _Failure(diagnose(duplicate), duplicate, Stats())
         if check.technique == TOGETHER:
             evidence = check_together(self._target, self._baseline, scratch)
-            stats = Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(CONCURRENT_JOBS)})
+            stats = Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(concurrent_jobs(self._baseline))})
+        elif check.technique == Event.SLOW:
+            evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
+            stats = Stats({SLOW_JOB_SECONDS: math.ceil(held_s)})
         else:
             evidence = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
             stats = Stats({INJECTED_FAULTS: 1})
@@ -123,13 +131,14 @@ class WorkerSuite(Suite):
 
     def _result_of(self, failure: _Failure, check: Check) -> Result:
         diagnostic = failure.diagnostic
-        is_warning = diagnostic.kind is Kind.LEFTOVER_DATA
+        is_warning = failure.evidence.is_warning
+        advice = messages.NO_LEFTOVERS if diagnostic.kind is Kind.LEFTOVER_DATA else messages.NO_NEEDLESS_DUPLICATES
         lines, script, confirmation = self._reproduce(failure, check)
         finding = Finding(
             diagnostic=diagnostic,
             reproduction=confirmation.reproduction,
             reproduction_detail=confirmation.detail,
-            clauses=citations([messages.NO_LEFTOVERS]) if is_warning else [],
+            clauses=citations([advice]) if is_warning else [],
             script=script,
         )
         status = Status.WARNING if is_warning else Status.FAILED

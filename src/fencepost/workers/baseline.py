@@ -8,15 +8,17 @@ import psutil
 
 from fencepost.errors import ConfigError
 from fencepost.program.deployment import ReachedFailpoint
+from fencepost.program.statement_labels import is_subscription
 from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
 from fencepost.workers import messages
-from fencepost.workers.config import Guarantee
 from fencepost.workers.events import Event
+from fencepost.workers.evidence import Evidence
 from fencepost.workers.pending import Rows, StoredWord, words_in
 from fencepost.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, Run, WorkerTraits, start_run
 from fencepost.workers.target import WorkerTarget
 
-BASELINE_TIMEOUT_S = 2 * RECOVERY_S
+LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
+LONG_JOBS_BUDGET_S = 15  # and in real time
 # A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded.
 MAX_OCCURRENCES_WHILE_WORKING = 12
 MAX_OCCURRENCES_WHEN_IDLE = 4
@@ -45,6 +47,8 @@ class Baseline:
     failpoints: tuple[Failpoint, ...]
     """The failpoints, in the order in which to check them."""
     traits: WorkerTraits
+    duplicate: Evidence | None = None
+    """The evidence for a job that has completed more than once."""
 
     @property
     def sees_storage(self) -> bool:
@@ -67,13 +71,14 @@ class Baseline:
 
 
 def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool = False) -> Baseline:
-    """Let one worker run its jobs without any fault. Raise ``ConfigError`` unless each completes exactly once.
+    """Let one worker run its jobs without any fault. Raise ``ConfigError`` unless they complete.
 
     ``directory`` is an unused scratch directory. For ``import_sets_up``, see ``WorkerTraits``. Only trying can tell
     whether it is needed, so after a failure the caller should try again with it, in a new directory. If the second
     attempt fails as well, the first error is the one to report.
     """
-    with start_run(target, directory, FEW_JOBS, Guarantee.EXACTLY_ONCE, WorkerTraits(import_sets_up)) as run:
+    guarantee = target.config.guarantee_without_fault
+    with start_run(target, directory, FEW_JOBS, guarantee, WorkerTraits(import_sets_up)) as run:
         deployment = run.deployment
         recorder = _Recorder(run)
         deployment.board.reports_statements = True
@@ -83,22 +88,41 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
         def has_exited() -> bool:
             return worker.poll() is not None
 
-        deployment.wait(BASELINE_TIMEOUT_S, lambda: not run.incomplete_job() or has_exited(), recorder.record)
+        def is_over() -> bool:
+            return not run.incomplete_job() or has_exited()
+
+        if not deployment.wait(RECOVERY_S, is_over, recorder.record) and not run.duplicated_job():
+            run.wait_for_long(is_over, LONG_JOBS_S, LONG_JOBS_BUDGET_S, recorder.record)
         usual_s = run.clock.poll() - started
         deployment.wait(QUIET_S, has_exited, recorder.record)  # let the worker acknowledge its last job
-        _require_each_job_once(run, worker)
+        _require_completion(run, worker)
+        usual_s += _wait_for_rest_of_job(run, recorder)
+        repeated = run.repeated_job()
+        duplicate = run.evidence(repeated, fault=None) if repeated else None
         pending_words = recorder.words_of_jobs() - words_in(target.rows())
 
     # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
     failpoints = sorted(recorder.failpoints, key=lambda failpoint: failpoint.precedes_jobs)
-    return Baseline(tuple(failpoints), WorkerTraits(import_sets_up, usual_s, frozenset(pending_words)))
+    return Baseline(tuple(failpoints), WorkerTraits(import_sets_up, usual_s, frozenset(pending_words)), duplicate)
 
 
-def _require_each_job_once(run: Run, worker: psutil.Popen) -> None:
-    if duplicated := run.duplicated_job():
-        raise ConfigError(messages.baseline_duplicates_job(run.target.path, duplicated.job, duplicated.times))
-    if job := run.incomplete_job():
-        raise ConfigError(messages.baseline_misses_job(run.target.path, job, worker.poll(), run.last_output(worker)))
+def _require_completion(run: Run, worker: psutil.Popen) -> None:
+    job = run.incomplete_job()
+    if job is None or run.duplicated_job():  # the latter is a finding
+        return
+    if repeated := run.repeated_job():
+        raise ConfigError(messages.baseline_duplicates_job(run.target.path, repeated.job, repeated.times))
+    raise ConfigError(messages.baseline_misses_job(run.target.path, job, worker.poll(), run.last_output(worker)))
+
+
+def _wait_for_rest_of_job(run: Run, recorder: "_Recorder") -> float:
+    """Wait for a last job that may still be running after its effect. Return the time that it needed for that."""
+    rest_s = recorder.expected_rest_of_job_s()
+    if rest_s <= 0:
+        return 0
+    rows = run.target.rows()
+    run.wait_for_long(lambda: False, rest_s + QUIET_S, LONG_JOBS_BUDGET_S, recorder.record)
+    return 0 if run.target.rows() == rows else rest_s + QUIET_S  # without an acknowledgment, the worker was idle
 
 
 class _StorageState(NamedTuple):
@@ -115,9 +139,17 @@ class _Recorder:
         self._rows_of_put = run.target.rows()
         self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
         self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
+        self._completion_times: list[float] = []
+        self._threads_in_job: set[int] = set()  # they have had an effect, and executed no statement since
 
     def record(self, reached: ReachedFailpoint) -> None:
         """Record a failpoint at which the worker is waiting."""
+        report = reached.report
+        if report.kind is WorkerFailpointKind.JOB_DONE:
+            self._completion_times.append(self._run.clock.poll())
+            self._threads_in_job.add(report.thread_id)
+        else:
+            self._threads_in_job.discard(report.caller_thread_id or report.thread_id)
         limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
         if reached.occurrence > limit:
             return
@@ -131,6 +163,15 @@ class _Recorder:
         if has_job and self._first_state_with_job is None and len(self._states) > 1:
             self._first_state_with_job = len(self._states) - 1
         self.failpoints.append(Failpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
+
+    def expected_rest_of_job_s(self) -> float:
+        """Return how much longer the last job may run: as long as the one before it, or as long as it sleeps."""
+        clock = self._run.clock
+        estimates = [clock.warp.remaining_wait_s(thread_id) for thread_id in self._threads_in_job]
+        if len(self._completion_times) > 1:
+            *_, previous, last = self._completion_times
+            estimates.append(last + (last - previous) - clock.poll())
+        return max(estimates, default=0)
 
     def words_of_jobs(self) -> set[StoredWord]:
         """Return all words that were stored about jobs, except those that came and went during the worker's startup."""
@@ -150,8 +191,14 @@ class _Recorder:
             events = {Event.STOPPED, Event.LIMITED}
             if self._run.target.config.guarantees[Event.HELD_UP].forbids_duplicates:
                 events.add(Event.HELD_UP)  # a stale read can only make the worker repeat a job
+            if is_subscription(reached.report.label):
+                events.add(Event.UNANSWERED)  # the thread that listens may not survive it
         else:
             events = set()
+        # One slow job is enough, and each takes many seconds.
+        has_slow_job = any(Event.SLOW in failpoint.events for failpoint in self.failpoints)
+        if has_slow_job or self._run.target.config.accepts_slow_duplicates:
+            events.discard(Event.SLOW)
         has_server = self._run.target.has_server
         return frozenset(event for event in events if event.applies_to(reached.report, has_server=has_server))
 

@@ -46,6 +46,8 @@ class WorkerConfig:
 
     guarantees: Mapping[str, Guarantee]
     """``PROMISE``, for each technique."""
+    accepts_slow_duplicates: bool
+    """Whether ``PROMISE`` says explicitly that a slow job may run again, so that this deserves no warning."""
     lease_s: float
     """``LEASE_S``: after this time, the job of a dead worker must be available again."""
     stop_signal: signal.Signals
@@ -54,6 +56,12 @@ class WorkerConfig:
     """``WORKER`` as it is written; None if the function ``worker`` is to be called."""
     command: tuple[str, ...]
     """``WORKER`` in a form that runs in any directory; empty if there is none."""
+
+    @property
+    def guarantee_without_fault(self) -> Guarantee:
+        """The guarantee for a single worker and no fault. What is promised despite a fault also holds without it."""
+        strict = [self.guarantees[TOGETHER], *self.guarantees.values()]
+        return next((guarantee for guarantee in strict if guarantee.forbids_duplicates), Guarantee.AT_LEAST_ONCE)
 
 
 def read_config(module: ModuleType) -> WorkerConfig:
@@ -76,7 +84,9 @@ def read_config(module: ModuleType) -> WorkerConfig:
             f"cannot stub EFFECTS in {command_text!r}, so the real functions would run;"
             " set WORKER to a Python script or a command of this Python environment, without -E, -I or -S",
         )
-    return WorkerConfig(guarantees, lease_s, stop_signal, command_text, command)
+    promise = getattr(module, "PROMISE", None)
+    accepts_slow_duplicates = isinstance(promise, dict) and promise.get(Event.SLOW) == Guarantee.AT_LEAST_ONCE
+    return WorkerConfig(guarantees, accepts_slow_duplicates, lease_s, stop_signal, command_text, command)
 
 
 def prefer_this_python(environment: dict[str, str]) -> None:

@@ -1,5 +1,6 @@
 """Explains the problem of a run as a diagnostic. Every claim in it rests on the recorded history."""
 
+import math
 from typing import assert_never
 
 from fencepost.diagnostics import Diagnostic, Difference, Location
@@ -20,11 +21,12 @@ from fencepost.workers.findings import (
     Problem,
     SlowShutdown,
     WorkerCrashed,
+    WorkerStalled,
 )
 from fencepost.workers.history import History
 from fencepost.workers.messages import describe_exit
 from fencepost.workers.pending import StoredWord
-from fencepost.workers.remedies import remedy
+from fencepost.workers.remedies import SIMULTANEOUS_S, remedy
 from fencepost.workers.timeline import timeline_with_fault, timeline_without_fault
 
 ERROR_WIDTH = 200
@@ -35,6 +37,7 @@ TRIGGERS = {
     Event.LIMITED: Trigger.SIGNAL,
     Event.HELD_UP: Trigger.PAUSE,
     Event.UNANSWERED: Trigger.CONNECTION_LOSS,
+    Event.SLOW: Trigger.SLOW_JOB,
 }
 
 
@@ -47,16 +50,22 @@ def diagnose(evidence: Evidence) -> Diagnostic:
         struck = history.step_at_fault(report.caller_thread_id or report.thread_id)
         timeline = timeline_with_fault(history, evidence.jobs, evidence.job, struck)
         location = None if struck is None else history.location_at(struck)
-        condition = _condition(fault, evidence)
+        trigger = TRIGGERS[fault.event]
+        condition = f"if {_condition(fault, evidence)}"
     else:
         crashed = problem.worker if isinstance(problem, WorkerCrashed) else None
         timeline = timeline_without_fault(history, evidence.jobs, evidence.job, crashed)
         location = _location_without_fault(problem, history)
-        condition = f"{len(history.workers)} workers run concurrently"
+        if len(history.workers) > 1:
+            trigger = Trigger.CONCURRENCY
+            condition = f"if {len(history.workers)} workers run concurrently"
+        else:
+            trigger = Trigger.NONE
+            condition = "with a single worker and no fault"
     return Diagnostic(
         kind=problem.kind,
-        trigger=TRIGGERS[fault.event] if fault else Trigger.CONCURRENCY,
-        message=f"{_consequence(problem)} if {condition}",
+        trigger=trigger,
+        message=f"{_consequence(problem)} {condition}",
         location=location,
         actors=timeline.actors,
         timeline=timeline.entries,
@@ -81,6 +90,8 @@ def _consequence(problem: Problem) -> str:
             return f"shutdown takes more than {grace_s} s"
         case WorkerCrashed():
             return "a worker crashes"
+        case WorkerStalled():
+            return "the worker stays alive but takes no more jobs"
         case Leftover():
             return "a completed job is still stored as unfinished"
         case _:
@@ -101,6 +112,8 @@ def _condition(fault: Fault, evidence: Evidence) -> str:
             return f"the worker is paused for longer than its lease {moment}"
         case Event.UNANSWERED:
             return f"the connection breaks before the response to {_verb(fault.failpoint.report)} arrives"
+        case Event.SLOW:
+            return f"it takes {counted(math.ceil(fault.duration_s), 'second')} while another worker is running"
         case _:
             assert_never(fault.event)
 
@@ -137,7 +150,8 @@ def _difference(evidence: Evidence) -> Difference:
         case JobLost(job):
             return Difference(f"job {job!r} completed", "0 times", "expected", (guarantee,))
         case JobDuplicated(job, count):
-            return Difference(f"job {job!r} completed", counted(count, "time"), "expected", (guarantee,))
+            expected = "once, since nothing failed" if evidence.is_warning else guarantee
+            return Difference(f"job {job!r} completed", counted(count, "time"), "expected", (expected,))
         case JobNotReleased(job):
             return Difference(f"before the lease expired, job {job!r} completed", "0 times", "expected", (guarantee,))
         case JobForgotten(job):
@@ -148,6 +162,9 @@ def _difference(evidence: Evidence) -> Difference:
         case WorkerCrashed(worker, status):
             name = evidence.history.name_of(worker)
             return Difference(name, describe_exit(status), "expected", ("it to keep running",))
+        case WorkerStalled(job):
+            subject = f"a lease after job {job!r} was enqueued, worker 1 had"
+            return Difference(subject, "neither run it nor exited", "expected", ("it to do either",))
         case Leftover(pending):
             trace = _trace(pending, evidence.server)
             return Difference("after all jobs completed, the storage has", trace, "expected", ("no unfinished job",))
@@ -167,6 +184,27 @@ def _notes(evidence: Evidence) -> list[str]:
     if isinstance(evidence.problem, JobLost) and evidence.pending_words:
         traces = [_trace(pending, evidence.server) for pending in sorted(evidence.pending_words)[:MAX_TRACES]]
         notes.append(f"the storage still has {', '.join(traces)}, as it does while a job is unfinished")
+    if isinstance(evidence.problem, WorkerStalled):
+        if subscription := evidence.history.lost_subscription():
+            statement = shorten(subscription.subject, ERROR_WIDTH)
+            notes.append(f"the connection that had executed {statement} broke, and worker 1 did not execute that again")
+        notes.append("a supervisor restarts a worker only when it exits")
+    if isinstance(evidence.problem, JobDuplicated) and evidence.event in (None, Event.SLOW):
+        notes.extend(_notes_on_duplicate(evidence))
+    return notes
+
+
+def _notes_on_duplicate(evidence: Evidence) -> list[str]:
+    """Return the notes for a job that is duplicated although no worker and no connection has failed."""
+    notes = []
+    first, second = evidence.history.first_two_starts(evidence.job)
+    interval_s = second.time_s - first.time_s
+    if evidence.fault is None and interval_s > SIMULTANEOUS_S:
+        notes.append(f"the job ran again {interval_s:.1f} s after its first run")
+    if evidence.is_warning and evidence.fault:
+        notes.append('if no job takes this long, or it may then run again, add "slow": "at least once" to PROMISE')
+    elif evidence.is_warning:
+        notes.append("this is only a warning, because PROMISE permits duplicates here")
     return notes
 
 

@@ -16,6 +16,7 @@ class Event(StrEnum):
     LIMITED = auto()  # its job exceeds the time limit
     HELD_UP = auto()  # it is suspended for longer than its lease
     UNANSWERED = auto()  # its connection breaks before the response to a statement arrives
+    SLOW = auto()  # its job takes longer than the lease
 
     def applies_to(self, report: FailpointReport, *, has_server: bool) -> bool:
         """Return whether this event can happen at the reported failpoint."""
@@ -24,4 +25,6 @@ class Event(StrEnum):
             return report.time_limit_signal is not None and report.kind is not WorkerFailpointKind.JOB_START
         if self is Event.UNANSWERED:
             return has_server and report.kind is WorkerFailpointKind.STATEMENT
+        if self is Event.SLOW:
+            return report.kind is WorkerFailpointKind.JOB_START
         return True

@@ -6,7 +6,7 @@ from fencepost.guard.addresses import ServerKind
 from fencepost.program.deployment import ReachedFailpoint
 from fencepost.workers.config import Guarantee
 from fencepost.workers.events import Event
-from fencepost.workers.findings import JobProblem, Problem
+from fencepost.workers.findings import JobDuplicated, JobProblem, Leftover, Problem
 from fencepost.workers.history import History
 from fencepost.workers.pending import StoredWord
 from fencepost.workers.records import OrphansKilled
@@ -18,6 +18,8 @@ class Fault:
 
     event: Event
     failpoint: ReachedFailpoint
+    duration_s: float = 0
+    """For a slow job: how long it had been running when it started again."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,7 +28,7 @@ class Evidence:
 
     problem: Problem
     fault: Fault | None
-    """None if several workers ran concurrently instead."""
+    """None if the workers ran without any fault."""
     history: History
     jobs: tuple[str, ...]
     guarantee: Guarantee
@@ -38,6 +40,13 @@ class Evidence:
     def job(self) -> str | None:
         """The affected job, if the problem concerns one."""
         return self.problem.job if isinstance(self.problem, JobProblem) else None
+
+    @property
+    def is_warning(self) -> bool:
+        """Whether the problem breaks no promise of the check file."""
+        if isinstance(self.problem, JobDuplicated):
+            return not self.guarantee.forbids_duplicates
+        return isinstance(self.problem, Leftover)
 
     @property
     def event(self) -> Event | None:

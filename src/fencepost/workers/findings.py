@@ -61,6 +61,14 @@ class WorkerCrashed:
 
 
 @dataclass(frozen=True)
+class WorkerStalled:
+    """After a broken connection, a worker neither runs a new job nor exits."""
+
+    kind: ClassVar = Kind.WORKER_STALLED
+    new_job: str
+
+
+@dataclass(frozen=True)
 class Leftover:
     """All jobs have completed, but the storage looks as if one had not. This is only a warning."""
 
@@ -69,4 +77,4 @@ class Leftover:
 
 
 JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten
-Problem = JobProblem | SlowShutdown | WorkerCrashed | Leftover
+Problem = JobProblem | SlowShutdown | WorkerCrashed | WorkerStalled | Leftover

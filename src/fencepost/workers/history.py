@@ -7,8 +7,9 @@ from collections.abc import Iterable, Sequence
 from fencepost.diagnosis.locations import Locator, location_of
 from fencepost.diagnostics import Location
 from fencepost.program.call_sites import CallStack
+from fencepost.program.statement_labels import is_subscription
 from fencepost.program.worker_protocol import WorkerFailpointKind
-from fencepost.workers.records import Exited, FaultRecord, Raised, Record, Signaled, Started, Step
+from fencepost.workers.records import Exited, FaultRecord, Raised, Record, Signaled, Started, Step, ThreadDied
 
 CONTEXT_STATEMENTS = 4  # enough for a transaction that claims a job: BEGIN, SELECT, UPDATE, COMMIT
 
@@ -93,15 +94,35 @@ class History:
         """Return the line that executed a statement or called ``did``."""
         step = self.steps[position]
         if not step.is_statement:
-            return _innermost(step.stack)
+            return innermost(step.stack)
         # The lines that start a worker, as in a console script, are in all of its stacks, and so explain nothing.
         stack = tuple(site for site in step.stack if site not in self._sites_of_jobs and site.function != "<module>")
-        return self._locator.locate(stack) or _innermost(step.stack)
+        return self._locator.locate(stack) or innermost(step.stack)
 
     def location_of_crash(self, worker: int) -> Location | None:
         """Return the line of the last exception that this worker did not catch."""
         stacks = [record.stack for record in self.records if isinstance(record, Raised) and record.worker == worker]
-        return _innermost(stacks[-1]) if stacks else None
+        return innermost(stacks[-1]) if stacks else None
+
+    def dead_thread(self) -> ThreadDied | None:
+        """Return the first thread of the first worker that ended with an exception after the fault."""
+        later = self.records[self.position_of_fault() :]
+        deaths = (record for record in later if isinstance(record, ThreadDied) and record.worker == self.workers[0])
+        return next(deaths, None)
+
+    def lost_subscription(self) -> Step | None:
+        """Return the statement by which the first worker subscribed, unless it did so again after the fault."""
+        positions = [
+            position
+            for position, step in self.steps.items()
+            if step.worker == self.workers[0] and step.is_statement and is_subscription(step.subject)
+        ]
+        return self.steps[positions[-1]] if positions and positions[-1] < self.position_of_fault() else None
+
+    def first_two_starts(self, job: str | None) -> tuple[Step, Step]:
+        """Return the first two starts of a job that was duplicated."""
+        first, second, *_ = self.starts_of(job)
+        return self.steps[first], self.steps[second]
 
     def exit_status(self, worker: int) -> int | None:
         """Return the status with which this worker exited, or None if it is still running."""
@@ -118,5 +139,6 @@ class History:
         return list(positions.values())
 
 
-def _innermost(stack: CallStack) -> Location | None:
+def innermost(stack: CallStack) -> Location | None:
+    """Return the innermost line of a stack, unless it is empty."""
     return location_of(stack[0]) if stack else None

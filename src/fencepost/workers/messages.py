@@ -12,6 +12,7 @@ SUMMARIES: dict[str, str] = {
     Event.LIMITED: "A job exceeds its time limit, and the worker receives the signal that enforces the limit.",
     Event.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
     Event.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
+    Event.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
     TOGETHER: "Several workers run concurrently, without any fault.",
 }
 NO_LEFTOVERS = Clause(
@@ -21,11 +22,20 @@ NO_LEFTOVERS = Clause(
     "Such entries accumulate, and look like stuck jobs.",
 )
 """The clause that a ``Leftover`` violates."""
+NO_NEEDLESS_DUPLICATES = Clause(
+    "once",
+    Force.ADVICE,
+    "A job runs once, unless its worker or its connection fails.",
+    "At-least-once delivery permits more, but each repetition wastes work and repeats the job's effect.",
+)
+"""The clause that a ``JobDuplicated`` violates if ``PROMISE`` permits it."""
 
 # Why a check is skipped
 DRIVER_NOT_SEEN = "no statements were intercepted; the worker uses plain files or an unsupported driver"
 FAILPOINT_NOT_REACHED = "the worker did not reach this failpoint in this run"
 EVENT_DOES_NOT_APPLY = "this technique does not apply to this failpoint"
+EVENT_LOOP_NOT_SUPPORTED = "a job can be kept running only in the default event loop of asyncio"
+MACHINE_TOO_BUSY = "the job started again, but the machine is so busy that a heartbeat may have been late"
 CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
 
 
@@ -45,7 +55,9 @@ def baseline_duplicates_job(check_file: Path, job: str, times: int) -> str:
 
 def baseline_misses_job(check_file: Path, job: str, exit_status: int | None, last_output: str) -> str:
     """Say that a job does not complete without any fault. ``exit_status`` is None if the worker is still running."""
-    detail = "check that the job calls did(job)" if exit_status is None else f"the worker {describe_exit(exit_status)}"
+    detail = "check that the job calls did(job), and shorten it if it takes long"
+    if exit_status is not None:
+        detail = f"the worker {describe_exit(exit_status)}"
     output = f" (last output: {last_output})" if last_output else ""
     return f"{check_file.name}: job {job!r} did not complete in a fault-free run; {detail}{output}"
 

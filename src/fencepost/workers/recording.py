@@ -9,7 +9,16 @@ import psutil
 from fencepost.program.deployment import Deployment, PausedWorker, ReachedFailpoint
 from fencepost.program.launcher import Launcher
 from fencepost.program.processes import is_alive
-from fencepost.workers.records import Disconnected, Exited, HistoryFile, OrphansKilled, Signaled, Started
+from fencepost.workers.records import (
+    Disconnected,
+    Enqueued,
+    Exited,
+    HistoryFile,
+    OrphansKilled,
+    Prolonged,
+    Signaled,
+    Started,
+)
 
 
 class RecordingDeployment(Deployment):
@@ -47,6 +56,15 @@ class RecordingDeployment(Deployment):
     def disconnect(self, worker: PausedWorker) -> None:
         self.history.append(Disconnected(self.index_of(worker.process)))
         super().disconnect(worker)
+
+    def prolong_job(self, worker: PausedWorker) -> None:
+        self.history.append(Prolonged(self.index_of(worker.process)))
+        super().prolong_job(worker)
+
+    def put_more(self, job: str) -> bool:
+        for worker in self._running:
+            self.history.append(Enqueued(self.index_of(worker), job))
+        return super().put_more(job)
 
     def wait(
         self,

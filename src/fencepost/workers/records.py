@@ -10,12 +10,14 @@ import pickle
 import signal
 import sys
 import threading
+import time
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
 
 from fencepost.program.call_sites import CallStack, call_stack, raising_stack
 from fencepost.program.inside import THIS_WORKER_PROCESS, StatementCaller
+from fencepost.program.slow_job import current_event_loop
 from fencepost.program.worker_protocol import PROCESS_INDEX_VARIABLE, Board, WorkerFailpointKind
 
 MAX_STATEMENTS_BETWEEN_JOBS = 1000  # for each process: a worker that polls without sleeping would fill the disk
@@ -41,6 +43,9 @@ class Step(Record):
     stack: CallStack
     follows_gap: bool = False
     """Whether the statements just before this step were not recorded."""
+    time_s: float = 0
+    """On the warped clock."""
+    is_in_event_loop: bool = False
 
     @property
     def is_statement(self) -> bool:
@@ -72,6 +77,26 @@ class Disconnected(Record):
 
 
 @dataclass(frozen=True)
+class Prolonged(Record):
+    """The deployment keeps a worker inside the job that it has just started."""
+
+
+@dataclass(frozen=True)
+class Enqueued(Record):
+    """The deployment enqueues another job for a worker that is running."""
+
+    job: str
+
+
+@dataclass(frozen=True)
+class ThreadDied(Record):
+    """A thread other than the main one ends with an exception."""
+
+    error_type: str
+    stack: CallStack
+
+
+@dataclass(frozen=True)
 class Raised(Record):
     """A process of a worker does not catch an exception."""
 
@@ -91,7 +116,7 @@ class OrphansKilled(Record):
     """The deployment kills the processes that have outlived the main process of a worker."""
 
 
-FaultRecord = Signaled | Disconnected
+FaultRecord = Signaled | Disconnected | Prolonged
 
 
 class HistoryFile:
@@ -118,17 +143,24 @@ class HistoryFile:
 
 
 def record_this_process(directory: Path) -> None:
-    """Record the steps and the uncaught exception of this worker process, and of its forks."""
+    """Record the steps and the uncaught exceptions of this worker process, and of its forks."""
     history = HistoryFile(directory)
     worker = int(os.environ[PROCESS_INDEX_VARIABLE])
     THIS_WORKER_PROCESS.on_step = StepRecorder(history, Board.open(directory), worker).record
     print_exception = sys.excepthook
+    print_thread_exception = threading.excepthook
 
     def excepthook(error_type: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
         print_exception(error_type, error, traceback)
         history.append(Raised(worker, raising_stack(error)))
 
+    def thread_excepthook(arguments: threading.ExceptHookArgs) -> None:
+        print_thread_exception(arguments)
+        if arguments.exc_value:
+            history.append(ThreadDied(worker, arguments.exc_type.__name__, raising_stack(arguments.exc_value)))
+
     sys.excepthook = excepthook
+    threading.excepthook = thread_excepthook
 
 
 class StepRecorder:
@@ -151,4 +183,14 @@ class StepRecorder:
             self._statements_since_job += 1
         subject = " ".join(subject.split())[:MAX_STATEMENT_LENGTH]
         caller = caller or StatementCaller(threading.get_native_id(), call_stack(), is_implicit=False)
-        self._history.append(Step(self._worker, caller.thread_id, kind, subject, caller.stack, is_over_limit))
+        step = Step(
+            self._worker,
+            caller.thread_id,
+            kind,
+            subject,
+            caller.stack,
+            follows_gap=is_over_limit,
+            time_s=time.monotonic(),
+            is_in_event_loop=current_event_loop() is not None,
+        )
+        self._history.append(step)

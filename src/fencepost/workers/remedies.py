@@ -4,9 +4,10 @@ from typing import assert_never
 
 from fencepost.guard.addresses import ServerKind
 from fencepost.program.worker_events import STOP_GRACE_S
+from fencepost.program.worker_protocol import JobStyle
 from fencepost.workers.config import Guarantee
 from fencepost.workers.events import Event
-from fencepost.workers.evidence import Evidence
+from fencepost.workers.evidence import Evidence, Fault
 from fencepost.workers.findings import (
     JobDuplicated,
     JobForgotten,
@@ -15,7 +16,11 @@ from fencepost.workers.findings import (
     Leftover,
     SlowShutdown,
     WorkerCrashed,
+    WorkerStalled,
 )
+from fencepost.workers.history import History
+
+SIMULTANEOUS_S = 0.3  # two runs of a job that start within this time suggest a race, and not an expired lease
 
 
 def remedy(evidence: Evidence) -> str:
@@ -31,6 +36,8 @@ def remedy(evidence: Evidence) -> str:
             return "renew the lease of a job only while the worker runs it, or requeue its claimed jobs after an error"
         case WorkerCrashed():
             return "handle this error, or give each worker its own instance of the resource that they compete for"
+        case WorkerStalled():
+            return _for_stalled_worker(evidence.history)
         case Leftover():
             return "when a lease expires, resolve or delete the entries that its worker left behind"
         case _:
@@ -51,10 +58,40 @@ def _for_lost_job(evidence: Evidence) -> str:
             return "keep each job stored until it completes, and let other workers reclaim it when its lease expires"
 
 
+def _for_stalled_worker(history: History) -> str:
+    if history.dead_thread():
+        return "catch connection errors in that thread and reconnect, or let the process exit when the thread dies"
+    if history.lost_subscription():
+        return "after a connection error, reconnect, subscribe again, and look for jobs that arrived in the meantime"
+    return "after a connection error, open a new connection and resume fetching jobs, or let the process exit"
+
+
+def _for_slow_job(fault: Fault) -> str:
+    if fault.failpoint.report.job_style is JobStyle.BLOCKS_LOOP:
+        return "the job blocks the event loop: run it with asyncio.to_thread, and renew its lease while it runs"
+    return "renew the lease while the job runs, well before it expires, or give the job a shorter time limit"
+
+
+def _for_duplicate_without_fault(evidence: Evidence) -> str:
+    first, second = evidence.history.first_two_starts(evidence.job)
+    if first.thread_id == second.thread_id and not first.is_in_event_loop:
+        return "one thread ran the job twice: acknowledge or skip past it before the next fetch, and call did(job) once"
+    if second.time_s - first.time_s <= SIMULTANEOUS_S:
+        return _atomic_claim(evidence)
+    renewal = "claim each job until it is acknowledged: make its lease longer than the job, or renew it meanwhile"
+    return (
+        f"{renewal}; a job that blocks the event loop also stops a heartbeat task"
+        if first.is_in_event_loop
+        else renewal
+    )
+
+
 def _for_duplicated_job(evidence: Evidence) -> str:
+    if evidence.fault is None:
+        return _for_duplicate_without_fault(evidence)
     match evidence.event:
-        case None:
-            return _atomic_claim(evidence)
+        case Event.SLOW:
+            return _for_slow_job(evidence.fault)
         case Event.STOPPED:
             return _graceful_shutdown(evidence)
         case Event.UNANSWERED:

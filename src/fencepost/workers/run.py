@@ -3,21 +3,25 @@
 import contextlib
 import os
 import re
-from collections.abc import Iterator, Sequence
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import psutil
 
 from fencepost.engine.stopwatch import Stopwatch
-from fencepost.errors import ConfigError
-from fencepost.program.deployment import DeploymentClock
+from fencepost.errors import ConfigError, Unsupported
+from fencepost.program.deployment import JOB_DURATION_S, DeploymentClock, PausedWorker, ReachedFailpoint
 from fencepost.program.launcher import Launcher
 from fencepost.program.worker_protocol import JOB_NAMES
 from fencepost.workers import messages
 from fencepost.workers.bootstrap import write_sitecustomize
 from fencepost.workers.config import Guarantee
-from fencepost.workers.findings import JobDuplicated, Leftover
+from fencepost.workers.events import Event
+from fencepost.workers.evidence import Evidence, Fault
+from fencepost.workers.findings import JobDuplicated, Leftover, Problem
+from fencepost.workers.history import History
 from fencepost.workers.pending import StoredWord, words_in
 from fencepost.workers.recording import RecordingDeployment
 from fencepost.workers.target import WorkerTarget
@@ -28,6 +32,7 @@ QUIET_S = 1.5  # workers get their usual time and this much more to settle
 RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for abandoned jobs only every few seconds
 # The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
 MAX_WORKERS_PER_RUN = 4
+JUMP_SHARE = 0.1  # a long jump adds at most this share to a wait, so that the first seconds pass in small steps
 ERROR_LINE = re.compile(r"^[\w.]+Error: .*", re.MULTILINE)
 
 
@@ -41,6 +46,21 @@ class WorkerTraits:
     """How long a new worker takes to start and to complete ``FEW_JOBS``."""
     pending_words: frozenset[StoredWord] = frozenset()
     """The words that are stored only while a job is unfinished."""
+
+    @property
+    def has_long_jobs(self) -> bool:
+        """Whether the worker is so slow that its runs are fast-forwarded."""
+        return self.usual_s > RECOVERY_S
+
+    @property
+    def settle_s(self) -> float:
+        """The time in which a new worker does all that it usually does."""
+        return self.usual_s + QUIET_S
+
+    @property
+    def recovery_s(self) -> float:
+        """The extra time for each incomplete job."""
+        return max(RECOVERY_S, self.usual_s)
 
 
 class WarpedClock(DeploymentClock):
@@ -56,16 +76,49 @@ class WarpedClock(DeploymentClock):
         self.moves_storage = target.storage.shift_clock(0)
         self._target = target
         self._launcher = launcher
-        self._stopwatch = Stopwatch(os.getpid())
+        self.stopwatch = Stopwatch(os.getpid())
+        self._oversleeping_pids: list[int] = []
 
     def poll(self) -> float:
-        """Jump ahead if everything is idle, and return the time."""
-        if self.moves_storage:
-            skipped_ns = self.warp.jump(self._running_pids(), self._target.resources.services)
-            if skipped_ns:
-                self.board.clock_offset_ns += skipped_ns
-                self._target.storage.shift_clock(self.board.clock_offset_ns / 1e9)
-        return self._stopwatch.elapsed() + self.warp.skipped_s
+        return self.stopwatch.elapsed() + self.warp.skipped_s
+
+    def skip_idle_time(self, waited_s: float, remaining_s: float) -> None:
+        """Jump ahead if everything is idle."""
+        if not self.moves_storage:
+            return
+        servers = self._target.resources.services
+        running = self._running_pids()
+        if self.warp.is_fast_forwarding:
+            oversleeping = [pid for pid in running if pid in self._oversleeping_pids]
+            skipped_ns = self.warp.fast_forward(running, servers, min(waited_s * JUMP_SHARE, remaining_s), oversleeping)
+        else:
+            skipped_ns = self.warp.jump(running, servers)
+        if skipped_ns:
+            self.advance(skipped_ns / 1e9)
+
+    def leap(self, seconds: float) -> None:
+        """Advance the monotonic clock along with the time of day, even if the workers are busy."""
+        self.advance(seconds)
+        self.warp.leap(round(seconds * 1e9))
+
+    @contextlib.contextmanager
+    def fast_forwarding(self) -> Iterator[None]:
+        """Make long jumps within the context."""
+        previous = self.warp.is_fast_forwarding
+        self.warp.is_fast_forwarding = True
+        try:
+            yield
+        finally:
+            self.warp.is_fast_forwarding = previous
+
+    @contextlib.contextmanager
+    def letting_oversleep(self, worker: psutil.Popen) -> Iterator[None]:
+        """Let long jumps pass the ends of this worker's waits within the context."""
+        self._oversleeping_pids.append(worker.pid)
+        try:
+            yield
+        finally:
+            self._oversleeping_pids.remove(worker.pid)
 
     def poll_interval_s(self) -> float:
         return self.warp.poll_interval_s()
@@ -95,7 +148,29 @@ class Run:
         )
         self.clock = WarpedClock(target, self.launcher)
         self.deployment = RecordingDeployment(
-            self.launcher, clock=self.clock, settle_s=traits.usual_s + QUIET_S, is_settled=self._is_settled
+            self.launcher, clock=self.clock, settle_s=traits.settle_s, is_settled=self._is_settled
+        )
+
+    def start_paused(self, event: Event, failpoint: str) -> PausedWorker:
+        """Run the first worker up to this failpoint. Raise ``Unsupported`` if the event cannot be injected there."""
+        job_s = 0 if event is Event.SLOW else JOB_DURATION_S  # a pause would hold up a heartbeat task
+        worker = self.deployment.start_paused(failpoint, self.traits.usual_s + RECOVERY_S, job_s)
+        if worker is None:
+            raise Unsupported(messages.FAILPOINT_NOT_REACHED)
+        if not event.applies_to(worker.failpoint.report, has_server=self.target.has_server):
+            raise Unsupported(messages.EVENT_DOES_NOT_APPLY)
+        return worker
+
+    def evidence(self, problem: Problem, fault: Fault | None) -> Evidence:
+        """Return the evidence for a problem, from the run so far."""
+        return Evidence(
+            problem=problem,
+            fault=fault,
+            history=History(self.deployment.history.read()),
+            jobs=tuple(self.jobs),
+            guarantee=self.guarantee,
+            server=self.target.storage.kind,
+            pending_words=frozenset(self.stored_pending_words()),
         )
 
     def completions(self) -> dict[str, int]:
@@ -115,10 +190,13 @@ class Run:
 
     def duplicated_job(self) -> JobDuplicated | None:
         """Return the first job that has completed more often than the guarantee allows."""
-        if self.guarantee.forbids_duplicates:
-            for job, times in self.completions().items():
-                if times > 1:
-                    return JobDuplicated(job, times)
+        return self.repeated_job() if self.guarantee.forbids_duplicates else None
+
+    def repeated_job(self) -> JobDuplicated | None:
+        """Return the first job that has completed more than once, whatever the guarantee."""
+        for job, times in self.completions().items():
+            if times > 1:
+                return JobDuplicated(job, times)
         return None
 
     def leftover(self) -> Leftover | None:
@@ -140,6 +218,20 @@ class Run:
             self.deployment.settle()
         return None
 
+    def wait_for_long(
+        self,
+        until: Callable[[], bool],
+        timeout_s: float,
+        budget_s: float,
+        observer: Callable[[ReachedFailpoint], None] | None = None,
+    ) -> bool:
+        """Fast-forward until the condition holds. Return False after ``timeout_s``, or ``budget_s`` of real time."""
+        stopwatch = self.clock.stopwatch
+        end_s = stopwatch.elapsed() + budget_s
+        with self.clock.fast_forwarding():
+            self.deployment.wait(timeout_s, lambda: until() or stopwatch.elapsed() > end_s, observer)
+        return until()
+
     def last_output(self, process: psutil.Popen) -> str:
         """Return the last error in the log of this process, or else the last line of the log."""
         log = self.launcher.log_path(process).read_text(errors="replace").strip()
@@ -147,7 +239,7 @@ class Run:
         return errors[-1] if errors else log.rpartition("\n")[2]
 
     def _wait_until_done(self, job: str) -> bool:
-        return self.deployment.wait(RECOVERY_S, lambda: self.deployment.completions[job] > 0)
+        return self.deployment.wait(self.traits.recovery_s, lambda: self.deployment.completions[job] > 0)
 
     def _is_settled(self) -> bool:
         """Return whether waiting longer cannot change the verdict. A duplicate can occur at any time."""
@@ -175,7 +267,13 @@ def start_run(
         if producer.poll() != 0:
             error = None if producer.returncode is None else run.last_output(producer)
             raise ConfigError(messages.producer_failed(target.path, error))
+        run.clock.warp.is_fast_forwarding = traits.has_long_jobs
         yield run
+
+
+def new_directory(parent: Path) -> Path:
+    """Create a directory for another run. Its name is short, because it holds a socket."""
+    return Path(tempfile.mkdtemp(prefix="", dir=parent))
 
 
 def _add_standby_worker(run: Run) -> None:

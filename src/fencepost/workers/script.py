@@ -15,6 +15,7 @@ from typing import assert_never
 from fencepost.guard.addresses import ServerKind
 from fencepost.guard.environment import URL_VARIABLES
 from fencepost.program import worker_events, worker_script
+from fencepost.program.deployment import STARTUP_TIMEOUT_S
 from fencepost.reproducer.draft import Draft
 from fencepost.reproducer.formatting import docstring, formatted
 from fencepost.workers import symptoms
@@ -30,8 +31,9 @@ from fencepost.workers.findings import (
     Leftover,
     SlowShutdown,
     WorkerCrashed,
+    WorkerStalled,
 )
-from fencepost.workers.run import QUIET_S, WorkerTraits
+from fencepost.workers.run import WorkerTraits
 from fencepost.workers.target import WorkerTarget
 
 TEMPLATE = """\
@@ -58,6 +60,8 @@ elif __name__ == "sitecustomize":
     # A worker process is starting. It imports did, put_jobs and run_worker from here.
     join_deployment(str(Path(__file__).with_name(CHECK_FILE)), [{drivers}]{package})"""
 STEP_INDENT = " " * 8
+
+MAX_CONFIRMED_WAIT_S = 20  # a reproducer skips no time, so one that waits for longer is not run
 
 CLOCK_OBSTACLE = (
     "unlike the check, it does not advance the database's clock, so it cannot tell this bug from an unexpired lease"
@@ -95,7 +99,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
     settings = target.bootstrap_settings
     drivers = [DRIVERS[name] for name in settings.drivers]
     tools: set[Callable[..., object]] = {worker_script.scratch_deployment, worker_script.enqueue_or_exit, *drivers}
-    options = [f"settle_s={math.ceil(traits.usual_s + QUIET_S)}"]
+    options = [f"settle_s={math.ceil(traits.settle_s)}"]
     if target.config.command:
         options.append(f"command={[_with_url_variables(word) for word in target.config.command]!r}")
     if evidence.server:
@@ -103,15 +107,30 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
         options.append(f"use_server={SERVER_SETUPS[evidence.server].__name__}")
 
     workers = _workers_needed(evidence)
-    if fault := evidence.fault:
+    fault = evidence.fault
+    if fault and isinstance(evidence.problem, WorkerStalled):
+        tools.add(worker_events.takes_new_job)
+        arguments = (
+            f"{evidence.problem.new_job!r}, lease_s={_lease(target.config)}, timeout_s={math.ceil(traits.recovery_s)}"
+        )
+        steps = [*_steps_to_failpoint(fault, traits), f"has_reacted = takes_new_job(deployment, worker, {arguments})"]
+    elif fault and fault.event is Event.SLOW:
+        tools.add(worker_events.outlast_lease)
+        steps = [
+            *_steps_to_failpoint(fault, traits),
+            f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})",
+        ]
+    elif fault:
         tools.add(INJECTORS[fault.event])
         if workers == AFTER_FINAL_KILL:
             tools.add(worker_events.kill_worker)
-        steps = _steps_with_fault(target.config, fault, workers)
+        steps = [*_steps_to_failpoint(fault, traits), *_steps_with_fault(target.config, fault, workers)]
     else:
         steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
+        if traits.has_long_jobs and workers > 1:
+            steps.append("deployment.settle()  # the second round of jobs")
     symptom = _symptom(evidence, workers)
-    advances_clock = fault is not None and (fault.event is not Event.STOPPED or workers > FIRST_SUCCESSOR)
+    advances_clock = _advances_clock(evidence.event, workers)
     is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
 
     code = TEMPLATE.format(
@@ -130,7 +149,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
         obstacle=_obstacle(evidence, traits),
         server_instructions=_instructions(evidence.server, advances_clock=advances_clock),
         has_fault=fault is not None,
-        depends_on_timing=fault is None,
+        depends_on_timing=fault is None and workers > 1,
     )
     return Reproducer(
         lines=[*docstring(draft, message, python_path=()), "", *formatted(draft.lines)],
@@ -150,18 +169,31 @@ def _workers_needed(evidence: Evidence) -> int:
     return len(evidence.history.workers)
 
 
+def _advances_clock(event: Event | None, workers: int) -> bool:
+    if event is Event.STOPPED:
+        return workers > FIRST_SUCCESSOR
+    return event not in (None, Event.SLOW)
+
+
+def _lease(config: WorkerConfig) -> str:
+    return repr(config.lease_s).removesuffix(".0")
+
+
+def _steps_to_failpoint(fault: Fault, traits: WorkerTraits) -> list[str]:
+    timeout = f", timeout_s={math.ceil(traits.usual_s + STARTUP_TIMEOUT_S)}" if traits.has_long_jobs else ""
+    return [
+        f"worker = deployment.start_paused({fault.failpoint.name!r}{timeout})",
+        "assert worker, 'the worker did not reach the failpoint'",
+    ]
+
+
 def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[str]:
-    lease = repr(config.lease_s).removesuffix(".0")
+    lease = _lease(config)
     if fault.event is Event.STOPPED:
         injection = f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"
     else:
         injection = f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"
-    steps = [
-        f"worker = deployment.start_paused({fault.failpoint.name!r})",
-        "assert worker, 'the worker did not reach the failpoint'",
-        "# This also starts the next worker.",
-        injection,
-    ]
+    steps = ["# This also starts the next worker.", injection]
     if workers >= SECOND_SUCCESSOR:
         steps.append(f"deployment.start_successor(delay_s={lease})")
     if workers == AFTER_FINAL_KILL:
@@ -173,7 +205,9 @@ def _symptom(evidence: Evidence, workers: int) -> symptoms.Symptom:
     job = evidence.job if evidence.fault else None  # a race may hit any job
     match evidence.problem:
         case JobLost() | JobNotReleased() | JobForgotten():
-            completed = len(evidence.history.completed_jobs(workers)) if evidence.fault else 1
+            completed = (
+                len(evidence.history.completed_jobs(workers).intersection(evidence.jobs)) if evidence.fault else 1
+            )
             return symptoms.MissingJob(job, max_missing=len(evidence.jobs) - completed)
         case JobDuplicated():
             return symptoms.DuplicatedJob(job)
@@ -181,6 +215,8 @@ def _symptom(evidence: Evidence, workers: int) -> symptoms.Symptom:
             return symptoms.StillRunning()
         case WorkerCrashed(status=status):
             return symptoms.Crash(status)
+        case WorkerStalled():
+            return symptoms.Stall()
         case Leftover():  # the output only tells the reader that all jobs have completed; see ``_obstacle``
             return symptoms.MissingJob(None, max_missing=0)
         case _:
@@ -192,6 +228,11 @@ def _obstacle(evidence: Evidence, traits: WorkerTraits) -> str:
         return "it imports the check file in each worker, which fails unless the storage is empty; use make()"
     if isinstance(evidence.problem, Leftover):
         return "it leaves the data in the storage, but does not inspect it"
+    wait_s = max(traits.usual_s, evidence.fault.duration_s if evidence.fault else 0)
+    if wait_s > MAX_CONFIRMED_WAIT_S:
+        return f"it runs in real time, and takes more than {math.floor(wait_s)} s"
+    if evidence.is_warning:
+        return "it takes seconds, and shows only a warning"
     return ""
 
 

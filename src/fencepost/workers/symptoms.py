@@ -66,6 +66,19 @@ class StillRunning(Symptom):
 
 
 @dataclass(frozen=True)
+class Stall(Symptom):
+    """The worker neither runs a new job nor exits."""
+
+    label: ClassVar = "ran the new job or exited:"
+
+    def steps(self) -> list[str]:
+        return _printing(self, "has_reacted", "True")
+
+    def is_shown_by(self, value: bool) -> bool:  # noqa: FBT001 - an observation, not a flag
+        return not value
+
+
+@dataclass(frozen=True)
 class Crash(Symptom):
     """Some of the concurrent workers exit with this status."""
 

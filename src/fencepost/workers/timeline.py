@@ -13,13 +13,30 @@ from typing import NamedTuple
 from fencepost.diagnostics import Entry, Location, Role
 from fencepost.program.worker_protocol import WorkerFailpointKind
 from fencepost.text import counted, shorten
-from fencepost.workers.history import CONTEXT_STATEMENTS, History
+from fencepost.workers.history import CONTEXT_STATEMENTS, History, innermost
 from fencepost.workers.messages import describe_exit
-from fencepost.workers.records import Disconnected, Exited, OrphansKilled, Record, Signaled, Started
+from fencepost.workers.records import (
+    Disconnected,
+    Enqueued,
+    Exited,
+    OrphansKilled,
+    Prolonged,
+    Record,
+    Signaled,
+    Started,
+    ThreadDied,
+)
 
 STATEMENT_WIDTH = 120
+MAX_STARTS = 3  # of a job that is duplicated without any fault, which may never end
 LONG_COLUMN_LIST = re.compile(r"(?<=^SELECT )(?:(?! FROM ).){40,}(?= FROM )", re.IGNORECASE)
 """ORMs list every column, which would leave no room for the table and the condition."""
+
+FAULT_TEXTS: dict[type[Record], str] = {
+    OrphansKilled: "its child processes are killed",
+    Disconnected: "the response is lost",
+    Prolonged: "the job takes long",
+}
 
 
 class Timeline(NamedTuple):
@@ -39,7 +56,11 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
             key_steps += [start for start in history.starts_of(history.steps[struck].subject) if start < struck]
     shown = {*key_steps, *history.statements_after_fault()}
     shown.update(statement for position in key_steps for statement in history.statements_before(position))
-    shown.update(position for position, step in history.steps.items() if step.kind is WorkerFailpointKind.JOB_DONE)
+    shown.update(
+        position
+        for position, step in history.steps.items()
+        if step.kind is WorkerFailpointKind.JOB_DONE and step.subject in jobs
+    )
 
     writer = _Writer(history, jobs)
     fault = history.position_of_fault()
@@ -50,6 +71,9 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
             omitted = 0
         if position in shown:
             writer.add_step(position)
+        elif isinstance(record, Enqueued):
+            if job is None:  # such a job only shows whether the worker has stalled
+                writer.add_remark(f"job {record.job!r} is enqueued")
         elif position not in history.steps:
             writer.add_action(record)
         elif position < fault and history.steps[position].is_statement:
@@ -60,11 +84,15 @@ def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, 
 def timeline_without_fault(history: History, jobs: Sequence[str], job: str | None, crashed: int | None) -> Timeline:
     """Return the timeline of concurrent workers: one job, and the last steps of a worker that crashed."""
     shown = {position for position, step in history.steps.items() if not step.is_statement and step.subject == job}
-    shown.update(statement for start in history.starts_of(job) for statement in history.statements_before(start))
+    starts = history.starts_of(job)
+    if later_starts := starts[MAX_STARTS:]:
+        shown = {position for position in shown if position < later_starts[0]}
+    shown.update(statement for start in starts[:MAX_STARTS] for statement in history.statements_before(start))
     shown.update([position for position, step in history.steps.items() if step.worker == crashed][-CONTEXT_STATEMENTS:])
 
     writer = _Writer(history, jobs)
-    writer.add_remark(f"{len(history.workers)} workers start at the same time")
+    if len(history.workers) > 1:
+        writer.add_remark(f"{len(history.workers)} workers start at the same time")
     for position, record in enumerate(history.records):
         if position in shown:
             writer.add_step(position)
@@ -127,10 +155,10 @@ class _Writer:
                 self.add(Role.NOTE, "resumes", worker)
             case Signaled(worker, number):
                 self.add(Role.FAULT, f"receives {number.name}", worker)
-            case OrphansKilled(worker):
-                self.add(Role.FAULT, "its child processes are killed", worker)
-            case Disconnected(worker):
-                self.add(Role.FAULT, "the response is lost", worker)
+            case OrphansKilled(worker) | Disconnected(worker) | Prolonged(worker):
+                self.add(Role.FAULT, FAULT_TEXTS[type(record)], worker)
+            case ThreadDied(worker, error_type, stack):
+                self.add(Role.CALL, f"a thread dies of {error_type}", worker, innermost(stack))
             case Exited(worker, status) if self._is_notable(record):
                 self.add(Role.CALL, describe_exit(status), worker, history.location_of_crash(worker))
             case _:

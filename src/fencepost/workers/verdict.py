@@ -1,6 +1,6 @@
 """The checks of a whole worker: in the end, each job must have completed as often as ``PROMISE`` says."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import assert_never
 
@@ -13,6 +13,7 @@ from fencepost.program.worker_protocol import JOB_NAMES
 from fencepost.storage.base import is_busy_message
 from fencepost.workers import messages
 from fencepost.workers.baseline import UNSEEN_STORAGE, Baseline
+from fencepost.workers.config import Guarantee
 from fencepost.workers.events import TOGETHER, Event
 from fencepost.workers.evidence import Evidence, Fault
 from fencepost.workers.findings import (
@@ -22,13 +23,14 @@ from fencepost.workers.findings import (
     Problem,
     SlowShutdown,
     WorkerCrashed,
+    WorkerStalled,
 )
-from fencepost.workers.history import History
-from fencepost.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, Run, start_run
+from fencepost.workers.run import FEW_JOBS, Run, new_directory, start_run
+from fencepost.workers.stalls import NEW_JOBS, has_stalled
 from fencepost.workers.target import WorkerTarget
 
 CONCURRENT_WORKERS = 3
-CONCURRENT_JOBS = JOB_NAMES
+CONCURRENT_LONG_JOBS = 5  # two rounds, the second of which leaves a worker idle
 
 
 def check_event(target: WorkerTarget, baseline: Baseline, directory: Path, event: Event, part: str) -> Evidence | None:
@@ -38,31 +40,52 @@ def check_event(target: WorkerTarget, baseline: Baseline, directory: Path, event
     """
     if part == UNSEEN_STORAGE:
         raise Unsupported(messages.DRIVER_NOT_SEEN)
-    with start_run(target, directory, FEW_JOBS, target.config.guarantees[event], baseline.traits) as run:
-        worker = run.deployment.start_paused(part, baseline.traits.usual_s + RECOVERY_S)
-        if worker is None:
-            raise Unsupported(messages.FAILPOINT_NOT_REACHED)
-        if not event.applies_to(worker.failpoint.report, has_server=target.has_server):
-            raise Unsupported(messages.EVENT_DOES_NOT_APPLY)
-        return _EventCheck(run, event, worker).run()
+    guarantee = target.config.guarantees[event]
+
+    def check(directory: Path, *, looks_for_stall: bool) -> Evidence | None:
+        with start_run(target, directory, FEW_JOBS, guarantee, baseline.traits) as run:
+            return _EventCheck(run, event, run.start_paused(event, part), looks_for_stall=looks_for_stall).run()
+
+    evidence = check(directory, looks_for_stall=True)
+    if evidence and isinstance(evidence.problem, WorkerStalled) and _stalls_anyway(target, baseline, directory):
+        return check(new_directory(directory), looks_for_stall=False)
+    return evidence
+
+
+def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
+    """Return the jobs of ``check_together``."""
+    return JOB_NAMES[:CONCURRENT_LONG_JOBS] if baseline.traits.has_long_jobs else JOB_NAMES
 
 
 def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
-    """Let several workers run ``CONCURRENT_JOBS`` at full speed, to find races that no single failpoint shows.
+    """Let several workers run many jobs at full speed, to find races that no single failpoint shows.
 
     ``directory`` is an unused scratch directory.
     """
-    with start_run(target, directory, CONCURRENT_JOBS, target.config.guarantees[TOGETHER], baseline.traits) as run:
+    traits = baseline.traits
+    with start_run(target, directory, concurrent_jobs(baseline), target.config.guarantees[TOGETHER], traits) as run:
         workers = [run.deployment.start_worker() for _ in range(CONCURRENT_WORKERS)]
         # One worker may complete all jobs before the others start and crash, so do not end this wait early.
-        run.deployment.wait(baseline.traits.usual_s + QUIET_S)
+        run.deployment.wait(traits.settle_s)
+        if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
+            run.deployment.wait(traits.settle_s, lambda: run.duplicated_job() is not None)
 
         problems: list[Problem | None] = []
-        if job := run.wait_for_owed_jobs():
+        # While the workers repeat one long job, the others are only waiting for their turn.
+        if not (traits.has_long_jobs and run.duplicated_job()) and (job := run.wait_for_owed_jobs()):
             problems.append(JobLost(job))
         problems.append(run.duplicated_job())
         problems.extend(_crash_of(run, worker) for worker in workers)
-        return _evidence(run, problems, fault=None)
+        problems.append(run.repeated_job())
+        return _evidence(run, problems, fault=None) or baseline.duplicate
+
+
+def _stalls_anyway(target: WorkerTarget, baseline: Baseline, directory: Path) -> bool:
+    """Return whether the worker ignores new jobs even without a fault, as when it fetches jobs only at startup."""
+    with start_run(target, new_directory(directory), FEW_JOBS, Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
+        worker = run.deployment.start_worker()
+        run.deployment.wait(baseline.traits.settle_s)
+        return has_stalled(run, worker)
 
 
 def _crash_of(run: Run, worker: psutil.Popen) -> WorkerCrashed | None:
@@ -78,21 +101,27 @@ def _crash_of(run: Run, worker: psutil.Popen) -> WorkerCrashed | None:
 class _EventCheck:
     """Injects an event into a paused worker, and then gives its successors time to complete the jobs."""
 
-    def __init__(self, run: Run, event: Event, worker: PausedWorker) -> None:
+    def __init__(self, run: Run, event: Event, worker: PausedWorker, *, looks_for_stall: bool) -> None:
         self._run = run
         self._event = event
         self._worker = worker
         self._config = run.target.config
         self._delay: SlowShutdown | JobNotReleased | JobForgotten | None = None
         self._loss: JobLost | None = None
+        self._looks_for_stall = looks_for_stall
+        self._stall: Evidence | None = None
+        self._fault = Fault(event, worker.failpoint)
 
     def run(self) -> Evidence | None:
         """Run the check to its end, and return the evidence for its most severe problem."""
         self._inject()
         if self._run.owed_job() and not self._run.duplicated_job():
             self._allow_second_lease()
-        problems = (self._loss, self._run.duplicated_job(), self._delay, self._run.leftover())
-        return _evidence(self._run, problems, Fault(self._event, self._worker.failpoint))
+        return (
+            _evidence(self._run, (self._loss, self._run.duplicated_job()), self._fault)
+            or self._stall
+            or _evidence(self._run, (self._delay, self._run.leftover()), self._fault)
+        )
 
     def _inject(self) -> None:
         deployment = self._run.deployment
@@ -106,7 +135,9 @@ class _EventCheck:
             case Event.HELD_UP:
                 worker_events.pause_worker(deployment, self._worker, self._config.lease_s)
             case Event.UNANSWERED:
-                worker_events.lose_statement_result(deployment, self._worker, self._config.lease_s)
+                self._disconnect()
+            case Event.SLOW:
+                raise ValueError("a slow job has a check of its own")
             case _:
                 assert_never(self._event)
 
@@ -117,6 +148,17 @@ class _EventCheck:
             self._delay = SlowShutdown(worker_events.STOP_GRACE_S)
         elif job := self._run.wait_for_owed_jobs():
             self._delay = JobNotReleased(job)
+
+    def _disconnect(self) -> None:
+        """Break the connection. Until it exits, the worker must keep taking jobs: nothing else would replace it."""
+        run = self._run
+        run.deployment.disconnect(self._worker)
+        run.deployment.settle()
+        if self._looks_for_stall and has_stalled(run, self._worker.process):
+            self._stall = run.evidence(WorkerStalled(NEW_JOBS[0]), self._fault)
+        elif any(run.deployment.completions[job] for job in NEW_JOBS):
+            run.deployment.settle()  # let it acknowledge the new job before its lease expires
+        run.deployment.start_successor(self._config.lease_s)
 
     def _allow_second_lease(self) -> None:
         """Start one more worker a lease later, because some libraries recover a job in two steps.
@@ -141,14 +183,4 @@ class _EventCheck:
 def _evidence(run: Run, problems: Iterable[Problem | None], fault: Fault | None) -> Evidence | None:
     """Return the evidence for the first of these problems that has occurred. They are ordered by severity."""
     problem = next((problem for problem in problems if problem), None)
-    if problem is None:
-        return None
-    return Evidence(
-        problem=problem,
-        fault=fault,
-        history=History(run.deployment.history.read()),
-        jobs=tuple(run.jobs),
-        guarantee=run.guarantee,
-        server=run.target.storage.kind,
-        pending_words=frozenset(run.stored_pending_words()),
-    )
+    return run.evidence(problem, fault) if problem else None

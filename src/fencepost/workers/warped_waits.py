@@ -1,11 +1,13 @@
 """Makes the monotonic clocks of a worker process, and its usual ways to wait, follow a ``TimeWarp``."""
 
 import contextlib
+import enum
 import functools
 import os
 import select
 import selectors
 import socket
+import stat
 import sys
 import threading
 import time
@@ -14,8 +16,11 @@ from contextlib import AbstractContextManager
 from typing import Any
 
 from fencepost.patching import like_builtin, patched
-from fencepost.program.postgres_proxy import PROXY_THREAD_NAME
-from fencepost.workers.time_warp import TimeWarp
+from fencepost.program.postgres_proxy import OPEN_PROXIES, PROXY_THREAD_NAME
+from fencepost.program.worker_protocol import DEPLOYMENT_SOCKET, DEPLOYMENT_VARIABLE
+from fencepost.workers.time_warp import Source, TimeWarp
+
+REDIS_CATCH_UP_MS = 200
 
 
 @contextlib.contextmanager
@@ -27,7 +32,9 @@ def follow_time_warp(warp: TimeWarp) -> Iterator[None]:
         _warped_conditions(warp),
         _warped_join(warp),
         _exempt_proxy_threads(warp),
-        _warped_selector(warp),
+        _warped_selector(warp, selectors.DefaultSelector),
+        _warped_selector(warp, selectors.PollSelector),  # for multiprocessing and subprocess
+        _warped_select(warp),
         _warped_receive(warp, "recv"),
         _warped_receive(warp, "recv_into"),
     ):
@@ -128,16 +135,36 @@ def _exempt_proxy_threads(warp: TimeWarp) -> AbstractContextManager[None]:
     return patched(threading.Thread, "run", run)
 
 
-def _warped_selector(warp: TimeWarp) -> AbstractContextManager[None]:
-    """Warp the selector in which the event loop of asyncio waits."""
-    real_select = selectors.DefaultSelector.select
+def _warped_selector(warp: TimeWarp, selector_class: type[selectors.BaseSelector]) -> AbstractContextManager[None]:
+    """Warp a selector, such as that in which the event loop of asyncio waits."""
+    real_select = selector_class.select
 
-    def select_events(selector: selectors.DefaultSelector, timeout: float | None = None) -> object:
-        if timeout != 0 and all(_descriptor_follows_warp(descriptor) for descriptor in list(selector.get_map())):
-            return warp.wait(lambda seconds: real_select(selector, seconds), timeout)
-        return real_select(selector, timeout)
+    def select_events(selector: selectors.BaseSelector, timeout: float | None = None) -> object:
+        if timeout is not None and timeout <= 0:
+            return real_select(selector, timeout)
+        source = _source_of(warp, {_peer_of_descriptor(descriptor) for descriptor in list(selector.get_map())})
+        return warp.wait(lambda seconds: real_select(selector, seconds), timeout, source)
 
-    return patched(selectors.DefaultSelector, "select", select_events)
+    return patched(selector_class, "select", select_events)
+
+
+def _warped_select(warp: TimeWarp) -> AbstractContextManager[None]:
+    """Warp ``select.select``, in which a worker typically waits for a notification from PostgreSQL."""
+    real_select = select.select
+
+    def select_ready(readers: Any, writers: Any, others: Any, timeout: float | None = None, /) -> object:
+        readers, writers, others = list(readers), list(writers), list(others)
+        if writers or (timeout is not None and timeout <= 0):
+            return real_select(readers, writers, others, timeout)
+
+        def poll(seconds: float) -> object:
+            ready = real_select(readers, writers, others, seconds)
+            return ready if any(ready) else None
+
+        peers = {_peer_of_descriptor(reader) for reader in readers}
+        return warp.wait(poll, timeout, _source_of(warp, peers or {_Peer.UNKNOWN})) or ([], [], [])
+
+    return patched(select, "select", like_builtin(select_ready))
 
 
 def _warped_receive(warp: TimeWarp, method: str) -> AbstractContextManager[None]:
@@ -147,35 +174,67 @@ def _warped_receive(warp: TimeWarp, method: str) -> AbstractContextManager[None]
     def receive(connection: socket.socket, *arguments: Any, **options: Any) -> Any:
         has_no_flags = len(arguments) == 1  # a flag such as MSG_DONTWAIT changes whether the call blocks
         timeout_s = connection.gettimeout()
-        if has_no_flags and timeout_s != 0 and _peer_follows_warp(connection):
+        if has_no_flags and timeout_s != 0 and (peer := _peer_of(connection)) is not _Peer.UNKNOWN:
             poller = select.poll()
             poller.register(connection, select.POLLIN)
-            if not warp.wait(lambda seconds: poller.poll(seconds * 1000), timeout_s):
+            is_ready = warp.wait(lambda seconds: poller.poll(seconds * 1000), timeout_s, _source_of(warp, {peer}))
+            if not is_ready and peer is _Peer.REDIS and warp.is_fast_forwarding:
+                is_ready = poller.poll(REDIS_CATCH_UP_MS)  # the jump may also have passed the server's own timeout
+            if not is_ready:
                 raise TimeoutError("timed out")  # as the socket itself would
         return real_receive(connection, *arguments, **options)
 
     return patched(socket.socket, method, receive)
 
 
-def _descriptor_follows_warp(descriptor: Any) -> bool:
-    """Return whether a key of a selector is a socket whose peer follows the warp."""
+class _Peer(enum.Enum):
+    """What is at the other end of a socket or a pipe."""
+
+    WORKER = enum.auto()  # or its deployment
+    PIPE = enum.auto()
+    REDIS = enum.auto()
+    POSTGRES = enum.auto()
+    UNKNOWN = enum.auto()  # such as another server, whose timers do not follow a jump
+
+
+def _source_of(warp: TimeWarp, peers: set[_Peer]) -> Source:
+    def is_silent() -> bool:
+        if peers <= {_Peer.WORKER, _Peer.REDIS}:
+            return True
+        if _Peer.UNKNOWN in peers or not warp.is_fast_forwarding:
+            return False
+        return not any(proxy.is_busy() for proxy in list(OPEN_PROXIES))
+
+    return Source(is_silent, is_redis=_Peer.REDIS in peers)
+
+
+def _peer_of_descriptor(file: Any) -> _Peer:
+    """Return the peer of a descriptor, or of an object that has one."""
     try:
+        descriptor = file if isinstance(file, int) else file.fileno()
+        if stat.S_ISFIFO(os.fstat(descriptor).st_mode):
+            return _Peer.PIPE
         connection = socket.socket(fileno=descriptor)
-    except OSError:  # not a socket
-        return False
+    except (AttributeError, OSError, ValueError):  # not a socket; if it is not valid at all, the real call says so
+        return _Peer.UNKNOWN
     try:
-        return _peer_follows_warp(connection)
+        return _peer_of(connection)
     finally:
         connection.detach()  # otherwise the descriptor would be closed
 
 
-def _peer_follows_warp(connection: socket.socket) -> bool:
-    """Return whether the peer is the worker itself or its Redis. The timers of other servers do not follow a jump."""
+def _peer_of(connection: socket.socket) -> _Peer:
     try:
-        peer = connection.getpeername()
+        address = connection.getpeername()
     except OSError:  # not connected
-        return False
-    if isinstance(peer, tuple):
-        _host, port, *_ = peer
-        return f":{port}/" in os.environ.get("REDIS_URL", "")
-    return not peer  # the ends of a ``socketpair`` have no names
+        return _Peer.UNKNOWN
+    proxies = [proxy.address for proxy in list(OPEN_PROXIES)]
+    if isinstance(address, tuple):
+        host, port, *_ = address
+        if f":{port}/" in os.environ.get("REDIS_URL", ""):
+            return _Peer.REDIS
+        return _Peer.POSTGRES if any((proxy.host, proxy.port) == (host, port) for proxy in proxies) else _Peer.UNKNOWN
+    # The ends of a ``socketpair`` have no names.
+    if not address or address == os.path.join(os.environ.get(DEPLOYMENT_VARIABLE, ""), DEPLOYMENT_SOCKET):
+        return _Peer.WORKER
+    return _Peer.POSTGRES if any(proxy.socket_path == address for proxy in proxies) else _Peer.UNKNOWN
