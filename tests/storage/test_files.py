@@ -84,6 +84,38 @@ def test_the_logical_content_ignores_changes_that_were_undone(storage, connectio
     assert storage.logical_content(storage.snapshot(tmp_path)) == empty
 
 
+@pytest.mark.parametrize(
+    "script", ["PRAGMA user_version = 7", "PRAGMA application_id = 7", "UPDATE jobs SET rowid = 7", "DROP TABLE jobs"]
+)
+def test_the_logical_content_has_everything_that_a_query_can_read(script, storage, connection, tmp_path):
+    connection.execute("INSERT INTO jobs VALUES ('a')")
+    before = storage.logical_content(storage.snapshot(tmp_path))
+    connection.executescript(script)
+    assert storage.logical_content(storage.snapshot(tmp_path)) != before
+
+
+def test_each_changed_part_can_be_undone_on_its_own(storage, connection, tmp_path):
+    connection.executescript(
+        "CREATE TABLE log (name PRIMARY KEY);"
+        "CREATE TRIGGER logged AFTER INSERT ON jobs BEGIN INSERT INTO log VALUES (new.name); END;"
+        "INSERT INTO jobs VALUES ('a')"
+    )
+    (tmp_path / "directory").mkdir()
+    (tmp_path / "directory" / "old").write_text("old")
+    before = storage.snapshot(tmp_path)
+    connection.executescript("INSERT INTO jobs VALUES ('b'); PRAGMA user_version = 7")
+    (tmp_path / "directory" / "old").rename(tmp_path / "new")
+    after = storage.snapshot(tmp_path)
+
+    old = storage.logical_content(before)
+    new = storage.logical_content(after)
+    changed = [part for part in {*old, *new} if old.get(part) != new.get(part)]
+    assert sorted(part.name for part in changed) == ["directory/old", "jobs", "log", "new", "user_version"]
+    for part in changed:
+        expected = {key: value for key, value in {**new, part: old.get(part)}.items() if value is not None}
+        assert storage.logical_content(storage.with_part_of(after, before, part)) == expected
+
+
 def test_committed_rows_are_read_while_a_writer_holds_the_lock(storage, connection, tmp_path):
     connection.execute("INSERT INTO jobs VALUES ('committed')")
     connection.execute("BEGIN EXCLUSIVE")

@@ -10,7 +10,7 @@ import contextlib
 import os
 import signal
 import time
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -18,11 +18,14 @@ from typing import Any
 from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, PrefixOutcome, Query, Reply, Request, serve
 from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
 from fencepost.engine.fork import Fork
+from fencepost.engine.imprints import Imprint
 from fencepost.engine.normalization import generalize
+from fencepost.engine.probes import Probes
 from fencepost.engine.snapshots import Prefix
 from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, Ticket
 from fencepost.notices import post_internal_error
+from fencepost.storage.parts import Part
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import sweep
 from fencepost.target.operations import operation_error
@@ -43,6 +46,9 @@ class BaselineStep:
     """The tickets that have an object after the call."""
     state_key: Hashable
     """Equal for two prefixes if they leave the same state."""
+    imprint: Imprint
+    stamps: frozenset[Part]
+    """The changed parts that hold one short value which differs between runs, such as a time or a process id."""
 
 
 class Baseline:
@@ -61,12 +67,19 @@ class Baseline:
             result=generalize(first.result, second.result),
             tickets=first.tickets,
             state_key=(first.state_hash, second.state_hash),
+            imprint=first.imprint,
+            stamps=_stamps(first.imprint, second.imprint),
         )
 
-    def observation(self, prefix: Prefix, probes: Sequence[Call]) -> object:
+    def observation(self, prefix: Prefix, probes: Probes) -> object:
         """Return what ``observe`` returns after a prefix or, without ``observe``, the results of the probes."""
-        first, second = self._ask(Query(prefix, tuple(probes)))
+        first, second = self._ask(Query(prefix, probes))
         return generalize(first, second)
+
+    def observation_without_change(self, prefix: Prefix, probes: Probes, part: Part) -> object:
+        """Return the results of the probes in the first process, as if the last call had not changed this part."""
+        (results,) = self._ask(Query(prefix, probes, undone=part))
+        return results
 
     def stop(self) -> None:
         """Kill the processes. The next query starts new ones."""
@@ -109,13 +122,14 @@ class Baseline:
         if not self._processes:  # if a check has to start them, they end with that check
             self._start()
         request = Request(os.getpid(), query)
+        processes = self._processes[:1] if query.undone else self._processes  # a part may have a random name
         with _check_signals_blocked():
             if self._target.storage.kind is None:  # without a server, the two processes can work in parallel
-                for process in self._processes:
+                for process in processes:
                     _send(process, request)
-                return [_receive(process, request) for process in self._processes]
+                return [_receive(process, request) for process in processes]
             replies = []
-            for process in self._processes:  # one at a time, because a server has one clock for both
+            for process in processes:  # one at a time, because a server has one clock for both
                 _send(process, request)
                 replies.append(_receive(process, request))
             return replies
@@ -126,6 +140,14 @@ class Baseline:
         function = self._target.function("open" if name == WAIT else name)
         symptom = "does not return" if hangs else "exits the process"
         return operation_error(function, f"{symptom} without any fault, in the sequence {', '.join(map(str, calls))}")
+
+
+def _stamps(first: Imprint, second: Imprint) -> frozenset[Part]:
+    return frozenset(
+        part
+        for part, digest in first.changes.items()
+        if digest and digest.is_short and second.changes.get(part, digest) != digest
+    )
 
 
 @contextlib.contextmanager

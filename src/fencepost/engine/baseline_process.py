@@ -1,6 +1,7 @@
 """One of the two processes of ``engine.baseline``: it makes call sequences without faults, and reports what they do."""
 
 import contextlib
+import functools
 import os
 import signal
 from dataclasses import dataclass, replace
@@ -10,16 +11,20 @@ from fencepost.drivers.clock import START
 from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.clients import OpenErrors
 from fencepost.engine.fork import confine_to
+from fencepost.engine.imprints import Digest, Imprint, digests_of, imprint_of
 from fencepost.engine.normalization import normalize
+from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import Prefix, Snapshot
 from fencepost.failpoints import on_blocked
-from fencepost.model.base import Call, Ticket
+from fencepost.model.base import Ticket
+from fencepost.storage.parts import Part
 from fencepost.storage.scratch import scratch_directory
 from fencepost.target.target import Target
 
 CALL_TIMEOUT_S = 20
 FIRST_OPEN_TIMEOUT_S = 300  # it may run the migrations of a large project
+DIGEST_CACHE_SIZE = 16  # consecutive queries mostly start in the same state
 MAX_WAITS = 5000  # sleeps take no time here, so a call that waits for another client would spin until its timeout
 WARM_UP_OPENS = 2  # some libraries write their settings differently when they find an existing file
 
@@ -29,7 +34,9 @@ class Query:
     """Asks for the ``PrefixOutcome`` of a prefix or, with ``probes``, for the observation after it."""
 
     prefix: Prefix
-    probes: tuple[Call, ...] | None = None
+    probes: Probes | None = None
+    undone: Part | None = None
+    """A part that is observed as it was before the last call."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +62,7 @@ class PrefixOutcome:
     """The result of its last call."""
     tickets: frozenset[Ticket]
     state_hash: int
+    imprint: Imprint
 
 
 @dataclass(frozen=True)
@@ -98,6 +106,7 @@ class _Responder:
         self._session = session
         self._pipe = pipe
         self._answers: dict[Query, object] = {}
+        self._digests = functools.lru_cache(DIGEST_CACHE_SIZE)(self._compute_digests)
 
     def respond(self, request: Request) -> None:
         waits = 0
@@ -120,26 +129,37 @@ class _Responder:
         self._pipe.send(Reply(request.sender_pid, self._answers[query]))
 
     def _answer(self, query: Query) -> object:
-        session = self._session
-        was_cached = session.snapshots.is_cached(query.prefix)
-        snapshot = session.snapshots.after(query.prefix)
         if query.probes is None:
-            return self._outcome(snapshot)
-        if was_cached:  # otherwise the calls were just made, and the storage is in that state already
-            session.snapshots.restore(snapshot)
+            return self._outcome(query.prefix)
+        session = self._session
+        snapshot = session.snapshots.after(query.prefix)
+        tickets = {**session.snapshots.after(query.probes.ticket_state).tickets, **snapshot.tickets}
+        content = snapshot.content
+        if query.undone:
+            before = session.snapshots.after(query.prefix[:-1])
+            content = session.storage.with_part_of(content, before.content, query.undone)
+        session.snapshots.restore(replace(snapshot, content=content, tickets=tickets))
         if session.target.observer:
             return normalize(session.observer.observe_final())
-        return tuple(session.invoker.call(probe).result for probe in query.probes)
+        return tuple(probe.result for probe in query.probes.make(session.invoker, session.progress))
 
-    def _outcome(self, snapshot: Snapshot) -> PrefixOutcome:
+    def _outcome(self, prefix: Prefix) -> PrefixOutcome:
         session = self._session
+        before = self._digests(prefix[:-1])
+        after = self._digests(prefix)
+        snapshot = session.snapshots.after(prefix)
         elapsed_s = 0
         if session.target.options.wait_s is not None:  # only then does the time belong to the state
             elapsed_s = round(snapshot.time - session.snapshots.initial.time)
         objects = {ticket: normalize(value) for ticket, value in snapshot.tickets.items()}
-        state = (session.storage.logical_content(snapshot.content), elapsed_s, objects)
+        last = snapshot.operations[-1] if snapshot.operations else None
         return PrefixOutcome(
-            result=snapshot.operations[-1].result if snapshot.operations else None,
+            result=last.result if last else None,
             tickets=frozenset(snapshot.tickets),
-            state_hash=hash(repr(state)),
+            state_hash=hash((frozenset(after.items()), elapsed_s, repr(objects))),
+            imprint=imprint_of(before, after, last.trace if last else None),
         )
+
+    def _compute_digests(self, prefix: Prefix) -> dict[Part, Digest]:
+        session = self._session
+        return digests_of(session.storage.logical_content(session.snapshots.after(prefix).content))

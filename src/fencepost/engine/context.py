@@ -112,7 +112,7 @@ class CheckContext:
             return self._choose_short_scenarios(limit)
         candidates = self.exploration.scenarios_of(self.part)
         self.stats[TOTAL] += len(candidates)
-        chosen = self._shuffled_by_outcome(candidates)[: max(1, round(limit * self.effort))]
+        chosen = self._shuffled_by_behavior(candidates)[: max(1, round(limit * self.effort))]
         # Short scenarios that write come first: they find the most, and give the best reproducers.
         return sorted(chosen, key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
 
@@ -133,10 +133,13 @@ class CheckContext:
     def _choose_short_scenarios(self, limit: int) -> list[Scenario]:
         return list(self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))])
 
-    def _shuffled_by_outcome(self, scenarios: Sequence[Scenario]) -> list[Scenario]:
-        """Shuffle the scenarios so that their outcomes take turns. Then even a few of them cover the rare outcomes."""
-        by_outcome: dict[Hashable, list[Scenario]] = {}
+    def _shuffled_by_behavior(self, scenarios: Sequence[Scenario]) -> list[Scenario]:
+        """Shuffle the scenarios so that their behaviors take turns. Then even a few of them cover the rare ones."""
+        by_behavior: dict[Hashable, list[Scenario]] = {}
         for scenario in self.random.sample(scenarios, len(scenarios)):
-            by_outcome.setdefault(scenario.outcome, []).append(scenario)
-        turns = zip_longest(*by_outcome.values())
+            by_behavior.setdefault(self.exploration.behavior_of(scenario), []).append(scenario)
+        groups = list(by_behavior.values())
+        if self.target.is_inferred:  # its behaviors are finer than outcomes, so there may not be room for all
+            groups.sort(key=lambda group: (not group[0].changes_state, min(len(each.prefix) for each in group)))
+        turns = zip_longest(*groups)
         return [scenario for turn in turns for scenario in turn if scenario is not None]

@@ -7,6 +7,8 @@ the same *kind* (see ``Scenario.kind``) are so alike that only the first is trie
 from collections.abc import Hashable, Sequence
 from functools import cached_property
 
+from fencepost.engine.behaviors import behavior_of
+from fencepost.engine.inferred import InferredModel
 from fencepost.model.base import WAIT
 from fencepost.model.explore import Scenario, StateSpace
 from fencepost.target.target import Target
@@ -34,7 +36,26 @@ class Exploration:
         for space in self.spaces:
             for kind, scenario in space.kinds.items():
                 first_by_kind.setdefault(kind, scenario)
+        for scenario in self.searched_scenarios:
+            first_by_kind.setdefault(scenario.kind, scenario)
         return list(first_by_kind.values())
+
+    @cached_property
+    def searched_scenarios(self) -> Sequence[Scenario]:
+        """Without a model, ``spaces`` ends early. These are the scenarios of the behaviors that it lacks."""
+        model = self.target.model
+        if not isinstance(model, InferredModel):
+            return []
+        known = {self.behavior_of(scenario) for space in self.spaces for scenario in space.kinds.values()}
+        steps = [step for behavior, step in model.search.kept.items() if behavior not in known]
+        return [Scenario(step.before, step.before, step.call, step.after, step.result) for step in steps]
+
+    def behavior_of(self, scenario: Scenario) -> Hashable:
+        """Return a key that is equal for scenarios that probably take the same path through the code."""
+        model = self.target.model
+        if isinstance(model, InferredModel):
+            return behavior_of(model.machine.steps[scenario.before, scenario.call])
+        return scenario.outcome
 
     @cached_property
     def short_scenarios(self) -> Sequence[Scenario]:

@@ -75,7 +75,7 @@ class Session:
         self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.progress)
         self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.single_client)
         self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.progress)
-        self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity)
+        self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.progress)
         self.effect_oracle: EffectOracle | None = None
         if effects := target.effects:
             self.effect_oracle = EffectOracle(
@@ -150,4 +150,5 @@ class Session:
     def _try_to_reach(self, scenario: Scenario) -> bool:
         if scenario.before not in self.go_to(scenario).states:
             return False
-        return self.observer.observe_final() in self.observer.allowed_in(scenario.before)
+        probes = self.observer.probes_for([scenario.before])
+        return self.observer.observe_final(probes) in self.observer.allowed_in(scenario.before, probes)

@@ -77,8 +77,13 @@ class Snapshots:
 
     def take(self) -> Snapshot:
         """Close all handles, so that nothing is left in a buffer, and take a snapshot."""
-        self._clients.close()
+        snapshot = self.take_within_trial()
         self._kept_temporary_files = self._temporary_files()
+        return snapshot
+
+    def take_within_trial(self) -> Snapshot:
+        """Like ``take``, but later trials do not inherit the temporary files that exist now."""
+        self._clients.close()
         with ignoring_files():
             content = self._target.storage.snapshot(self._directory)
         return Snapshot(

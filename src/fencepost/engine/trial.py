@@ -7,13 +7,15 @@ from typing import Any
 
 from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.effect_oracle import Outcome
+from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
+from fencepost.engine.waiting import WAITS_FOR_LEFTOVERS, Checkpoint, final_wait
 from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, on_failpoint
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
-from fencepost.model.history import INDETERMINATE, Operation, next_time, overlapping
+from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
 from fencepost.model.linearizability import ANYTHING, final_states
 from fencepost.model.queries import steps
 from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
@@ -52,6 +54,7 @@ class Trial:
         self._start = start
         self._scenario = scenario
         self._never_opened = never_opened
+        self._checkpoint: Checkpoint | None = None
         self._untraced_before = session.target.instruments.sqlite.untraced_count
 
     # Recording
@@ -129,6 +132,8 @@ class Trial:
 
     def check_recovery(self, clients: Iterable[int]) -> None:
         """Let each of these clients make one more call, which must succeed, and then check the final state."""
+        if not self.session.clients.any_open:  # a snapshot would close the handles that these calls are to test
+            self._checkpoint = self._take_checkpoint(may_write=True)
         for client in clients:
             if not self.states:
                 return
@@ -151,9 +156,14 @@ class Trial:
         return common[0] if common else None
 
     def check_final_state(self) -> None:
-        """Check what the storage holds, and then the effects. This ends the trial."""
-        self._check_observation(self.session.observer.observe_final, may_be_locked=False)
+        """Check what the storage holds, then the effects, and then the storage after a wait. This ends the trial."""
+        observer = self.session.observer
+        may_write = self.session.effect_oracle is not None or observer.probes_for(self.states).may_write
+        checkpoint = self._checkpoint or self._take_checkpoint(may_write=may_write)
+        self._check_observation(observer.observe_final, may_be_locked=False)
         self._check_effects()
+        if checkpoint:
+            self._check_after_waiting(checkpoint)
 
     def _check_effects(self) -> None:
         oracle = self.session.effect_oracle
@@ -165,6 +175,37 @@ class Trial:
         if problem := oracle.check(outcome):
             raise self.violation(problem)
 
+    def _take_checkpoint(self, *, may_write: bool) -> Checkpoint | None:
+        wait = final_wait(self.session.target, self.states, self._history)
+        if wait is None:
+            return None
+        snapshot = self.session.snapshots.take_within_trial() if may_write else None
+        return Checkpoint(wait, snapshot, tuple(self.steps), tuple(self._history), frozenset(self.states))
+
+    def _check_after_waiting(self, checkpoint: Checkpoint) -> None:
+        try:
+            self._wait_and_observe(checkpoint, waits=1)
+        except Violation as violation:
+            if not checkpoint.may_have_leftovers:
+                raise
+            try:
+                self._wait_and_observe(checkpoint, WAITS_FOR_LEFTOVERS)
+            except Violation:
+                raise violation from None
+
+    def _wait_and_observe(self, checkpoint: Checkpoint, waits: int) -> None:
+        session = self.session
+        if checkpoint.snapshot:
+            session.clients.close()
+            session.snapshots.restore(checkpoint.snapshot)
+        self.steps = session.progress.completed = list(checkpoint.steps)
+        self._history = list(checkpoint.history)
+        self.states = set(checkpoint.states)
+        for _ in range(waits):
+            if self.states:
+                self.call_and_check(checkpoint.wait)
+        self._check_observation(session.observer.observe_final, may_be_locked=False)
+
     def check_current_state(self) -> None:
         """Check what the storage holds while the handles stay open, if it can be read directly.
 
@@ -173,13 +214,14 @@ class Trial:
         if self.session.target.direct_state:
             self._check_observation(self.session.observer.observe_now, may_be_locked=True)
 
-    def _check_observation(self, observe: Callable[[], Any], *, may_be_locked: bool) -> None:
+    def _check_observation(self, observe: Callable[[Probes], Any], *, may_be_locked: bool) -> None:
         if not self.states:
             return
         observer = self.session.observer
+        probes = observer.probes_for(self.states)
         try:
-            observation = observe()
-            allowed = [view for state in self.states for view in observer.allowed_in(state)]
+            observation = observe(probes)
+            allowed = [view for state in self.states for view in observer.allowed_in(state, probes)]
         except ConfigError:
             raise
         except Exception as error:  # noqa: BLE001 - no other client is active, so no error is excusable
@@ -189,11 +231,11 @@ class Trial:
             raise self.violation(UnreadableState(type(cause).__name__, str(cause))) from None
         if observation in allowed:
             if self.session.effect_oracle:  # it must know which of the calls took effect
-                self.states = {state for state in self.states if observation in observer.allowed_in(state)}
+                self.states = {state for state in self.states if observation in observer.allowed_in(state, probes)}
             return
         if self.session.target.observer:
             raise self._wrong_state(observation, sorted(allowed, key=repr))
-        raise self._wrong_probe(observation, allowed)
+        raise self._wrong_probe(probes, observation, allowed)
 
     def _wrong_state(self, actual: object, allowed: Sequence[object]) -> Violation:
         violation = self.violation(WrongState.between(actual, *allowed))
@@ -201,19 +243,18 @@ class Trial:
         violation.state = compare_states(actual, allowed[0])
         return violation
 
-    def _wrong_probe(self, results: tuple[object, ...], allowed: Sequence[tuple[object, ...]]) -> Violation:
-        """Record the probes up to the first one whose result fits none of the allowed observations."""
+    def _wrong_probe(self, probes: Probes, results: Sequence[object], allowed: Sequence[Sequence[object]]) -> Violation:
+        """Record the first probe whose result fits none of the allowed observations, and those that lead up to it."""
         self.steps.append(ProbesBegin())
         traced = self.session.observer.last_probes
-        for index, (probe, result) in enumerate(zip(self.model.probes, results, strict=True)):
-            operation = Operation(probe, result, trace=traced[index].trace if traced else None)
-            self.steps.append(operation)
-            self._history += overlapping([operation], start=next_time(self._history))
-            expected = tuple(observation[index] for observation in allowed)
-            allowed = [observation for observation in allowed if observation[index] == result]
-            if not allowed:
-                return self.violation(WrongResult(operation, expected))
-        raise AssertionError("the observation is one of the allowed ones")
+        mismatch = probes.first_mismatch(results, allowed)
+        operations = [
+            Operation(probes.calls[index], results[index], trace=traced[index].trace if traced else None)
+            for index in (*mismatch.earlier, mismatch.position)
+        ]
+        self.steps += operations
+        self._history += in_sequence(operations, start=next_time(self._history))
+        return self.violation(WrongResult(operations[-1], mismatch.expected))
 
     def violation(self, problem: Problem) -> Violation:
         """Return a violation with the steps so far, for the caller to raise."""

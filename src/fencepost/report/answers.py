@@ -1,6 +1,7 @@
 """The table of what each operation returns. ``--keep`` saves it as ``*.answers.txt``, so the format is frozen."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 
 from fencepost.engine.exploration import Exploration
 from fencepost.model.base import WAIT, Raised
@@ -12,10 +13,14 @@ MAX_RESULT_WIDTH = 70
 RESULT_COLUMN_WIDTH = 20
 
 
-def distinct_answers(exploration: Exploration) -> dict[str, list[Scenario]]:
-    """Return, for each operation, the shortest scenario for each result that is worth showing."""
+def distinct_answers(exploration: Exploration, *, with_searched: bool = True) -> dict[str, list[Scenario]]:
+    """Return, for each operation, the shortest scenario for each result that is worth showing.
+
+    The tables that earlier releases saved have no results from ``Exploration.searched_scenarios``.
+    """
     answers: dict[str, list[Scenario]] = {}
-    for scenario in _all_scenarios(exploration):
+    searched = exploration.searched_scenarios if with_searched else ()
+    for scenario in chain(_all_scenarios(exploration), searched):
         if scenario.call.function != WAIT:
             shown = answers.setdefault(scenario.call.function, [])
             if _is_worth_showing(scenario, shown):

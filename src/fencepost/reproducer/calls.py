@@ -43,6 +43,8 @@ class Display:
     """Whether an exception ends the program with a traceback."""
     any_error: bool = False
     """Whether the type of an exception is irrelevant, because it depends on how the fault is injected."""
+    assigns_ticket: bool = False
+    """Whether to assign the ticket even if the check saw no result, as when a process is killed after its call."""
 
     def label(self, function: str, verb: str) -> str:
         if self.is_wrong:
@@ -127,6 +129,9 @@ class CallWriter:
 
         function = self.check_file.function(call.function)
         values = [Expression(self.names.handle(client)), *map(self._argument, call.arguments)]
+        if result is INDETERMINATE and display.assigns_ticket:
+            assignments, _ = self._evaluation(function, values, call.ticket)
+            return assignments
         if result is INDETERMINATE:
             return [as_statement(function, values)]
         if isinstance(result, Raised):

@@ -21,7 +21,9 @@ from fencepost.reproducer.setup import has_side_effect, may_have_side_effect, se
 from fencepost.target.functions import CheckFunction, function_of
 from fencepost.target.syntax import contains, module_level, names_in, syntax_tree
 
-WRITER_MODULES = frozenset({"anyio", "asyncio", "contextlib", "os", "signal", "tempfile", "time", "urllib"})
+WRITER_MODULES = frozenset(
+    {"anyio", "asyncio", "contextlib", "multiprocessing", "os", "signal", "tempfile", "time", "urllib"}
+)
 """The modules that generated lines may use, whether or not the check file imports them."""
 
 INERT_PACKAGES = sys.stdlib_module_names | {"anyio", "asyncpg", "fencepost", "pg8000", "psycopg", "psycopg2", "redis"}

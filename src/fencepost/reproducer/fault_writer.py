@@ -5,11 +5,11 @@ function from ``fencepost.program`` that injects the fault.
 """
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from string import ascii_lowercase, ascii_uppercase
 
 from fencepost.model.base import WAIT, Call, Ticket
-from fencepost.model.history import INDETERMINATE
+from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.turns import begin_call
 from fencepost.reproducer.calls import CallWriter, Display
 from fencepost.reproducer.handles import Handles
@@ -33,7 +33,7 @@ class FaultWriter:
     """Helps to write one fault event, and notes what the resulting lines need from the rest of the program.
 
     ``is_wrong`` says that the outcome of the operation is the wrong one. ``remarks`` are the comments with which the
-    technique described the fault.
+    technique described the fault. ``in_child_processes`` says that the calls cannot assign the program's variables.
     """
 
     def __init__(
@@ -45,8 +45,16 @@ class FaultWriter:
         *,
         is_wrong: bool,
         remarks: Sequence[str],
+        in_child_processes: bool,
     ) -> None:
         self.calls = calls
+        self._sequel = sequel
+        self._in_child_processes = in_child_processes
+        self._shared_tickets: list[str] = []
+        self.before: list[str] = []
+        """The lines that prepare the variables of the tickets that later steps need."""
+        self.after: list[str] = []
+        """The lines that receive these tickets from child processes."""
         self.handles = handles
         self.function = event.operation.call.function
         """The operation that suffers the fault."""
@@ -55,13 +63,13 @@ class FaultWriter:
         self._calls_by_client: dict[int, list[list[str]]] = {event.operation.client: []}
         for rival in event.rivals:
             letter = ascii_uppercase[max(rival.client, 1)]  # a thread or a task shares the client of the call
-            lines = calls.call(rival.call, rival.result, rival.client, Display(prints=True, actor=letter))
+            lines = self._call(rival, Display(prints=True, actor=letter))
             self.rival_lines += lines
             self._calls_by_client.setdefault(rival.client, []).append(lines)
         display = Display(
             prints=True, actor="A" if event.rivals else "", is_wrong=is_wrong, any_error=not (is_wrong or event.rivals)
         )
-        self.call_lines = calls.call(event.operation.call, event.operation.result, event.operation.client, display)
+        self.call_lines = self._call(event.operation, display)
         """The call that suffers the fault, which prints its outcome if it had one."""
         self._calls_by_client[event.operation.client].append(self.call_lines)
         self.sleep_s = sum(each.call.arguments[0] for each in event.operations if each.call.function == WAIT)
@@ -74,15 +82,25 @@ class FaultWriter:
         """Whether a call may have to wait for a lock. A fault that takes a lock itself sets this."""
         self.depends_on_timing = False
         """Whether the program shows the bug only in some runs. A fault that leaves the schedule open sets this."""
-        self.tickets = [
-            calls.names.ticket(operation.call.ticket)
-            for operation in event.operations
-            if operation.call.ticket in sequel.tickets and operation.call.ticket is not None
-        ]
-        """The variables that the functions assign for later steps."""
         self._event = event
-        self._sequel = sequel
         self._remarks = remarks
+
+    def _call(self, operation: Operation, display: Display) -> list[str]:
+        """Return the lines for a call, which pass its ticket on if a later step needs it."""
+        call = operation.call
+        if call.ticket is None or call.ticket not in self._sequel.tickets:
+            return self.calls.call(call, operation.result, operation.client, display)
+        lines = self.calls.call(call, operation.result, operation.client, replace(display, assigns_ticket=True))
+        ticket = self.calls.names.ticket(call.ticket)
+        self._shared_tickets.append(ticket)
+        self.before.append(f"{ticket} = None")
+        if not self._in_child_processes:
+            return lines
+        receiver = self.calls.names.variable(f"{ticket}_receiver")
+        sender = self.calls.names.variable(f"{ticket}_sender")
+        self.before.append(f"{receiver}, {sender} = multiprocessing.Pipe(duplex=False)")
+        self.after.append(f"{ticket} = {receiver}.recv() if {receiver}.poll() else None")
+        return [*lines, f"{sender}.send({ticket})"]
 
     def name_actors(self, kind: str) -> None:
         """Name the two functions after what runs them: ``thread_a`` and ``thread_b`` for "thread"."""
@@ -165,7 +183,7 @@ class FaultWriter:
         return in_own_loop_if_needed(self._define(name, body))
 
     def _define(self, name: str, body: Sequence[str]) -> list[str]:
-        return define_function(name, [*(f"nonlocal {ticket}" for ticket in self.tickets), *body])
+        return define_function(name, [*(f"nonlocal {ticket}" for ticket in self._shared_tickets), *body])
 
     # Other lines
 

@@ -381,3 +381,7 @@ def _in_task(
         options = [f"other={writer.rival_name}", *options]
     (invocation,) = writer.invoke(tool, *moments, *options)
     return [*_on_shared_handle(writer), *writer.comment(comment), f"await {invocation}"]
+
+
+IN_CHILD_PROCESSES = (Killed, Scheduled, CalledInFork, ForkedDuringCall, RacingWithFork)
+"""The faults whose calls do not all run in the main process of the program."""

@@ -10,7 +10,7 @@ from fencepost.program.data_files import DATABASE_NAME
 from fencepost.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display
 from fencepost.reproducer.expectation import ACTUAL, Ending
 from fencepost.reproducer.fault_writer import FaultWriter, Sequel, Tool
-from fencepost.reproducer.faults import TaskCancelled
+from fencepost.reproducer.faults import IN_CHILD_PROCESSES, TaskCancelled
 from fencepost.reproducer.handles import Handles
 from fencepost.reproducer.inliner import Expression, call_expression
 from fencepost.reproducer.lines import awaits, finally_running
@@ -149,13 +149,22 @@ class StepWriter:
 
     def _fault(self, event: FaultEvent, sequel: Sequel, remarks: Sequence[str], *, is_last: bool) -> list[str]:
         is_wrong = is_last and isinstance(self._symptom, WrongCall)
-        writer = FaultWriter(self._calls, self._handles, event, sequel, is_wrong=is_wrong, remarks=remarks)
+        in_children = isinstance(event.fault, IN_CHILD_PROCESSES)
+        writer = FaultWriter(
+            self._calls,
+            self._handles,
+            event,
+            sequel,
+            is_wrong=is_wrong,
+            remarks=remarks,
+            in_child_processes=in_children,
+        )
         lines = event.fault.render(writer)
         self.tools += writer.tools
         self.may_block |= writer.may_block
         self.depends_on_timing |= writer.depends_on_timing
         self._is_past_fault = True
-        return [*(f"{ticket} = None" for ticket in writer.tickets), *lines]
+        return [*writer.before, *lines, *writer.after]
 
     def _expectation(self) -> list[str]:
         """Return the line that precedes the last step, if the symptom is in that step."""

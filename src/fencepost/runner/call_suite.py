@@ -11,9 +11,10 @@ from pathlib import Path
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
+from fencepost.engine.unobserved import unobserved_data_warnings
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import Exercise
-from fencepost.notices import post_internal_error
+from fencepost.notices import Topic, post, post_internal_error
 from fencepost.registry import checks_in_order, techniques_for
 from fencepost.report import endings
 from fencepost.results import Check, Result, Status, Variants
@@ -93,12 +94,15 @@ class CallSuite(Suite):
 
         if isinstance(self._target.model, InferredModel):
             self._target.model.require_useful_calls()
+            self._target.model.choose_probes()
             report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
             repeated = report.result
             if repeated.status is Status.FAILED:
                 raise endings.not_repeatable(replace(repeated, reproducer=self._confirmer.text_of(report)))
             if repeated.status is Status.ERROR:
                 raise ConfigError(repeated.message, repeated.reproducer)
+            for warning in unobserved_data_warnings(self._target, self._target.model):
+                post(Topic.WARNING, warning)
 
     # Variants of the model
 

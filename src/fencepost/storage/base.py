@@ -16,6 +16,7 @@ from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind
 from fencepost.model.base import LOCKED
 from fencepost.schedules.actor import Backend
+from fencepost.storage.parts import LogicalContent, Part
 
 SnapshotT = TypeVar("SnapshotT")
 
@@ -114,8 +115,11 @@ class Storage(Protocol[SnapshotT]):
         Unlike the initial state, it lacks what the import stored. Call this in a new fork, instead of ``restore``.
         """
 
-    def logical_content(self, snapshot: SnapshotT) -> object:
-        """Return a snapshot's data without timestamps and physical layout, so that equal data has an equal ``repr``."""
+    def logical_content(self, snapshot: SnapshotT) -> LogicalContent:
+        """Return all that a snapshot stores, except for the times of files and the physical layout."""
+
+    def with_part_of(self, snapshot: SnapshotT, other: SnapshotT, part: Part) -> SnapshotT:
+        """Return the snapshot with one part as it is in ``other``, where it may be missing. The part is no metadata."""
 
     def with_shifted_ids(self, snapshot: SnapshotT) -> SnapshotT:
         """Return a snapshot with the same data that generates different ids, if the storage is allowed to skip ids.

@@ -18,13 +18,16 @@ from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.schedules.actor import Backend
-from fencepost.storage import sqlite_files
+from fencepost.storage import sqlite_content, sqlite_files
 from fencepost.storage.base import Dialect, LockUnavailable, Storage
 from fencepost.storage.directory import DirectorySnapshot, Entry, restore_directory, snapshot_directory
+from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.resources import Resources
 
 # ruff: noqa: ARG002 - files need only a part of what the protocol passes
+
+NEW_INODE = -1  # for an entry from another snapshot, whose own number could make it a hard link by accident
 
 
 class FileStorage(Storage[DirectorySnapshot]):
@@ -68,8 +71,26 @@ class FileStorage(Storage[DirectorySnapshot]):
     def create_empty(self, directory: Path) -> None:
         """Do nothing: a reproducer creates a temporary directory for its files."""
 
-    def logical_content(self, snapshot: DirectorySnapshot) -> object:
-        return [_logical_entry(name, snapshot[name]) for name in sorted(snapshot)]
+    def logical_content(self, snapshot: DirectorySnapshot) -> LogicalContent:
+        content: dict[Part, object] = {}
+        for name, entry in snapshot.items():
+            content.update(_logical_entry(name, entry))
+        return content
+
+    def with_part_of(self, snapshot: DirectorySnapshot, other: DirectorySnapshot, part: Part) -> DirectorySnapshot:
+        name = part.container or part.name
+        entries = dict(snapshot)
+        if part.container and name in snapshot:
+            other_data = other[name].content if name in other else b""
+            data = sqlite_content.with_part_of(snapshot[name].content, other_data, part)
+            entries[name] = snapshot[name]._replace(content=data)
+        elif name in other:
+            for parent in reversed(Path(name).parents[:-1]):
+                entries.setdefault(str(parent), other[str(parent)])
+            entries[name] = other[name]._replace(inode=NEW_INODE)
+        else:
+            del entries[name]
+        return entries
 
     def with_shifted_ids(self, snapshot: DirectorySnapshot) -> DirectorySnapshot:
         """Return the snapshot as it is: SQLite generates the same ids from the same file."""
@@ -152,14 +173,11 @@ def _overwrite_databases(directory: Path, snapshot: DirectorySnapshot) -> None:
             sqlite_files.overwrite(file.fileno(), entry.content)
 
 
-def _logical_entry(name: str, entry: Entry) -> tuple[object, ...]:
+def _logical_entry(name: str, entry: Entry) -> LogicalContent:
     """Represent a database by its rows, since its bytes change even if a library writes the same rows again."""
-    if not entry.content.startswith(sqlite_files.MAGIC):
-        return (name, entry.mode, entry.content)
-    statements = sqlite_files.dump(entry.content)
-    if statements is None:
-        return (name, entry.content)
-    return (name, *statements)
+    if entry.content.startswith(sqlite_files.MAGIC) and (content := sqlite_content.read_content(name, entry.content)):
+        return {Part(PartKind.METADATA, name): entry.mode, **content}
+    return {Part(PartKind.FILE if entry.content else PartKind.METADATA, name): (entry.mode, entry.content)}
 
 
 def _databases_in(directory: Path) -> Iterator[str]:

@@ -90,18 +90,6 @@ def _holds_whole_state(path: str) -> bool:
     return file_count == 1
 
 
-def dump(content: bytes) -> list[str] | None:
-    """Return the SQL statements that recreate the database with this content; None if SQLite cannot read it."""
-    data = bytearray(content)
-    data[FORMAT_VERSIONS] = ROLLBACK_JOURNAL_VERSIONS  # a database in memory cannot be in WAL mode
-    with contextlib.closing(connect_unwatched(":memory:")) as connection:
-        try:
-            connection.deserialize(data)
-            return list(connection.iterdump())
-        except (sqlite3.DatabaseError, UnicodeDecodeError):
-            return None
-
-
 def read_rows(path: Path) -> set[tuple[str, str]]:
     """Return the rows of a database file as (table, text), or an empty set if SQLite cannot read it."""
     try:

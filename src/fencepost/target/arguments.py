@@ -3,9 +3,11 @@
 import ast
 import contextlib
 import inspect
+import itertools
+import math
 import pickle
 import typing
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
@@ -31,6 +33,7 @@ EXAMPLES_BY_TYPE: Mapping[type, Sequence[object]] = {
 }
 """Examples that are easy to read. Hypothesis builds examples of other types out of these."""
 GENERATED_EXAMPLES = 3  # per type; few, because examples multiply the number of calls to explore
+MAX_COMBINATIONS = 32  # of arguments, for one operation in one state
 MAX_ATTEMPTS = 300  # how many values Hypothesis may try to find one more example
 
 
@@ -53,7 +56,57 @@ def domains_by_operation(module: ModuleType) -> dict[str, list[Domain]]:
     for function in functions:
         _require_callable(function)
         domains[function.name] = [_domain(module, function, parameter, names) for parameter in function.parameters[1:]]
+    _share_examples(functions, domains)
     return domains
+
+
+def _share_examples(functions: Sequence[CheckFunction], domains: Mapping[str, list[Domain]]) -> None:
+    """Let ``get(key: str)`` read what ``save(key=("x", "y"))`` writes: add the examples of namesakes to a type's."""
+    written: dict[str, list[object]] = {}
+    generated: list[tuple[str, list[object]]] = []
+    for function in sorted(functions, key=lambda function: function.name):
+        for parameter, domain in zip(function.parameters[1:], domains[function.name], strict=True):
+            if not isinstance(domain, list):
+                continue
+            if parameter.default is parameter.empty:
+                generated.append((parameter.name, domain))
+            else:
+                written.setdefault(parameter.name, []).extend(domain)
+    for name, values in generated:
+        types = {type(value) for value in values} - {Example}
+        shared = [value for value in dict.fromkeys(written.get(name, ())) if type(value) in types]
+        if not any(value in values for value in shared):
+            values.extend(shared)
+
+
+def combinations(domains: Sequence[Sequence[object]]) -> list[tuple[object, ...]]:
+    """Return all combinations of these values or, if there are too many, the most useful ones."""
+    if math.prod(map(len, domains)) <= MAX_COMBINATIONS:
+        return list(itertools.product(*domains))
+    return list(itertools.islice(varied_combinations(domains), MAX_COMBINATIONS))
+
+
+def varied_combinations(domains: Sequence[Sequence[object]]) -> Iterator[tuple[object, ...]]:
+    """Yield each combination of these values once, in an order in which a few of them already cover every value.
+
+    All first values come first, and then all second values, so that the calls of different operations have the same
+    keys. The others follow by the number of parameters in which they differ from the first.
+    """
+    if not all(domains):
+        return
+    sizes = [len(domain) for domain in domains]
+    diagonals = [tuple(index % size for size in sizes) for index in range(max(sizes, default=1))]
+    others = (indices for indices in _by_distance_from_first(sizes) if indices not in diagonals)
+    for indices in itertools.chain(diagonals, others):
+        yield tuple(domain[index] for domain, index in zip(domains, indices, strict=True))
+
+
+def _by_distance_from_first(sizes: Sequence[int]) -> Iterator[tuple[int, ...]]:
+    positions = range(len(sizes))
+    for distance in range(1, len(sizes) + 1):
+        for varied in itertools.combinations(positions, distance):
+            choices = [range(1, sizes[position]) if position in varied else [0] for position in positions]
+            yield from itertools.product(*choices)
 
 
 def _require_callable(function: CheckFunction) -> None:

@@ -40,12 +40,13 @@ class Answers(Technique):
         if context.settings.keep:
             saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")
         elif saved.is_file():
-            _compare(saved, context.output)
+            earlier_form = answer_table(distinct_answers(context.exploration, with_searched=False))
+            _compare(saved, context.output, earlier_form)
 
 
-def _compare(saved: Path, lines: list[str]) -> None:
+def _compare(saved: Path, lines: list[str], earlier_form: list[str]) -> None:
     saved_lines = saved.read_text(encoding="utf-8").splitlines()
-    if saved_lines != lines:
+    if saved_lines not in (lines, earlier_form):
         changes = tuple(line for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-")))
         listing = Listing(tuple(f"# {line}" for line in changes))
         raise Violation(BaselineChanged(saved.name, changes), layout=listing, clauses=[UNCHANGED])

@@ -11,7 +11,8 @@ from typing import TypeVar
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.tasks import TaskPlan
-from fencepost.engine.trial import BOTH_CLIENTS, Trial
+from fencepost.engine.trial import BOTH_CLIENTS, NO_CLIENTS, Trial
+from fencepost.engine.waiting import ends_with_wait
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE
@@ -75,9 +76,13 @@ class Canceller:
         else:
             plan = TaskPlan(tool=cancelled, moments=moments, rivals=rivals, cancels_by_anyio=uses_anyio())
             fault = TaskCancelled(moments, anyio_scope=uses_anyio())
-        return retry_with_patience(partial(self._attempt, scenario, plan, fault))
+        if ends_with_wait(self._session.target):  # time passes only in a trial that makes no later calls
+            retry_with_patience(partial(self._attempt, scenario, plan, fault, NO_CLIENTS))
+        return retry_with_patience(partial(self._attempt, scenario, plan, fault, BOTH_CLIENTS))
 
-    def _attempt(self, scenario: Scenario, plan: TaskPlan, fault: Fault, patience_s: float) -> int:
+    def _attempt(
+        self, scenario: Scenario, plan: TaskPlan, fault: Fault, clients: Sequence[int], patience_s: float
+    ) -> int:
         session = self._session
         trial = Trial(session, scenario)
         session.clients.open_two()
@@ -91,7 +96,7 @@ class Canceller:
             was_swallowed = self._checks_cleanup and operation.result is not INDETERMINATE
             tally(self._context.stats, SWALLOWED, happened=was_swallowed)
             trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
-            trial.check_recovery(BOTH_CLIENTS)
+            trial.check_recovery(clients)
         _check_for_leaks(trial)
         return outcome.moment_count
 

@@ -1,5 +1,6 @@
 """Passes the outcome of a call from a fork to its parent: its result, its tickets and its trace."""
 
+import contextlib
 import pickle
 import signal
 from dataclasses import dataclass
@@ -43,6 +44,15 @@ def send_outcome(session: Session, pipe: Connection, operation: Operation) -> bo
         return False
     pipe.send_bytes(message)
     return True
+
+
+def portable_tickets(session: Session) -> Tickets:
+    """In the fork: return the tickets whose objects can be sent to the parent."""
+    portable = {}
+    for ticket, value in session.progress.tickets.items():
+        with contextlib.suppress(Exception):  # pickling runs arbitrary code
+            portable[ticket] = pickle.loads(pickle.dumps(value))  # noqa: S301 - pickled just now
+    return portable
 
 
 def die_at(failpoint: Failpoint, pipe: Connection, trace: CallTrace) -> None:

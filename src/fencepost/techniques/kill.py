@@ -17,6 +17,7 @@ from typing import NoReturn
 
 import psutil
 
+from fencepost.engine.calling import Tickets
 from fencepost.engine.context import CheckContext
 from fencepost.engine.trial import Trial
 from fencepost.failpoints import Failpoint, at_failpoint
@@ -31,7 +32,7 @@ from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.atomicity import CrashChecker, parts_with_first_open, scenarios_with_first_open, start_trial
 from fencepost.techniques.base import Profile, ScenarioTechnique
-from fencepost.techniques.forked_calls import record_kill
+from fencepost.techniques.forked_calls import portable_tickets, record_kill
 from fencepost.techniques.kill_at_effects import killed_at_effects
 from fencepost.techniques.tally import tally
 from fencepost.timeline import CancelledCall, FaultEvent
@@ -54,6 +55,8 @@ class Pause:
     is_open: bool
     """Whether the handle is open. The first failpoints belong to ``open``, not to the call."""
     trace: CallTrace
+    tickets: Tickets
+    """With them, probes can ask for what the call has returned."""
 
 
 class Kill(ScenarioTechnique):
@@ -105,11 +108,13 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
         trace = CallTrace()
 
         def wait_for_kill(failpoint: Failpoint | None) -> NoReturn:
+            tickets = {}
             if failpoint is None:
+                tickets = portable_tickets(trial.session) if trial.session.target.is_inferred else {}
                 append_fault(trace, Trigger.KILL, "killed by SIGKILL after the call returned")
             else:
                 record_kill(failpoint)
-            pipe.send(Pause(failpoint, trial.session.clients.any_open, trace))
+            pipe.send(Pause(failpoint, trial.session.clients.any_open, trace, tickets))
             while True:  # ``pause()`` returns after any signal that has a handler, so call it again
                 signal.pause()
 
@@ -125,6 +130,7 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
     if pause is None:
         trial.record_unchecked(Operation(call, INDETERMINATE))
         raise trial.violation(ProcessExited())
+    trial.session.progress.tickets.update(pause.tickets)
     return pause
 
 

@@ -34,6 +34,7 @@ from fencepost.program.postgres_session import ProxySession
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
 from fencepost.storage.postgres.external_server import ExternalPostgresServer
 from fencepost.storage.postgres.faults import connection_faults
@@ -186,9 +187,18 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         self.shift_clock(0)
         guard.use(self._url(directory), owns_server=self.is_ours)
 
-    def logical_content(self, snapshot: PostgresSnapshot) -> object:
-        """Return the snapshot itself, which has nothing physical in it."""
-        return snapshot
+    def logical_content(self, snapshot: PostgresSnapshot) -> LogicalContent:
+        content: dict[Part, object] = {Part(PartKind.METADATA, "schema"): snapshot.schema}
+        for sequence, position in snapshot.sequences.items():
+            content[Part(PartKind.METADATA, sequence)] = position
+        for table, rows in snapshot.tables.items():
+            content[Part(PartKind.TABLE, table)] = rows
+        return content
+
+    def with_part_of(self, snapshot: PostgresSnapshot, other: PostgresSnapshot, part: Part) -> PostgresSnapshot:
+        if part.name not in snapshot.tables:  # it was dropped, and only the other schema has it
+            return other
+        return replace(snapshot, tables={**snapshot.tables, part.name: other.tables.get(part.name, b"")})
 
     def with_shifted_ids(self, snapshot: PostgresSnapshot) -> PostgresSnapshot:
         """Advance all sequences. PostgreSQL does not guarantee that they have no gaps."""

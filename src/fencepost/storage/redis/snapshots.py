@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from fencepost.drivers.redis_connection import AdminConnection
 from fencepost.storage.base import require_small
+from fencepost.storage.parts import Part, PartKind
 
 NEVER = 0  # the expiry time that RESTORE takes for a key that does not expire
 MAIN_DATABASE = 0
@@ -27,6 +28,10 @@ class Key(NamedTuple):
 
 RedisSnapshot = Mapping[int, Sequence[Key]]
 """The keys of each database. ``MAIN_DATABASE`` stands for the one in the storage's URL, whatever its number is."""
+
+
+def part_of(key: Key, database: int) -> Part:
+    return Part(PartKind.KEY, key.name.decode(errors="backslashreplace"), str(database))
 
 
 def read_snapshot(connection: AdminConnection, main_database: int, other_databases: Sequence[int]) -> RedisSnapshot:

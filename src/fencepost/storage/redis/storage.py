@@ -22,12 +22,13 @@ from fencepost.program import network as reproducer_tools
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.parts import LogicalContent, Part
 from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.redis.confinement import Confinement, reject_all
 from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
 from fencepost.storage.redis.own_server import OwnRedisServer
-from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, read_snapshot, restore_commands
+from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, part_of, read_snapshot, restore_commands
 from fencepost.storage.redis.traffic import TrafficMeter
 from fencepost.storage.resources import Resources
 
@@ -134,9 +135,17 @@ class Redis(ServerStorage[RedisSnapshot]):
         """Start a server, or borrow a database."""
         self._acquire(directory)
 
-    def logical_content(self, snapshot: RedisSnapshot) -> object:
-        """Sort the keys, because the server lists them in the order of its hash table."""
-        return {number: sorted(keys) for number, keys in snapshot.items()}
+    def logical_content(self, snapshot: RedisSnapshot) -> LogicalContent:
+        """Return each key with its expiry time, and its dump, which includes its type."""
+        return {
+            part_of(key, number): (key.expires_at_ms, key.dump) for number, keys in snapshot.items() for key in keys
+        }
+
+    def with_part_of(self, snapshot: RedisSnapshot, other: RedisSnapshot, part: Part) -> RedisSnapshot:
+        number = int(part.container)
+        kept = [key for key in snapshot.get(number, ()) if part_of(key, number) != part]
+        taken = [key for key in other.get(number, ()) if part_of(key, number) == part]
+        return {**snapshot, number: kept + taken}
 
     def with_shifted_ids(self, snapshot: RedisSnapshot) -> RedisSnapshot:
         """Return the snapshot unchanged: a counter in Redis is ordinary data."""

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from fencepost.engine.activity import Activity
+from fencepost.engine.calling import Tickets
 from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.process_host import ProcessHost
 from fencepost.engine.session import Session
@@ -23,6 +24,7 @@ from fencepost.schedules.footprints import OPAQUE
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.strategies import Chooser
 from fencepost.schedules.threads import Job, ThreadHost
+from fencepost.techniques.forked_calls import portable_tickets
 from fencepost.techniques.interleave.races import Race
 from fencepost.traces import CallTrace
 from fencepost.tracing import switch_to
@@ -34,6 +36,8 @@ class ActorLog:
 
     operations: list[Operation] = field(default_factory=list)
     failpoints: int = 0
+    tickets: Tickets = field(default_factory=dict)
+    """What an actor in a process of its own passes back."""
 
 
 class Actors(Backend):
@@ -78,6 +82,9 @@ class Actors(Backend):
         with self._restoring_activity():
             execution = Scheduler(self._backends).run(hosts, choose)
         session.progress.is_reproducible = True
+        for outcome in execution.outcomes.values():
+            if isinstance(outcome.value, ActorLog):
+                session.progress.tickets.update(outcome.value.tickets)
         session.clock.move_to(self._shared_time[0])
         return execution
 
@@ -129,6 +136,7 @@ class _Caller:
                 pickle.loads(pickle.dumps(operation))  # noqa: S301 - pickled just now
             except Exception as error:  # noqa: BLE001 - pickling runs arbitrary code
                 raise Inconclusive(f"the result of {operation.call.function}() cannot be pickled: {error}") from None
+        log.tickets = portable_tickets(self._session)
         return log
 
     def resume(self) -> None:
