@@ -3,7 +3,7 @@
 Problems travel between processes, so a problem describes a state as text, not with objects of the code under test.
 """
 
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from typing import Protocol, Self
 
 from fencepost.kinds import Kind
@@ -156,15 +156,15 @@ class AfterPowerLoss:
     """After a power loss, the storage can have this problem."""
 
     problem: "Problem"
-
-
-@dataclass(frozen=True)
-class AcknowledgedWriteLost:
-    """A power loss can undo this operation after it has returned."""
-
-    operation: Operation
-    count: int = 1
-    """How many operations are lost in all: this one, and those after it."""
+    _: KW_ONLY
+    lost: tuple[Operation, ...] = ()
+    """The operations that had to survive but are missing, if the storage is simply in an earlier state."""
+    erases_data: bool = False
+    """Whether those had already reached the disk. Otherwise they had to survive because they had returned."""
+    undoable: int = 0
+    """How many of the last calls the power loss was allowed to undo."""
+    is_hidden_by_ext4: bool = False
+    """Whether all crash states pass that ext4 can leave with its default options."""
 
 
 @dataclass(frozen=True)
@@ -196,7 +196,6 @@ Problem = (
     | ForkBlocked
     | SharedConnection
     | AfterPowerLoss
-    | AcknowledgedWriteLost
     | BaselineChanged
     | CustomProblem
 )

@@ -10,6 +10,7 @@ from typing import Any, Protocol, Self
 
 from fencepost.model.base import Call, Raised
 from fencepost.model.history import Operation
+from fencepost.program.power_loss import SavedFile
 from fencepost.traces import CallTrace
 
 ERROR_PREFIX = "raises"
@@ -59,6 +60,18 @@ class ProbesBegin:
     @property
     def text(self) -> str:
         return "read the final state"
+
+
+@dataclass(frozen=True, kw_only=True)
+class PowerRestored:
+    """The power has failed during or after the calls so far. The later steps run in a new process, on these files."""
+
+    text: str
+    files: tuple[SavedFile, ...]
+    opening: CallTrace | None = field(compare=False)
+    """The trace of the first ``open``, whose settings may be the cause."""
+    epilogue: tuple[Operation, ...]
+    """The closing and opening of handles between the last call and the power loss."""
 
 
 class Leak(Enum):
@@ -122,7 +135,7 @@ class PendingCancellation:
     trace: CallTrace | None = field(default=None, compare=False)
 
 
-Annotation = Remark | ProbesBegin | Leak
+Annotation = Remark | ProbesBegin | PowerRestored | Leak
 """A step that makes no call. Each has a ``text``."""
 
 TimelineStep = Operation | FaultEvent | PendingCancellation | Annotation

@@ -13,7 +13,6 @@ from fencepost.model.history import Operation
 from fencepost.problems import Problem
 from fencepost.results import StateRow
 from fencepost.timeline import TimelineStep, operations_in
-from fencepost.traces import CallTrace
 
 
 class Force(Enum):
@@ -97,8 +96,6 @@ class Violation(Exception):
     """The operations with their times, for checking against variants of the model. None if no variant can help."""
     observation: str = ""
     """The ``repr`` of what ``observe`` returned, if the reproducer should end by showing it."""
-    opening: CallTrace | None = None
-    """The trace of the first ``open``, if its settings may be the cause."""
     has_untraced_statements: bool = False
     """Whether the traces lack the statements of a SQLite connection that threads share."""
     state: Sequence[StateRow] = ()

@@ -239,13 +239,16 @@ def test_a_bug_that_needs_two_cancellations_and_a_kill_is_reproduced(runner_for,
     assert "await cancelled(cancelled_add, 2, 3)" in map(str.strip, result.reproducer)
 
 
-@pytest.mark.parametrize(("technique", "part"), [("syscalls", "short"), ("power_cut", "1")])
-def test_the_reproducer_of_a_disk_fault_includes_the_cancellation(technique, part, runner_for):
+@pytest.mark.parametrize(
+    ("technique", "part", "cancellation"),
+    [("syscalls", "short", "await cancelled(cancelled_add, 2"), ("power_cut", "1", "which is cancelled")],
+)
+def test_the_reproducer_of_a_disk_fault_includes_the_cancellation(technique, part, cancellation, runner_for):
     with runner_for(MODEL + DRIVERS["sqlite"] + CLEANS_UP_IN_STEPS) as runner:
         assert runner.run(Check(technique, part, seed=1, effort=0.2)).message == ""
         result = runner.run(Check(technique, "tasks cancelled", seed=1, effort=8))
     assert result.finding.diagnostic.difference.actual in ("3", "5", "7")  # 3, and up to two more calls
-    assert any("await cancelled(cancelled_add, 2" in line for line in result.reproducer)
+    assert any(cancellation in line for line in result.reproducer)
 
 
 def test_a_bug_that_needs_many_cancellations_on_one_handle_is_reproduced(runner_for, assert_reproduces):

@@ -9,8 +9,9 @@ from fencepost.diagnosis.changed_results import ChangedResults
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.differences import difference_of, notes_on, sequential_results
 from fencepost.diagnosis.evidence import Conclusion, Evidence
-from fencepost.diagnosis.faults import explain_lock, explain_power_loss, explain_write
+from fencepost.diagnosis.faults import explain_lock, explain_write
 from fencepost.diagnosis.locations import Locator, location_of
+from fencepost.diagnosis.power_loss import explain_power_loss, notes_on_power_loss
 from fencepost.diagnosis.races import explain_race
 from fencepost.diagnosis.refusals import note_on_refusal
 from fencepost.diagnosis.remedies import remedy
@@ -60,6 +61,8 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     notes = notes_on(evidence, difference)
     if refusal := note_on_refusal(evidence, counterfactuals, target):
         notes.append(refusal)
+    if evidence.power_loss:
+        notes += notes_on_power_loss(evidence.power_loss, target)
     if evidence.shares_handle_between_tasks:
         notes.append(SHARED_HANDLE_NOTE)
     if evidence.violation.has_untraced_statements:

@@ -12,7 +12,6 @@ from fencepost.model.base import LOCKED, Raised
 from fencepost.model.comparison import same_result
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import (
-    AcknowledgedWriteLost,
     BaselineChanged,
     CorruptDatabase,
     NotLinearizable,
@@ -24,7 +23,6 @@ from fencepost.problems import (
     WrongResult,
     WrongState,
 )
-from fencepost.text import counted
 
 EXPECTED = "expected"
 MAX_CHANGES = 10  # of a saved baseline; the reproducer lists all
@@ -74,9 +72,6 @@ def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
             return [f"after all handles have been closed, {leak.text}"]
         case SharedConnection():
             return ["two children each sent a request on their parent's connection before either had a response"]
-        case AcknowledgedWriteLost(operation, count):
-            others = f" and {counted(count - 1, 'later call')}" if count > 1 else ""
-            return [f"{operation.call}{others} had returned, but the effect is missing after the restart"]
         case BaselineChanged(_, changes):
             labels = {"-": "saved:", "+": "now:  "}
             return [labels[change[0]] + change[1:] for change in changes[:MAX_CHANGES]]

@@ -15,7 +15,16 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import AfterPowerLoss, NotLinearizable, Problem, WrongResult
 from fencepost.program.call_sites import CallStack
 from fencepost.reproducer import faults
-from fencepost.timeline import Fault, FaultEvent, PendingCancellation, ProbesBegin, Remark, TimelineStep
+from fencepost.timeline import (
+    Fault,
+    FaultEvent,
+    PendingCancellation,
+    PowerRestored,
+    ProbesBegin,
+    Remark,
+    TimelineStep,
+    operations_in,
+)
 from fencepost.violations import AcrossVersions, Violation
 
 _THREAD_FAULTS = (faults.ThreadPreempted, faults.ThreadsRacing)
@@ -67,7 +76,7 @@ class Evidence:
         self.episodes: list[Episode] = []
         self.probes: list[Operation] = []
         """The calls that read the final state. If there are any, the last one is the one that failed."""
-        self.opening = TracedCall(Operation(Call("open"), None, trace=violation.opening), actor=0)
+        self.opening = TracedCall(Operation(Call("open"), None), actor=0)
         """The first call of ``open``. It has steps only if the technique traced it."""
         self._changed_results = ChangedResults(violation.recorded_results)
         self._injected: list[Fault] = []
@@ -85,6 +94,12 @@ class Evidence:
         """The problem, without the wrapper that says that a power loss came first."""
         problem = self.violation.problem
         return problem.problem if isinstance(problem, AfterPowerLoss) else problem
+
+    @property
+    def power_loss(self) -> AfterPowerLoss | None:
+        """That wrapper, if there is one."""
+        problem = self.violation.problem
+        return problem if isinstance(problem, AfterPowerLoss) else None
 
     @property
     def calls(self) -> list[TracedCall]:
@@ -203,6 +218,9 @@ class Evidence:
                 self.probes = [self.printable(probe) for probe in steps[index:] if isinstance(probe, Operation)]
                 self._add_failed_probe()
                 return
+            if isinstance(step, PowerRestored):
+                self._add_restart(step, steps[index + 1 :])
+                return
             if isinstance(step, Remark):
                 remarks.append(step.text)
             calls = self._calls_in(step)
@@ -215,6 +233,12 @@ class Evidence:
                 self.episodes.append(Episode(calls, remarks))
             previous_round = this_round
             remarks = []
+
+    def _add_restart(self, restored: PowerRestored, later_steps: Sequence[TimelineStep]) -> None:
+        """Treat the probes after a power loss as calls of a new process. They show which calls have survived."""
+        self.opening = self._call(Operation(Call("open"), None, trace=restored.opening))
+        probes = [replace(probe, client=PROBING_CLIENT) for probe in operations_in(later_steps)]
+        self.episodes += [Episode([self._call(operation)]) for operation in [*restored.epilogue, *probes]]
 
     def _add_failed_probe(self) -> None:
         """Treat a probe that raised as a call of a new process, since it matters where it raised."""

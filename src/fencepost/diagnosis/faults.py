@@ -1,6 +1,5 @@
 """The rules for what a fault can cause: a lock that stays, or a write that is lost, repeated or incomplete."""
 
-import re
 from dataclasses import replace
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
@@ -11,18 +10,15 @@ from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE
-from fencepost.problems import AcknowledgedWriteLost, OpenFailed, StateProblem, WrongResult
+from fencepost.problems import OpenFailed, StateProblem, WrongResult
 from fencepost.text import shorten
-from fencepost.traces import FileOperation, Statement
+from fencepost.traces import FileOperation
 
 _CLOSES_CONNECTION = {Trigger.KILL, Trigger.CONNECTION_LOSS, Trigger.POWER_LOSS}
 """After these, the database itself rolls back an open transaction."""
 
 RESULT_WIDTH = 30
 MAX_ATTEMPTS = 100  # each one is a step of the model, which is a real call if the model is inferred
-
-_UNSAFE_PRAGMA = re.compile(r"PRAGMA\s+(synchronous\W+(OFF|0)|journal_mode\W+(OFF|MEMORY))\b", re.IGNORECASE)
-_UNSYNCED_PRAGMA = re.compile(r"PRAGMA\s+synchronous\W+(OFF|0|NORMAL|1)\b", re.IGNORECASE)
 
 
 def explain_lock(evidence: Evidence) -> Conclusion | None:
@@ -43,16 +39,16 @@ def explain_lock(evidence: Evidence) -> Conclusion | None:
     if not _is_lock_error(evidence) or (faulted and faulted is victim):
         return None
     if faulted:
-        return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, faulted, "leaves the storage locked", step=None)
+        return conclude(evidence, Kind.LOCK_NOT_RELEASED, faulted, "leaves the storage locked", step=None)
     if victim and not evidence.triggers:
         predicate = "raises a lock error although no other call is running"
-        return _conclusion(evidence, Kind.LOCK_NOT_RELEASED, victim, predicate, victim.failed_step)
+        return conclude(evidence, Kind.LOCK_NOT_RELEASED, victim, predicate, victim.failed_step)
     return None
 
 
 def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: Step) -> Conclusion:
     """If the holder had no fault and did not raise, whatever else happened in the trial is not needed for the bug."""
-    conclusion = _conclusion(evidence, Kind.LOCK_NOT_RELEASED, holder, predicate, step)
+    conclusion = conclude(evidence, Kind.LOCK_NOT_RELEASED, holder, predicate, step)
     if holder.faults or not holder.has_succeeded:
         return conclusion
     message = f"{holder.name} {predicate} when it returns {shorten(repr(holder.operation.result), RESULT_WIDTH)}"
@@ -110,39 +106,6 @@ def _is_lock_error(evidence: Evidence) -> bool:
     return isinstance(problem, WrongResult) and problem.operation.result == LOCKED and not problem.operation.contended
 
 
-def explain_power_loss(evidence: Evidence) -> Conclusion | None:
-    """The technique has already compared the disk with every prefix of the calls, so only the line is left to find."""
-    if evidence.trigger is not Trigger.POWER_LOSS:
-        return None
-    problem = evidence.problem
-    if isinstance(problem, AcknowledgedWriteLost):
-        call = evidence.call_of(problem.operation) or evidence.opening
-        last_commit = call.commits[-1].step if call.commits else None
-        step = _pragma(evidence, _UNSYNCED_PRAGMA) or last_commit
-        return _conclusion(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
-
-    writers = [call for call in [evidence.opening, *evidence.calls] if call.commits]
-    if not writers:
-        return None
-    call = writers[-1]
-    step = _pragma(evidence, _UNSAFE_PRAGMA) or _exposing_commit(call)
-    return _conclusion(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", step)
-
-
-def _pragma(evidence: Evidence, pattern: re.Pattern[str]) -> Step | None:
-    for step in evidence.opening.steps:
-        if isinstance(step.access, Statement) and pattern.search(step.access.sql):
-            return step
-    return None
-
-
-def _exposing_commit(call: TracedCall) -> Step:
-    """Return the last step that replaces a file, since that destroys its old content, or else the first commit."""
-    overwrites = [commit.step for commit in call.commits if commit.step.effect.overwrites]
-    file_overwrites = [step for step in overwrites if not isinstance(step.access, Statement)]
-    return file_overwrites[-1] if file_overwrites else call.commits[0].step
-
-
 def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
     """The call with the fault took effect neither exactly once nor, if it did not succeed, not at all."""
     call = evidence.faulted
@@ -156,13 +119,13 @@ def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Concl
     retries = _retried_writes(call)
     attempts = 1 + sum(1 + step.event.repeats for step in retries)
     if retries and attempts <= MAX_ATTEMPTS and counterfactuals.explained_by_repeating(call, attempts):
-        return _conclusion(evidence, Kind.DUPLICATE_WRITE, call, "takes effect more than once", retries[0])
+        return conclude(evidence, Kind.DUPLICATE_WRITE, call, "takes effect more than once", retries[0])
 
     has_returned = call.has_succeeded or _was_killed_after_return(call)
     if has_returned and counterfactuals.explained_without([call]):
         writes = [step for step in call.own_steps if step.effect.writes or step.effect.boundary is Boundary.COMMIT]
         step = writes[-1] if writes else None
-        return _conclusion(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
+        return conclude(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
 
     accesses = [step.access for step in call.own_steps]
     if not call.commits or any(accesses.count(step.access) > 1 for step in retries):
@@ -172,7 +135,7 @@ def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Concl
     commit = _commit_to_blame(call)
     if _only_its_own_handle_fails(evidence, call) and not commit.step.writes_in_place:
         return None  # the storage may be fine, and the handle confused, as by a response that it has not read
-    return _conclusion(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", commit.step)
+    return conclude(evidence, Kind.PARTIAL_WRITE, call, "leaves a partial write", commit.step)
 
 
 def _commit_to_blame(call: TracedCall) -> Commit:
@@ -214,7 +177,8 @@ def _was_killed_after_return(call: TracedCall) -> bool:
     return fault.trigger is Trigger.KILL and event.time_ns > call.ended_ns and not has_raised and not is_cancelled
 
 
-def _conclusion(evidence: Evidence, kind: Kind, call: TracedCall, predicate: str, step: Step | None) -> Conclusion:
+def conclude(evidence: Evidence, kind: Kind, call: TracedCall, predicate: str, step: Step | None) -> Conclusion:
+    """Return the conclusion that a call does something under the circumstances of the trial, at this step."""
     fault_stack = call.faults[0][0].stack if call.faults else call.error_stack
     return Conclusion(
         kind=kind,

@@ -113,17 +113,19 @@ def _for_crash(evidence: Evidence, conclusion: Conclusion, medium: _Medium | Non
             return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
         case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS:
             return "fsync the file, and after a rename also its directory, before returning"
-        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if _is_rename(conclusion):
+        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if _blames(conclusion, FileAction.RENAME):
             return "fsync the new file before renaming it over the original"
+        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if _blames(conclusion, FileAction.APPEND):
+            return "detect an incomplete last record, as with a checksum, and truncate it before the next append"
         case _ if isinstance(evidence.problem, CorruptDatabase) or (blames_pragma and evidence.calls):
             return "keep SQLite's journal on disk and synced: avoid journal_mode = OFF or MEMORY, and synchronous = OFF"
         case _:
             return None
 
 
-def _is_rename(conclusion: Conclusion) -> bool:
+def _blames(conclusion: Conclusion, action: FileAction) -> bool:
     accesses = [step.access for step in conclusion.steps]
-    return any(isinstance(access, FileOperation) and access.action is FileAction.RENAME for access in accesses)
+    return any(isinstance(access, FileOperation) and access.action is action for access in accesses)
 
 
 def _medium(conclusion: Conclusion, target: Target) -> _Medium | None:

@@ -11,7 +11,6 @@ from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import Operation
 from fencepost.problems import (
-    AcknowledgedWriteLost,
     AfterPowerLoss,
     BaselineChanged,
     CallHangs,
@@ -76,7 +75,6 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - on
             | CorruptDatabase()
             | OpenFailed()
             | AfterPowerLoss()
-            | AcknowledgedWriteLost()
         ):
             return None
         case _:

@@ -41,10 +41,15 @@ def timeline_of(
     if builder.shows_opening:
         episodes.insert(0, Episode([evidence.opening]))
 
+    # A power loss ends the calls of one process, and the probes of another follow. Show the last ones of both.
+    ends = [len(episodes)]
+    if evidence.trigger is Trigger.POWER_LOSS:
+        ends += [number + 1 for number, episode in enumerate(episodes) if evidence.faulted in episode.calls]
+
     entries = []
     left_out = 0
     for number, episode in enumerate(episodes):
-        is_recent = number >= len(episodes) - MAX_EPISODES
+        is_recent = any(end - MAX_EPISODES <= number < end for end in ends)
         if not is_recent and not any(map(builder.is_detailed, episode.calls)):
             left_out += len(episode.calls)
             continue
@@ -87,7 +92,9 @@ class _Builder:
         if evidence.trigger is Trigger.NONE:
             self._detailed.update(evidence.calls[-MAX_DETAILED_IN_SEQUENCE:])
         opening = evidence.opening
-        self.shows_opening = opening in self._detailed or not self._key_steps.isdisjoint(opening.steps)
+        self.shows_opening = (
+            bool(opening.faults) or opening in self._detailed or not self._key_steps.isdisjoint(opening.steps)
+        )
         self._detailed.add(opening)
 
     def is_detailed(self, call: TracedCall) -> bool:

@@ -21,6 +21,8 @@ class Draft:
     server_instructions: tuple[str, ...] = ()
     """Lines of the docstring that say how to provide the server."""
     has_fault: bool = False
+    restores_files: bool = False
+    """Whether the program starts from the files that a power loss has left."""
     depends_on_timing: bool = False
     sleep_s: float = 0
     """How long the program sleeps, where the check only advanced a virtual clock."""

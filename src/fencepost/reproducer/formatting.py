@@ -32,6 +32,10 @@ def docstring(draft: Draft, message: str, python_path: Sequence[str]) -> list[st
         notes.append(f"Running this program does not show the bug: {draft.obstacle}.")
     elif draft.depends_on_timing:
         notes.append("The bug depends on timing, so it may take many runs of this program to show it.")
+    elif draft.restores_files:
+        notes.append(
+            "The program starts from the files that the power loss left. To verify a fix, run the check again."
+        )
     elif draft.has_fault:
         notes.append(
             "The fault hits a fixed point in the code. To verify a fix, run the check again, not this program."

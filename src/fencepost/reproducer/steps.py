@@ -22,6 +22,7 @@ from fencepost.timeline import (
     FaultEvent,
     Leak,
     PendingCancellation,
+    PowerRestored,
     ProbesBegin,
     Remark,
     TimelineStep,
@@ -47,7 +48,7 @@ def program_steps(timeline: Sequence[TimelineStep]) -> list[Step]:
         if isinstance(step, PendingCancellation):
             fault = TaskCancelled(step.call.cancellation.moments, anyio_scope=uses_anyio())
             steps.append(FaultEvent(fault, Operation(step.call.plain, INDETERMINATE)))
-        elif not isinstance(step, Leak):
+        elif not isinstance(step, Leak | PowerRestored):
             steps.append(step)
     return steps
 
@@ -77,7 +78,9 @@ def _lacks_result(step: Step) -> bool:
 class StepWriter:
     """Writes the body of one program. ``file_name`` is what the program calls the file that ``open`` receives."""
 
-    def __init__(self, calls: CallWriter, handles: Handles, symptom: Symptom, file_name: str) -> None:
+    def __init__(
+        self, calls: CallWriter, handles: Handles, symptom: Symptom, file_name: str, *, is_past_fault: bool = False
+    ) -> None:
         self.tools: list[Tool] = []
         self.may_block = False
         self.depends_on_timing = False
@@ -85,7 +88,7 @@ class StepWriter:
         self._handles = handles
         self._symptom = symptom
         self._file_name = file_name
-        self._is_past_fault = False
+        self._is_past_fault = is_past_fault
 
     def steps(self, steps: Sequence[Step]) -> list[str]:
         """Return the lines for all steps, up to the point where every handle can be closed."""

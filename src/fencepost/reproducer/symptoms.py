@@ -1,12 +1,12 @@
 """The part of a violation that a reproducer ends with: what is wrong, and what was expected instead."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fencepost.model.base import Raised
 from fencepost.problems import (
-    AcknowledgedWriteLost,
     AfterPowerLoss,
     CallHangs,
+    CorruptDatabase,
     Deadlock,
     ForkBlocked,
     NotLinearizable,
@@ -67,6 +67,13 @@ class ShownByFault:
 
 
 @dataclass(frozen=True)
+class FailedIntegrityCheck:
+    """SQLite finds this error in the database."""
+
+    message: str
+
+
+@dataclass(frozen=True)
 class Invisible:
     """A reproducer can run the calls, but cannot show what is wrong."""
 
@@ -74,7 +81,16 @@ class Invisible:
 
 
 Symptom = (
-    WrongCall | WrongCalls | WrongEffects | WrongObservation | Unfinished | FailedOpen | Leak | ShownByFault | Invisible
+    WrongCall
+    | WrongCalls
+    | WrongEffects
+    | WrongObservation
+    | Unfinished
+    | FailedOpen
+    | FailedIntegrityCheck
+    | Leak
+    | ShownByFault
+    | Invisible
 )
 
 
@@ -108,8 +124,10 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return ShownByFault()
         case ResourceLeaked(leak=leak):
             return leak
-        case AfterPowerLoss() | AcknowledgedWriteLost():
-            return Invisible("it cannot simulate the power loss")
+        case AfterPowerLoss(problem=CorruptDatabase(message=message)):
+            return FailedIntegrityCheck(message)
+        case AfterPowerLoss(problem=problem):
+            return symptom_of(replace(violation, problem=problem), has_observe=has_observe)
         case _:
             return Invisible("it runs the calls, but does not inspect what they leave behind")
 

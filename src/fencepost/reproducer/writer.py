@@ -11,16 +11,18 @@ from fencepost import public_tools
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.notices import post_internal_error
+from fencepost.program.data_files import DATABASE_NAME
 from fencepost.program.effect_log import show_effects, times_called
 from fencepost.program.event_loops import awaited, in_own_loop
 from fencepost.program.network import cancelled_unanswered
+from fencepost.program.power_loss import integrity_check
 from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once, other_threads
 from fencepost.program.versions import python
 from fencepost.reproducer.calls import CallWriter, Display
 from fencepost.reproducer.check_file import INERT_PACKAGES, CheckFile
 from fencepost.reproducer.draft import Draft
-from fencepost.reproducer.expectation import UNCAUGHT, Ending, Expectation, Thrown
+from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Ending, Expectation, Thrown
 from fencepost.reproducer.fault_writer import Tool, in_own_loop_if_needed, with_own_handle
 from fencepost.reproducer.handles import Handles
 from fencepost.reproducer.imports import packages_of, sorted_imports
@@ -34,8 +36,10 @@ from fencepost.reproducer.lines import (
 )
 from fencepost.reproducer.listing import write_listing
 from fencepost.reproducer.names import Names
+from fencepost.reproducer.power_loss import POWER_LOSS_TOOLS, restoring_lines
 from fencepost.reproducer.steps import Step, StepWriter, has_uninjected_fault, program_steps, sleep_s
 from fencepost.reproducer.symptoms import (
+    FailedIntegrityCheck,
     FailedOpen,
     Invisible,
     Symptom,
@@ -47,7 +51,7 @@ from fencepost.reproducer.symptoms import (
 from fencepost.target.syntax import names_in
 from fencepost.target.target import Target
 from fencepost.text import one_line
-from fencepost.timeline import FaultEvent, format_result, operations_in
+from fencepost.timeline import FaultEvent, PowerRestored, TimelineStep, format_result, operations_in
 from fencepost.violations import AcrossVersions, FirstOpens, Listing, OpenOnly, Violation
 
 VERSION_NAMES = ("old", "new")
@@ -85,6 +89,10 @@ def write_reproducer(violation: Violation, target: Target, *, is_new_storage: bo
 def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Draft:
     steps = program_steps(violation.steps)
     symptom = symptom_of(violation, has_observe=target.defines("observe"))
+    for index, step in enumerate(violation.steps):
+        if isinstance(step, PowerRestored):
+            program = _Program(target, symptom, several_handles=False)
+            return program.after_power_loss(violation.steps[:index], step, violation.steps[index + 1 :])
     match violation.layout:
         case None:
             several_clients = any(operation.client for operation in operations_in(steps))
@@ -136,6 +144,31 @@ class _Program:
             preparation += self._use_on_address(before_faults)
         lines = self._module(preparation, body, writer.observation())
         return self._draft(lines, steps, depends_on_timing=writer.depends_on_timing)
+
+    def after_power_loss(
+        self, earlier: Sequence[TimelineStep], restored: PowerRestored, later: Sequence[TimelineStep]
+    ) -> Draft:
+        """Restore the files that a power loss has left, and open them."""
+        self._file_name = DATABASE_NAME  # the names and the contents of the files may derive from it
+        self._tools += POWER_LOSS_TOOLS
+        preparation = ["", *restoring_lines(operations_in(earlier), restored)]
+        probes = operations_in(later)
+        handles = Handles(self._calls, is_new_storage=True)
+        writer = StepWriter(self._calls, handles, self._symptom, self._file_name, is_past_fault=True)
+        match self._symptom:
+            case FailedOpen(error):
+                (opening,) = self._calls.open()
+                body = [*self._calls.expect("no exception"), *self._calls.fail(opening, error)]
+            case FailedIntegrityCheck(message):
+                check = f"{integrity_check.__name__}({self._calls.address})"
+                body = [*handles.open([0]), *handles.close_all(), *self._calls.expect("'ok'")]
+                body += self._calls.show(ACTUAL, check, repr(message))
+            case Unfinished() if not probes:
+                body = [*self._calls.expect("the program finishes"), *handles.open([0]), *handles.close_all()]
+            case _:
+                body = writer.steps(probes)
+        draft = self._draft(self._module(preparation, body, writer.observation()), probes)
+        return replace(draft, restores_files=True)
 
     def opening(self, clients: int) -> Draft:
         """Only open handles."""

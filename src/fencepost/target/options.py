@@ -32,7 +32,7 @@ class PowerCut(StrEnum):
 
     NOTHING = "nothing"
     ATOMIC = "atomic"
-    """Each call takes effect completely or not at all."""
+    """Each call takes effect completely or not at all, and one that has reached the disk stays there."""
     DURABLE = "durable"
     """In addition, no call that returned before the power loss is lost."""
 

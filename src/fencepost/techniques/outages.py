@@ -1,63 +1,70 @@
 """Records what a sequence of calls does to the disk, and derives the disks that a power loss could leave."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
-from random import Random
 
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.engine.trial import Trial
 from fencepost.errors import Unsupported
-from fencepost.model.base import Call
+from fencepost.model.base import CLOSE, Call
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.problems import ProcessExited
 from fencepost.storage.directory import DirectorySnapshot
-from fencepost.techniques.disk.crash_states import crash_states
-from fencepost.techniques.disk.events import CallReturned, Recording, Sync
-from fencepost.techniques.disk.losses import Loss
+from fencepost.techniques.disk.events import AllSynced, CallReturned, Recording, Sync
+from fencepost.techniques.disk.losses import describe_loss
 from fencepost.techniques.disk.recorder import record
 from fencepost.techniques.disk.simulator import SimulatedDisk
 from fencepost.techniques.disk.strace import Message, wait_for_detach, wait_for_strace
+from fencepost.techniques.disk.units import Cutoffs
 from fencepost.timeline import CancelledCall
-from fencepost.traces import CallTrace
+from fencepost.traces import CallTrace, Milestone
 from fencepost.tracing import Recording as TraceRecording
+
+OPEN = "open"
 
 
 @dataclass(frozen=True)
 class RecordedRun:
     """Calls that were made on a new storage, and what they did to the disk."""
 
-    opening: CallTrace
+    opening: Operation
     operations: Sequence[Operation]
+    epilogue: Sequence[Operation]
+    """The closing of the handle after the calls, and perhaps the opening of another one."""
     times: Sequence[float]
     """The target's clock after ``open``, and after each call."""
     recording: Recording
 
+    @property
+    def activities(self) -> list[Operation]:
+        """Everything that the process did, in order. The recording has a ``CallReturned`` for each."""
+        return [self.opening, *self.operations, *self.epilogue]
 
-def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
-    """Make the calls on a new storage, in a fork under strace."""
+
+def record_calls(session: Session, calls: Sequence[Call], *, reopens: bool = False) -> RecordedRun:
+    """Make the calls on a new storage, in a fork under strace. With ``reopens``, then open the storage again."""
     session.snapshots.restore(NEVER_OPENED)
 
     def make_calls(pipe: Connection) -> None:
         session.tasks.stop_watching_threads()
         wait_for_strace(pipe)
-        opening = CallTrace()
-        with TraceRecording(opening):
-            session.clients.open()
+        opening = _trace(OPEN, session.clients.open, pipe)
         operations = []
         times = [session.clock.now()]
-        pipe.send(Message.CALL_RETURNED)
         for call in filter(session.progress.has_tickets_for, calls):
             operations.append(session.invoker.call(call))
             times.append(session.clock.now())
             pipe.send(Message.CALL_RETURNED)
-        session.clients.close()
-        pipe.send(Message.CALL_RETURNED)
+        epilogue = [_trace(CLOSE, session.clients.close, pipe)]
+        if reopens:
+            epilogue.append(_trace(OPEN, session.clients.open, pipe))
         pipe.send(Message.FINISHED)
         wait_for_detach(pipe)
-        pipe.send((opening, operations, times))
+        session.clients.close()
+        pipe.send((opening, operations, epilogue, times))
 
     with session.fork(make_calls) as fork:
         # The files that the fork writes must keep their timestamps, rather than get the time of this process.
@@ -66,9 +73,20 @@ def record_calls(session: Session, calls: Sequence[Call]) -> RecordedRun:
         message = fork.receive()
     if message is None:
         raise Trial(session).violation(ProcessExited())
-    opening, operations, times = message
+    opening, operations, epilogue, times = message
     _require_correct_results(session, operations)
-    return RecordedRun(opening, operations, times, recording)
+    return RecordedRun(opening, operations, epilogue, times, recording)
+
+
+def _trace(name: str, function: Callable[[], object], pipe: Connection) -> Operation:
+    """Open or close a handle, and describe that as a call."""
+    trace = CallTrace()
+    with TraceRecording(trace):
+        function()
+    pipe.send(Message.CALL_RETURNED)
+    # These would mark the steps as a mere prelude to the call.
+    trace.events = [event for event in trace.events if event.what not in (Milestone.OPENING, Milestone.OPENED)]
+    return Operation(Call(name), None, trace=trace)
 
 
 def _require_correct_results(session: Session, operations: Sequence[Operation]) -> None:
@@ -86,47 +104,73 @@ def _require_correct_results(session: Session, operations: Sequence[Operation]) 
 
 
 @dataclass(frozen=True, kw_only=True)
+class CrashPoint:
+    """A moment at which the power fails."""
+
+    activity: int
+    """The index in ``RecordedRun.activities`` of what had started last."""
+    is_within_activity: bool
+    started: int
+    """How many calls had started, without ``open`` and the epilogue."""
+    returned: int
+    """How many of them had returned."""
+    time_ns: int
+
+    @property
+    def is_in_epilogue(self) -> bool:
+        return self.activity > self.started
+
+
+def crash_points(run: RecordedRun, disk: SimulatedDisk, *, writes_back: bool = False) -> Iterator[CrashPoint]:
+    """Replay a run on a new disk, and pause at each point at which a power loss is worth simulating.
+
+    It is enough to lose power just before each sync and each return, because a loss at such a point can leave any disk
+    that a loss since the previous point can.
+
+    With ``writes_back``, the calls are so far apart that the kernel writes everything to the disk between them. Each
+    return is then followed by a second point, at which nothing can be lost.
+    """
+    activity = 0
+    for event, time_ns in zip(run.recording.events, run.recording.times_ns, strict=True):
+        if isinstance(event, Sync | CallReturned):
+            is_within = isinstance(event, Sync)
+            finished = activity - 1 if is_within else activity
+            point = CrashPoint(
+                activity=activity,
+                is_within_activity=is_within,
+                started=min(activity, len(run.operations)),
+                returned=min(max(finished, 0), len(run.operations)),
+                time_ns=time_ns,
+            )
+            yield point
+            if not is_within:
+                activity += 1
+                if writes_back:
+                    disk.apply(AllSynced())
+                    yield point
+        disk.apply(event)
+
+
+@dataclass(frozen=True)
 class Outage:
     """A disk after a power loss."""
 
-    returned: int
-    """How many calls had returned; -1 if not even ``open`` had."""
-    started: int
-    """How many calls had started."""
-    loss: Loss
-    """What was written, but is missing."""
+    point: CrashPoint
     files: DirectorySnapshot
     content_hash: int
+    loss: str
+    """What was written but is missing, in words."""
 
 
-def possible_outages(run: RecordedRun, random: Random, *, first_call: int, samples: int) -> Iterator[Outage]:
-    """Yield the disks that a power loss can leave, from the start of ``first_call`` on. Call 0 is ``open``.
-
-    It is enough to lose power just before each sync and each return, because a loss at such a point can leave any disk
-    that a loss since the previous point can. At each point, this yields the extreme disks and ``samples`` random ones.
-    """
-    call_count = len(run.operations)
-    disk = SimulatedDisk(run.recording.start_ns)
-    returned = -1
-    for event in run.recording.events:
-        # Neither count exceeds the number of calls, although ``close`` runs and returns after the last of them.
-        if isinstance(event, CallReturned):
-            returned = min(returned + 1, call_count)
-            started = returned
-        else:
-            started = min(returned + 1, call_count)
-
-        if isinstance(event, Sync | CallReturned) and started >= first_call:
-            seen = set()
-            for state in crash_states(disk, random, samples=samples, brief=first_call > 0):
-                files = disk.after_power_loss(state.cutoffs)
-                content_hash = _content_hash(files)
-                if content_hash not in seen:
-                    seen.add(content_hash)
-                    yield Outage(
-                        returned=returned, started=started, loss=state.loss, files=files, content_hash=content_hash
-                    )
-        disk.apply(event)
+def outages_at(point: CrashPoint, disk: SimulatedDisk, states: Iterable[Cutoffs]) -> Iterator[Outage]:
+    """Yield the different disks that these crash states leave."""
+    seen = set()
+    for cutoffs in states:
+        files = disk.after_power_loss(cutoffs)
+        content_hash = _content_hash(files)
+        if content_hash not in seen:
+            seen.add(content_hash)
+            yield Outage(point, files, content_hash, describe_loss(disk, cutoffs, files))
 
 
 def _content_hash(files: DirectorySnapshot) -> int:

@@ -3,52 +3,37 @@
 SIGKILL cannot show this, because the kernel still writes what a dead process has left in the page cache. So the calls
 are made once under strace, which records what they write and sync, and in which order. A simulation then derives the
 *disks* that a power loss could leave: the possible contents of the storage directory. The target opens each disk. Every
-call must be there completely or not at all, and a target that guarantees durability must not lose a call that returned.
+call must be there completely or not at all, and a call that was once on all possible disks must stay there. A target
+that guarantees durability must not lose any call that returned.
 """
 
+import contextlib
 import itertools
 import math
-import stat
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from typing import Any
+from collections.abc import Iterable, Sequence
+from functools import cached_property
 
 from fencepost.engine.context import CheckContext
-from fencepost.engine.snapshots import Snapshot
 from fencepost.engine.trial import Trial
-from fencepost.errors import ConfigError
-from fencepost.kinds import Trigger
+from fencepost.errors import Unsupported
 from fencepost.model.explore import Scenario, random_writes
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.model.linearizability import final_states
-from fencepost.problems import (
-    AcknowledgedWriteLost,
-    AfterPowerLoss,
-    CorruptDatabase,
-    Problem,
-    UnreadableState,
-    WrongResult,
-    WrongState,
-)
 from fencepost.stats import Stat
-from fencepost.storage.sqlite_files import IntegrityChecker
 from fencepost.target.options import PowerCut
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, ScenarioTechnique
-from fencepost.techniques.disk.losses import NothingLost, describe_loss
+from fencepost.techniques.crash_checker import CrashChecker, Failure
+from fencepost.techniques.disk.crash_states import crash_states
+from fencepost.techniques.disk.ext4 import Ext4Disk, ext4_crash_states
+from fencepost.techniques.disk.simulator import SimulatedDisk
 from fencepost.techniques.disk.strace import require_strace
-from fencepost.techniques.outages import Outage, RecordedRun, possible_outages, record_calls
+from fencepost.techniques.outages import CrashPoint, Outage, RecordedRun, crash_points, outages_at, record_calls
 from fencepost.techniques.tally import tally
-from fencepost.text import shorten
-from fencepost.tracing import append_fault
 from fencepost.violations import Violation
 
 MAX_CALLS = 10
 RANDOM_DISKS = 20  # at each point, in addition to the extreme ones
 RANDOM_DISKS_PER_CANCELLATION = 2  # there are many cancellations to get through
-ERROR_WIDTH = 200
-PARTLY = 0.5
-"""The number of calls that a disk holds is 2.5 if it holds two calls, and only some commits of the third."""
 
 DISKS = Stat("disks after a power cut", plural="crash states", singular="crash state")
 BROKEN_DISKS = Stat("of them broken", plural="inconsistent")
@@ -69,7 +54,7 @@ class PowerLoss(ScenarioTechnique):
         require_strace(context.target.storage)
         with context.session as session:
             calls = list(itertools.islice(random_writes(context.target.model.large, context.random.choice), MAX_CALLS))
-            _DiskChecker(context, record_calls(session, calls), first_call=0).check_all()
+            _check(context, record_calls(session, calls, reopens=True), first_call=0)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         """Lose power during the scenario's call, which is cancelled, or during the next call on the same handle."""
@@ -79,147 +64,124 @@ class PowerLoss(ScenarioTechnique):
         calls = [*scenario.prefix, scenario.call]
         if next_call := trial.choose_next_call():
             calls.append(next_call)
-        run = record_calls(context.session, calls)
-        _DiskChecker(context, run, first_call=len(scenario.prefix) + 1).check_all()
+        _check(context, record_calls(context.session, calls), first_call=len(scenario.prefix) + 1)
 
 
-@dataclass(frozen=True)
-class _Unreadable:
-    """Takes the place of the observation for a disk that the target cannot open or read."""
+def _check(context: CheckContext, run: RecordedRun, first_call: int) -> None:
+    """Raise ``Violation`` if a disk fails. If possible, report one that ext4 can leave, since most users have that."""
+    checker = CrashChecker(context.session, run)
+    failure = _Search(context, run, checker, first_call, on_ext4=False).find_failure()
+    if failure is None:
+        return
+    try:
+        raise checker.violation(failure)
+    except Violation as violation:  # the runner reports this one if the search runs out of time
+        if context.deadline.has_expired:
+            raise
+        with contextlib.suppress(Unsupported):
+            on_ext4 = _Search(context, run, checker, first_call, on_ext4=True).find_failure()
+            if on_ext4 is None:
+                raise checker.violation(failure, is_hidden_by_ext4=True) from violation
+            if on_ext4.severity >= failure.severity:
+                raise checker.violation(on_ext4) from violation
+        raise
 
-    problem: Problem
 
-
-class _DiskChecker:
+class _Search:
     """Checks the disks that a power loss can leave, from the start of ``first_call`` on. Call 0 is ``open``."""
 
-    def __init__(self, context: CheckContext, run: RecordedRun, first_call: int) -> None:
+    def __init__(
+        self, context: CheckContext, run: RecordedRun, checker: CrashChecker, first_call: int, *, on_ext4: bool
+    ) -> None:
         self._context = context
-        self._session = context.session
         self._run = run
+        self._checker = checker
         self._first_call = first_call
+        self._is_main_check = first_call == 0
+        self._on_ext4 = on_ext4
         self._guarantee = context.target.options.power_cut
-        self._allowed = self._allowed_observations()
-        self._integrity = IntegrityChecker()
-        self._observations: dict[tuple[int, int], object] = {}
+        self._tried: set[tuple[CrashPoint, int]] = set()
+        self._broken: set[tuple[CrashPoint, int]] = set()
+        self._most_lost = 0
+        self._worst_loss: Failure | None = None
 
-    def check_all(self) -> None:
-        """Raise ``Violation`` for the first broken disk or, if calls must be durable, for the most lost calls."""
-        context = self._context
-        is_durable = self._guarantee is PowerCut.DURABLE
-        is_main_check = self._first_call == 0
-        samples = round((RANDOM_DISKS if is_main_check else RANDOM_DISKS_PER_CANCELLATION) * context.effort)
-        worst: Outage | None = None
-        most_lost = 0
-        for outage in possible_outages(self._run, context.random, first_call=self._first_call, samples=samples):
-            if is_durable and worst and context.deadline.has_expired:
-                break  # report this loss, before the timeout turns it into a pass
-            calls_kept = self._check(outage)
-            if calls_kept is None:
-                continue
-            calls_lost = math.ceil(outage.returned - calls_kept)  # a call that is kept only partly is lost
-            if calls_lost > most_lost:
-                most_lost = calls_lost
-                worst = outage
-        if worst is None:
-            return
-
+    def find_failure(self) -> Failure | None:
+        """Return the first broken disk or, if calls must be durable, the disk that has lost the most calls."""
+        failure = self._find_broken_disk(writes_back=False)
+        # Code that never syncs has nothing to erase so far. But in real use, its older data has long been written.
+        if failure is None and self._is_main_check:
+            failure = self._find_broken_disk(writes_back=True)
+        if failure is not None:
+            return failure
         # The report adds up the counts of all checks. That makes no sense for a maximum, so only one check reports it.
-        context.stats[LOST_CALLS] = most_lost if is_main_check else 0
-        if is_durable:
-            first_lost = self._run.operations[worst.returned - most_lost]
-            violation = self._violation(AcknowledgedWriteLost(first_lost, most_lost), worst, call_count=worst.returned)
-            violation.is_mandatory = most_lost > 1  # the usual settings of SQLite can lose the last call
-            raise violation
+        if self._most_lost and not self._on_ext4:
+            self._context.stats[LOST_CALLS] = self._most_lost if self._is_main_check else 0
+        return self._worst_loss
 
-    def _check(self, outage: Outage) -> float | None:
-        """Return how many calls a disk holds, or None if it is broken and the target guarantees nothing."""
+    def _find_broken_disk(self, *, writes_back: bool) -> Failure | None:
+        start_ns = self._run.recording.start_ns
+        disk = Ext4Disk(start_ns) if self._on_ext4 else SimulatedDisk(start_ns)
+        on_disk: float = 0  # how many calls all possible disks have held at some point
+        for point in crash_points(self._run, disk, writes_back=writes_back):
+            if point.started < self._first_call:
+                continue
+            if point.is_in_epilogue:
+                on_disk = min(on_disk, self._held_after_epilogue)
+            held = []
+            for outage in self._outages(point, disk):
+                if self._worst_loss and self._context.deadline.has_expired:
+                    return None  # report that loss, before the timeout turns it into a pass
+                counts = self._checker.possible_counts(outage)
+                allowed = [count for count in counts if count >= on_disk]
+                self._count(outage, is_broken=not allowed)
+                if not allowed and self._guarantee is not PowerCut.NOTHING:
+                    return Failure(outage=outage, required=on_disk, held=max(counts, default=None))
+                if counts:
+                    self._note_lost_calls(outage, held=max(counts))
+                # If states recur, take the earliest. A later one would claim that calls are safe which are not.
+                held.append(min(allowed, default=on_disk))
+            on_disk = min(held)
+        return None
+
+    def _outages(self, point: CrashPoint, disk: SimulatedDisk) -> Iterable[Outage]:
         context = self._context
-        operations = self._run.operations
-        context.coverage.position = f"call {outage.started} of {len(operations)}"
-        context.stats[DISKS] += 1
-        is_within_call = outage.started > max(outage.returned, 0)  # and not within ``open``
-        if is_within_call:
-            context.coverage.disturbed.add(operations[outage.started - 1].call.function)
+        context.coverage.position = f"call {point.started} of {len(self._run.operations)}"
+        samples = round((RANDOM_DISKS if self._is_main_check else RANDOM_DISKS_PER_CANCELLATION) * context.effort)
+        brief = not self._is_main_check
+        if isinstance(disk, Ext4Disk):
+            states = ext4_crash_states(disk, context.random, samples=samples, brief=brief)
+        else:
+            states = crash_states(disk, context.random, samples=samples, brief=brief)
+        return outages_at(point, disk, states)
 
-        observation = self._observe(outage)
-        matches = [count for count, views in self._allowed.items() if count <= outage.started and observation in views]
-        tally(context.stats, BROKEN_DISKS, happened=not matches)
-        if matches:
-            return max(matches)
-        if self._guarantee is PowerCut.NOTHING:
-            return None
-        # Any prefix of the calls may have survived. Name the two that the reader expects: with and without the last.
-        counts = range(outage.started, max(outage.started - 2, -1), -1)
-        problem = self._explain(observation, [view for count in counts for view in self._allowed[count]])
-        raise self._violation(AfterPowerLoss(problem), outage, call_count=outage.started)
+    @cached_property
+    def _held_after_epilogue(self) -> float:
+        """How many calls the files hold in the end. Closing a handle can undo a call, such as one that took a lock."""
+        disk = SimulatedDisk(self._run.recording.start_ns)
+        *_, last_point = crash_points(self._run, disk)
+        (intact,) = outages_at(last_point, disk, [{}])
+        return max(self._checker.possible_counts(intact), default=math.inf)
 
-    def _allowed_observations(self) -> dict[float, list[Any]]:
-        """Return, for each number of calls that a disk may hold, the observations that are then correct."""
-        model = self._context.target.model
-        observer = self._session.observer
-        states = {model.empty}
-        allowed: dict[float, list[Any]] = {0: list(observer.allowed_in(model.empty))}
-        for count, operation in enumerate(self._run.operations, 1):
-            intermediate = [between for state in states for between in model.between(state, operation.call)]
-            allowed[count - PARTLY] = [view for state in intermediate for view in observer.allowed_in(state)]
-            states = final_states(model, [operation], states)
-            allowed[count] = [view for state in states for view in observer.allowed_in(state)]
-        return allowed
+    def _note_lost_calls(self, outage: Outage, held: float) -> None:
+        returned = outage.point.returned
+        lost = math.ceil(returned - held)  # a call that is kept only partly is lost
+        if lost > self._most_lost:
+            self._most_lost = lost
+            if self._guarantee is PowerCut.DURABLE:
+                self._worst_loss = Failure(outage=outage, required=returned, held=held, is_about_durability=True)
 
-    def _observe(self, outage: Outage) -> object:
-        """Return what the target sees on a disk when the power is back. Disks recur often, so this is cached."""
-        time = self._run.times[max(outage.returned, 0)]
-        key = (outage.content_hash, int(time))  # in whole seconds, because each call moves the clock a little
-        if key not in self._observations:
-            self._session.snapshots.restore(Snapshot(outage.files, time))
-            self._observations[key] = self._open_and_observe()
-        return self._observations[key]
-
-    def _open_and_observe(self) -> object:
-        session = self._session
-        try:
-            session.clients.open()  # this runs the recovery
-            if error := self._integrity.find_error(session.address()):
-                return _Unreadable(CorruptDatabase(error))
-            if session.target.observer:
-                return session.observer.observe_final()
-            return session.observer.observe_now()  # the handle is a new one already
-        except Violation as violation:
-            return _Unreadable(violation.problem)
-        except ConfigError:
-            raise
-        except Exception as error:  # noqa: BLE001 - no other client is active, so no error is excusable
-            return _Unreadable(UnreadableState(type(error).__name__, shorten(str(error), ERROR_WIDTH)))
-
-    def _explain(self, observation: Any, allowed: Sequence[Any]) -> Problem:
-        if isinstance(observation, _Unreadable):
-            return observation.problem
-        target = self._context.target
-        if target.observer:
-            return WrongState.between(observation, *allowed)
-        for index, (probe, result) in enumerate(zip(target.model.probes, observation, strict=True)):
-            expected = tuple(view[index] for view in allowed)
-            allowed = [view for view in allowed if view[index] == result]
-            if not allowed:
-                return WrongResult(Operation(probe, result), expected)
-        raise AssertionError("the observation is one of the allowed ones")
-
-    def _violation(self, problem: Problem, outage: Outage, call_count: int) -> Violation:
-        trial = Trial(self._session)
-        operations = list(self._run.operations[:call_count])
-        description = "power loss after the last call"
-        if call_count > outage.returned:
-            description = "power loss during the last call"
-            operations[-1:] = [replace(operation, result=INDETERMINATE) for operation in operations[-1:]]
-        if not isinstance(outage.loss, NothingLost):
-            description += f"; not on the disk: {describe_loss(outage.loss)}"
-        traces = [self._run.opening, *(operation.trace for operation in operations if operation.trace)]
-        append_fault(traces[-1], Trigger.POWER_LOSS, description)
-        trial.steps += operations
-        trial.remark(description)
-        violation = trial.violation(problem)
-        violation.opening = self._run.opening
-        violation.files = {name: entry.content for name, entry in outage.files.items() if stat.S_ISREG(entry.mode)}
-        violation.is_mandatory = True
-        return violation
+    def _count(self, outage: Outage, *, is_broken: bool) -> None:
+        """Count each disk of each point once. The search on ext4 only explains a failure, so it does not count."""
+        if self._on_ext4:
+            return
+        context = self._context
+        point = outage.point
+        key = (point, outage.content_hash)
+        if key not in self._tried:
+            self._tried.add(key)
+            context.stats[DISKS] += 1
+        tally(context.stats, BROKEN_DISKS, happened=is_broken and key not in self._broken)
+        if is_broken:
+            self._broken.add(key)
+        if point.started > point.returned:
+            context.coverage.disturbed.add(self._run.operations[point.started - 1].call.function)

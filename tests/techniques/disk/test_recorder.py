@@ -347,5 +347,5 @@ def test_a_power_loss_keeps_what_was_synced_and_invents_nothing(program, random)
         history.add(event)
         if isinstance(event, AllSynced):
             assert not disk.unsynced_writes()
-    for state in crash_states(disk, random, samples=20):
-        history.assert_explains(disk.after_power_loss(state.cutoffs), state.loss)
+    for cutoffs in crash_states(disk, random, samples=20):
+        history.assert_explains(disk.after_power_loss(cutoffs), cutoffs)

@@ -89,3 +89,5 @@ class Recording:
 
     start_ns: int
     events: tuple[Event, ...]
+    times_ns: tuple[int, ...]
+    """For each event, when the process stopped after it, on the monotonic clock that traces use."""

@@ -13,6 +13,7 @@ import stat
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from time import monotonic_ns
 
 from fencepost.engine.fork import Fork
 from fencepost.errors import Unsupported
@@ -61,7 +62,7 @@ def record(process: Fork, directory: Path) -> Recording:
     recorder = _Recorder(directory)
     with traced(process, STOPPING_SYSCALLS, *STOP_OPTIONS) as lines:
         recorder.follow(process, lines)
-    return Recording(recorder.start_ns, tuple(recorder.events))
+    return Recording(recorder.start_ns, tuple(recorder.events), tuple(recorder.times_ns))
 
 
 class _Recorder:
@@ -71,6 +72,7 @@ class _Recorder:
         status = directory.stat()
         self.start_ns = status.st_mtime_ns
         self.events: list[Event] = []
+        self.times_ns: list[int] = []
         self._directory = directory
         self._device = status.st_dev
         self._ids_by_inode = {status.st_ino: ROOT_DIRECTORY}
@@ -84,12 +86,20 @@ class _Recorder:
         with contextlib.closing(stops(lines)) as all_stops:  # closing resumes the fork after its last stop
             for syscalls in all_stops:
                 self._record_stop(syscalls)
-                # Sending a message is a write, so the fork stops right after it, and the order of events is exact.
-                while process.pipe.poll():
-                    if process.receive() in (Message.FINISHED, None):
-                        return
-                    self._is_setting_up = False
-                    self.events.append(CallReturned())
+                has_finished = self._record_messages(process)
+                self.times_ns += [monotonic_ns()] * (len(self.events) - len(self.times_ns))
+                if has_finished:
+                    return
+
+    def _record_messages(self, process: Fork) -> bool:
+        """Record the calls that have returned, and return whether the fork has finished."""
+        # Sending a message is a write, so the fork stops right after it, and the order of events is exact.
+        while process.pipe.poll():
+            if process.receive() in (Message.FINISHED, None):
+                return True
+            self._is_setting_up = False
+            self.events.append(CallReturned())
+        return False
 
     def _record_stop(self, syscalls: Mapping[ThreadId, str]) -> None:
         """Record the effects of the system calls after which the threads of a process have stopped."""

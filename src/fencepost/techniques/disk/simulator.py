@@ -89,7 +89,7 @@ class SimulatedFile:
 
     def sync_range(self, start: int, end: int) -> None:
         """Make the pages that hold these bytes durable, and the metadata that is needed to read them."""
-        pages = range(start - start % PAGE_BYTES, _round_up(end, PAGE_BYTES))
+        pages = range(start - start % PAGE_BYTES, round_up(end, PAGE_BYTES))
         for write in self.writes:
             if not isinstance(write, SectorWrite) or write.unit.offset in pages:
                 self.durable_writes.add(write)
@@ -107,7 +107,7 @@ class SimulatedFile:
                     mode = write.mode
                 case SizeWrite():
                     size = write.size
-                    allocated = _round_up(size, SECTOR_BYTES)
+                    allocated = round_up(size, SECTOR_BYTES)
                     sectors = sectors[:allocated].ljust(allocated, b"\0")
                 case SectorWrite(unit=Sector(offset=offset)):
                     if offset < len(sectors):  # otherwise the write that made room for this sector is lost
@@ -164,9 +164,10 @@ class SimulatedDisk:
             ticks.update(write.tick for write in file.writes)
         return sorted(ticks)
 
-    def path_of(self, file: FileId) -> str | None:
-        """Return the most recent path of a file, or None if it has never had a name."""
-        return self._paths.get(file)
+    def lost_writes(self, cutoffs: Cutoffs) -> list[Write]:
+        """Return the writes that are not on the disk with these cutoffs, in order."""
+        kept_names = self._name_writes_implied_by(lambda write: survives(write, cutoffs))
+        return [write for write in self.unsynced_writes() if not survives(write, cutoffs) and write not in kept_names]
 
     def path_of_name(self, name: Name) -> str:
         """Return the path of a name, relative to the recorded directory."""
@@ -242,5 +243,6 @@ class SimulatedDisk:
         return implied
 
 
-def _round_up(number: int, multiple: int) -> int:
+def round_up(number: int, multiple: int) -> int:
+    """Return the smallest multiple that is not less than the number."""
     return math.ceil(number / multiple) * multiple

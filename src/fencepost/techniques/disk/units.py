@@ -15,6 +15,9 @@ SECTOR_BYTES = 512
 Tick = int
 """The time of a simulated disk: the number of changes so far. The first change happens at tick 1."""
 
+BEFORE_ALL_CHANGES: Tick = 0
+"""The cutoff with which a unit keeps its synced value."""
+
 
 @dataclass(frozen=True, order=True)
 class Sector:
