@@ -17,6 +17,7 @@ from fencepost.diagnosis.refusals import note_on_refusal
 from fencepost.diagnosis.remedies import remedy
 from fencepost.diagnosis.symptoms import explain_generally, explain_symptom
 from fencepost.diagnosis.timelines import access_text, timeline_of
+from fencepost.diagnosis.waits import notes_on_wait
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Kind, Trigger
 from fencepost.notices import post_internal_error
@@ -58,7 +59,7 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     statements = [(access_text(step.access), step.event.stack) for call in evidence.calls for step in call.steps]
     locator = Locator(target.module.__file__, statements)
     difference = difference_of(evidence, counterfactuals)
-    notes = notes_on(evidence, difference)
+    notes = notes_on(evidence, difference) + notes_on_wait(evidence)
     if refusal := note_on_refusal(evidence, counterfactuals, target):
         notes.append(refusal)
     if evidence.power_loss:

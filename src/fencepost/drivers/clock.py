@@ -1,7 +1,8 @@
 """The time of day as the code under test reads it: frozen, and moved only by waits and sleeps.
 
 This module sets Python's time of day. SQLite's clock (``sql_time``), the timestamps of files (``file_times``) and the
-clocks of servers (``server_clock``) follow it. Monotonic clocks keep running.
+clocks of servers (``server_clock``) follow it. Monotonic clocks keep running, and also count the sleeps that were
+skipped (``monotonic``).
 """
 
 import contextlib
@@ -12,13 +13,18 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from datetime import UTC, datetime
 from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from fencepost.drivers.base import Interceptor
+from fencepost.drivers.monotonic import MonotonicClocks, advance_loop_time
+from fencepost.drivers.running_calls import Peers, RunningCalls, has_other_tasks, helpers
+from fencepost.drivers.sleeps import Sleep, Sleeper
 from fencepost.failpoints import report_blocked
 from fencepost.patching import like_builtin, patched
+from fencepost.program.call_sites import call_stack
 from fencepost.schedules.actor import current_actor
 
 if TYPE_CHECKING:
@@ -49,11 +55,31 @@ def import_time_machine() -> ModuleType:
 class _ThreadState(threading.local):
     """Sleeps are skipped per thread: the background threads of a library keep sleeping in real time."""
 
-    longest_sleep_s: float | None = None  # None unless this thread skips its sleeps
+    sleeper: Sleeper | None = None  # None unless this thread skips its sleeps
+    call_depth = 0
+
+
+class _InCall:
+    """Lists this thread as running a call. Not a generator, whose ``next`` would count as a moment of the call."""
+
+    def __init__(self, calls: RunningCalls, thread: _ThreadState, sleeper: Sleeper | None) -> None:
+        self._calls = calls
+        self._thread = thread
+        self._sleeping = patched(thread, "sleeper", sleeper)
+
+    def __enter__(self) -> None:
+        self._sleeping.__enter__()
+        self._thread.call_depth += 1
+        self._calls.set_awake(is_awake=True)
+
+    def __exit__(self, *_: object) -> None:
+        self._thread.call_depth -= 1
+        self._calls.set_awake(is_awake=self._thread.call_depth > 0)
+        self._sleeping.__exit__()
 
 
 class VirtualClock(Interceptor):
-    """Controls the time of day of this process. It is also the interceptor of ``time.sleep``."""
+    """Controls the time of day of this process. It also intercepts ``time.sleep`` and the monotonic clocks."""
 
     def __init__(self) -> None:
         self.storage_lag_s: float = 0
@@ -67,24 +93,37 @@ class VirtualClock(Interceptor):
         self._before_advance: Callable[[], None] | None = None
         self._real_sleep = time.sleep
         self._thread = _ThreadState()
+        self._monotonic = MonotonicClocks()
+        self._calls = RunningCalls()
+        self._has_outside_holder = False
 
-    def installed(self) -> AbstractContextManager[None]:
-        """Replace ``time.sleep`` within the context, so that ``skipping_sleeps`` has an effect."""
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """Replace ``time.sleep`` and the monotonic clocks within the context, for ``skipping_sleeps``."""
 
         @functools.wraps(self._real_sleep)
         def sleep(seconds: float) -> None:
-            longest_s = self._thread.longest_sleep_s
-            if longest_s is None:
+            sleeper = self._thread.sleeper
+            if sleeper is None:
                 self._real_sleep(seconds)
             else:
-                self._skip_sleep(seconds, longest_s)
+                self._sleep(self._plan_sleep(sleeper, seconds))
 
-        return patched(time, "sleep", like_builtin(sleep))
+        with patched(time, "sleep", like_builtin(sleep)), self._monotonic.installed():
+            yield
 
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
-        """Stop the time of day at ``START`` within the context. Contexts may be nested."""
-        with self._time_machine.travel(START, tick=False) as traveller, patched(self, "_traveller", traveller):
+        """Stop the time of day at ``START`` within the context. Contexts may be nested.
+
+        The processes that are forked within the context take each other into account when they sleep.
+        """
+        self._monotonic.detach()
+        with (
+            self._time_machine.travel(START, tick=False) as traveller,
+            patched(self, "_traveller", traveller),
+            patched(self, "_calls", RunningCalls()),
+        ):
             yield
 
     @property
@@ -132,9 +171,23 @@ class VirtualClock(Interceptor):
         # the method that all of its clocks read. The override ends with the traveller.
         traveller.time_ns = running_ns
 
-    def skipping_sleeps(self, longest_s: float) -> AbstractContextManager[None]:
-        """Make each sleep of this thread advance the frozen clock, and take at most ``longest_s`` of real time."""
-        return patched(self._thread, "longest_sleep_s", longest_s)
+    def skipping_sleeps(
+        self, longest_s: float, *, is_operation: bool = True, on_endless_wait: Callable[[], object] | None = None
+    ) -> AbstractContextManager[None]:
+        """Run a call within the context, whose sleeps advance the frozen clock; see ``drivers.sleeps``.
+
+        Unless the call waits for somebody else, a sleep takes at most ``longest_s`` of real time.
+        """
+        sleeper = Sleeper(longest_s=longest_s, is_outside_operation=not is_operation, on_endless_wait=on_endless_wait)
+        return _InCall(self._calls, self._thread, sleeper if self.is_frozen else None)
+
+    def keeping_sleeps(self) -> AbstractContextManager[None]:
+        """Run a call within the context whose sleeps are real. Other calls do not skip their wait for it."""
+        return _InCall(self._calls, self._thread, sleeper=None)
+
+    def holding_a_lock(self) -> AbstractContextManager[None]:
+        """Tell the calls within the context that Fencepost itself holds a lock, and will release it if they wait."""
+        return patched(self, "_has_outside_holder", value=True)
 
     def skip_async_sleeps(self, loop: "asyncio.AbstractEventLoop", task: "asyncio.Future[Any]") -> None:
         """Extend ``skipping_sleeps`` to ``asyncio.sleep`` in one task. Other tasks keep sleeping in real time.
@@ -144,21 +197,38 @@ class VirtualClock(Interceptor):
         real_call_later = type(loop).call_later
 
         def call_later(delay: float, callback: Callable[..., object], *args: object, **kwargs: Any) -> object:
-            longest_s = self._thread.longest_sleep_s
+            sleeper = self._thread.sleeper
             is_sleep = getattr(callback, "__name__", "") == _ASYNC_SLEEP_CALLBACK
-            if is_sleep and longest_s is not None and sys.modules["asyncio"].current_task(loop) is task:
-                self._skip_sleep(delay, longest_s)
-                delay = 0
+            if is_sleep and sleeper is not None and sys.modules["asyncio"].current_task(loop) is task:
+                sleep = self._plan_sleep(sleeper, delay)
+                delay = sleep.real_s if has_other_tasks() else 0  # blocking the loop would keep them from running
+                advance_loop_time(loop, self._sleep(replace(sleep, real_s=sleep.real_s - delay)))
             return real_call_later(loop, delay, callback, *args, **kwargs)
 
         with contextlib.suppress(AttributeError):  # the methods of uvloop's loop are read-only
             loop.call_later = call_later  # type: ignore[method-assign, assignment]
 
-    def _skip_sleep(self, seconds: float, longest_s: float) -> None:
-        started = self.now()
+    def _plan_sleep(self, sleeper: Sleeper, seconds: float) -> Sleep:
         report_blocked()  # a call that sleeps is usually about to retry a lock
-        if actor := current_actor():
+        actor = current_actor()
+        if actor:
             actor.note_sleep()
-        self._real_sleep(min(seconds, longest_s))
+        rivals = Peers.IDLE if self._has_outside_holder else self._calls.others()
+        takes_turns = self._has_outside_holder or (actor is not None and rivals is not Peers.NONE)
+        peers = rivals if takes_turns else max(rivals, helpers())
+        return sleeper.plan(max(0.0, seconds), call_stack(), peers, takes_turns=takes_turns)
+
+    def _sleep(self, sleep: Sleep) -> float:
+        """Carry out a sleep, and return how far that has moved the monotonic clocks."""
+        started = self.now()
+        # If all calls wait, as for the lock of a killed process, they must not hold each other up.
+        self._calls.set_awake(is_awake=not (sleep.is_waiting and sleep.real_s))
+        try:
+            self._real_sleep(sleep.real_s)
+        finally:
+            self._calls.set_awake(is_awake=True)
         elapsed = self.now() - started  # another client may have advanced the clock, or it may be running
-        self.advance(max(0.0, seconds - elapsed))
+        self.advance(max(0.0, sleep.virtual_s - elapsed))
+        skipped_s = sleep.virtual_s - sleep.real_s if sleep.moves_monotonic_clocks else 0
+        self._monotonic.advance(skipped_s)
+        return skipped_s

@@ -27,7 +27,8 @@ REAL_TIME_WINDOW_NS = 3600 * NS_PER_S
 
 _STAT_FUNCTIONS = ("stat", "lstat", "fstat")
 _TIME_FIELDS = ("st_atime", "st_mtime", "st_ctime")  # the last items of a `stat_result`
-_RELEVANT_AUDIT_EVENTS = frozenset({"open", "os.mkdir", "os.rename", "os.scandir", "os.utime"})
+_LINK_EVENTS = ("os.link", "os.symlink")  # their second argument is the new file
+_RELEVANT_AUDIT_EVENTS = frozenset({"open", "os.mkdir", "os.rename", "os.scandir", "os.utime", *_LINK_EVENTS})
 _WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 
 
@@ -83,7 +84,8 @@ class FileTimeInterceptor(Interceptor):
     def _on_audit_event(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event not in _RELEVANT_AUDIT_EVENTS or self._directory is None:
             return
-        if not str(arguments[0]).startswith(self._directory):
+        path = arguments[1] if event in _LINK_EVENTS else arguments[0]
+        if not str(path).startswith(self._directory):
             return
         if event == "os.scandir":
             self._stamp_changed_files()  # `DirEntry.stat` cannot be patched, so the files themselves must be right

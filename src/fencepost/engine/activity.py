@@ -2,12 +2,12 @@
 
 import mmap
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from struct import Struct
 
 from fencepost.failpoints import raise_deferred
 
-_RECORD = Struct("d256p?")  # the fields of ``Activity``; a longer call is truncated
+_RECORD = Struct("d256p??")  # the fields of ``Activity``; a longer call is truncated
 _EMPTY_RECORD = bytes(_RECORD.size)
 
 
@@ -18,6 +18,8 @@ class Activity:
     started: float = 0.0  # by time.monotonic()
     call: str = ""
     on_reused_handle: bool = False
+    waits_forever: bool = False
+    """Whether the call has waited so long on the virtual clock that more real time would make no difference."""
 
 
 class ActivityMonitor:
@@ -35,18 +37,22 @@ class ActivityMonitor:
 
         At its end, the context raises any error that a proxy's thread has met on behalf of the call.
         """
-        record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle)
+        record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle, False)  # noqa: FBT003
         return _Running(self._memory, record)
 
     def show(self, activity: Activity) -> None:
         """Replace the current activity. Calls that take turns need this, since they do not end in reverse order."""
         call = activity.call.encode(errors="replace")
-        self._memory[:] = _RECORD.pack(activity.started, call, activity.on_reused_handle)
+        self._memory[:] = _RECORD.pack(activity.started, call, activity.on_reused_handle, activity.waits_forever)
+
+    def note_endless_wait(self) -> None:
+        """Tell the supervisor that the current call will never return."""
+        self.show(replace(self.current(), waits_forever=True))
 
     def current(self) -> Activity:
         """Return the call in progress, in this process or in one of its forks."""
-        started, call, on_reused_handle = _RECORD.unpack(self._memory[:])
-        return Activity(started, call.decode(errors="replace"), on_reused_handle)
+        started, call, on_reused_handle, waits_forever = _RECORD.unpack(self._memory[:])
+        return Activity(started, call.decode(errors="replace"), on_reused_handle, waits_forever)
 
     def clear(self) -> None:
         """Forget the current activity, because its process was killed."""

@@ -89,7 +89,7 @@ class LocalHandles:
     def _open(self, client: int) -> None:
         opener = self._target.function("open")
         record(Milestone.OPENING)
-        with self._running(OPEN_LABEL):
+        with self._running(OPEN_LABEL), self._skipping_sleeps(is_operation=False):
             handle = opener(self._address())
             if opener.is_coroutine:
                 handle = self._loops.resolve(handle)
@@ -109,10 +109,7 @@ class LocalHandles:
             if target.traits.has_plain_calls:  # a fast path: there are no tickets, coroutines or sleeps to handle
                 with self._running(_cached_text(call)):
                     return getattr(target.module, call.function)(handle, *call.arguments)
-            # A sleep is usually a wait for a lock. So sleeps are skipped, except for up to the lock timeout, which is 0
-            # unless the other clients are processes that keep running.
-            longest_sleep_s = (target.instruments.lock_timeout_ms or 0) / 1000
-            with self._running(str(call)), target.instruments.clock.skipping_sleeps(longest_sleep_s):
+            with self._running(str(call)), self._skipping_sleeps(is_operation=True):
                 returned = start_call(target, call, handle, tickets)
                 if isinstance(returned, CoroutineType) and (recording := current_recording()):
                     recording.coroutine = returned
@@ -128,7 +125,7 @@ class LocalHandles:
         self._notify_of_fork()
         handle = self._handles.pop(client)
         try:
-            with self._running(CLOSE_LABEL):
+            with self._running(CLOSE_LABEL), self._skipping_sleeps(is_operation=False):
                 self._loops.resolve(self._target.close(handle))
         except Exception:
             if not self.are_reused:  # otherwise, restoring the storage under the handle may have broken it
@@ -141,6 +138,15 @@ class LocalHandles:
 
     def _running(self, call: str) -> AbstractContextManager[None]:
         return self._activity.running(call, on_reused_handle=self.are_reused)
+
+    def _skipping_sleeps(self, *, is_operation: bool) -> AbstractContextManager[None]:
+        # A sleep is usually a wait for a lock. So sleeps are skipped, except for up to the lock timeout, which is 0
+        # unless the other clients are processes that keep running.
+        instruments = self._target.instruments
+        longest_s = (instruments.lock_timeout_ms or 0) / 1000
+        return instruments.clock.skipping_sleeps(
+            longest_s, is_operation=is_operation, on_endless_wait=self._activity.note_endless_wait
+        )
 
 
 def _must_be_awaited(handle: object) -> bool:

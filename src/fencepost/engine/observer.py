@@ -99,7 +99,11 @@ class Observer:
         if target.observer:
             are_reused = self._clients.handles.are_reused
             running = self._activity.running(OBSERVE_LABEL, on_reused_handle=are_reused)
-            with running, guard.allowing_unseen_drivers():
+            with (
+                running,
+                guard.allowing_unseen_drivers(),
+                target.instruments.clock.skipping_sleeps(0, is_operation=False),
+            ):
                 observation = self._clients.loops.resolve(target.observer(self._address()))
                 return normalize(observation) if target.is_inferred else observation
         client = PROBING_CLIENT if self._reuse.is_active else 0

@@ -136,8 +136,9 @@ class TaskRunner:
             scope=sys.modules["anyio"].CancelScope if plan.cancels_by_anyio else None,
             watch_threads=self._watches_threads,
         )
+        clock = self._target.instruments.clock
         running = self._activity.running(str(operation.call), on_reused_handle=handles.are_reused)
-        with self._progress.during(pending), running, closing(recording):
+        with self._progress.during(pending), running, closing(recording), clock.keeping_sleeps():
             # A task that waits may be waiting for a lock, which a paused client must then release.
             outcome.moment_count = self._clients.loops.resolve(await_polling(coroutine, report_blocked))
 

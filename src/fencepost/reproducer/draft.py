@@ -24,6 +24,8 @@ class Draft:
     restores_files: bool = False
     """Whether the program starts from the files that a power loss has left."""
     depends_on_timing: bool = False
+    waits_forever: bool = False
+    """Whether the check has shown that the call which hangs still does so after a day."""
     sleep_s: float = 0
     """How long the program sleeps, where the check only advanced a virtual clock."""
     import_roots: frozenset[str] = frozenset()

@@ -88,6 +88,8 @@ class CheckJob(Job[Report]):
     def describe_hang(self, activity: Activity) -> Hang:
         record_hang()
         diagnostic, draft = self._explain_unfinished(CallHangs(activity.call, self.check.patience_s))
+        if draft is not None:
+            draft = replace(draft, waits_forever=activity.waits_forever)
         return Hang(activity, draft, self._technique_stats, diagnostic)
 
     def _explain_unfinished(self, problem: Problem) -> tuple[Diagnostic, Draft | None]:

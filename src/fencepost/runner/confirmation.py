@@ -21,7 +21,7 @@ from fencepost.runner import recorder
 from fencepost.runner.check_job import Report
 from fencepost.runner.child import Job, Workspace
 from fencepost.runner.recorder import Recording
-from fencepost.runner.supervisor import Limits, Supervisor
+from fencepost.runner.supervisor import ENDLESS_WAIT_S, Limits, Supervisor
 from fencepost.storage.base import ServerStorage
 from fencepost.target.environment import STORAGE_DIRECTORY
 from fencepost.target.target import Target
@@ -85,7 +85,8 @@ class Confirmer:
     def _supervise(self, draft: Draft, check: Check) -> _Verdict:
         # The job runs in another directory, so resolve the relative entries that the user has set.
         inherited = [os.path.abspath(entry) for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]
-        job = _ConfirmationJob(self._target, draft, [*inherited, *self._python_path(draft)], hang_s=check.patience_s)
+        hang_s = min(check.patience_s, ENDLESS_WAIT_S) if draft.waits_forever else check.patience_s
+        job = _ConfirmationJob(self._target, draft, [*inherited, *self._python_path(draft)], hang_s=hang_s)
         hard_s = SETUP_TIMEOUT_S + RUN_TIMEOUT_S + MAX_SLEEP_S + check.patience_s
         try:
             verdict = self._supervisor.run(job, Limits(soft_s=math.inf, hard_s=hard_s, call_s=math.inf))

@@ -21,6 +21,8 @@ from fencepost.target.environment import STORAGE_DIRECTORY, Environment
 OutcomeT = TypeVar("OutcomeT")
 
 POLL_S = 0.5
+ENDLESS_WAIT_S = 2.0
+"""The patience with a call that waits forever on the virtual clock. It may yet be waiting for a server."""
 HANG_REPORT_S = 2.0  # how long a hanging child gets to send its reproducer
 
 
@@ -99,7 +101,8 @@ def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
         if monitor.current() != activity:
             activity = monitor.current()
             activity_since_s = elapsed_s
-        if hang is None and activity.call and elapsed_s - activity_since_s > limits.call_s:
+        patience_s = min(limits.call_s, ENDLESS_WAIT_S) if activity.waits_forever else limits.call_s
+        if hang is None and activity.call and elapsed_s - activity_since_s > patience_s:
             hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
             kill_at_s = elapsed_s + HANG_REPORT_S
             os.kill(child.pid, HANG_SIGNAL)

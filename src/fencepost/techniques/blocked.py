@@ -155,7 +155,7 @@ def _call_under_lock(session: Session, scenario: Scenario, lock: _Lock, clients:
             fault = WriteLockHeld(statement=opening_failpoints + lock.failpoint + 1)  # a reproducer counts from 1
             stack.enter_context(session.progress.during(Remark("another connection holds a write lock")))
             stack.enter_context(at_failpoint(lock.failpoint, other.start_writing))
-        with on_blocked(other.release_after_many_retries):
+        with on_blocked(other.release_after_many_retries), session.clock.holding_a_lock():
             operation = trial.call(scenario.call, trace=trace)
     trial.check(FaultEvent(fault, operation), contended=True)
     trial.check_current_state()
