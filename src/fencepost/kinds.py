@@ -55,6 +55,10 @@ class Kind(StrEnum):
     LOST_EFFECT = "lost-effect"
     """A write is stored without the effect that belongs to it."""
 
+    # Time
+    CLOCK_CHANGE = "clock-change"
+    """Calls that are correct with a steady clock are not if daylight saving time changes, or the clock is set back."""
+
     # Any call
     WRONG_RESULT = "wrong-result"
     """General: without any fault or concurrency, a call or the stored state differs from the model."""
@@ -113,6 +117,8 @@ class Trigger(Enum):
     """A job takes longer than its lease."""
     MIXED_VERSIONS = auto()
     """Two versions of the code share the storage, as during a deployment."""
+    CLOCK_CHANGE = auto()
+    """Daylight saving time begins or ends, or the clock is set back."""
     FORK = auto()
     CANCELLATION = auto()
     """An asyncio task is cancelled."""

@@ -4,6 +4,7 @@ Problems travel between processes, so a problem describes a state as text, not w
 """
 
 from dataclasses import KW_ONLY, dataclass
+from enum import Enum, auto
 from typing import Protocol, Self
 
 from fencepost.kinds import Kind
@@ -167,6 +168,26 @@ class AfterPowerLoss:
     """Whether all crash states pass that ext4 can leave with its default options."""
 
 
+class ClockSource(Enum):
+    """Where the code under test gets the time of day."""
+
+    PYTHON = auto()
+    """This includes SQLite, which runs in the same process."""
+    FILE_TIMES = auto()
+    SERVER = auto()
+
+
+@dataclass(frozen=True)
+class AfterClockChange:
+    """The calls have this problem only if the clock changes. A ``WrongResult`` without expected ones repeats an id."""
+
+    problem: WrongResult | WrongState | UnreadableState
+    zone: str
+    sources: frozenset[ClockSource]
+    stack: CallStack
+    """Where a clock was last read."""
+
+
 @dataclass(frozen=True)
 class BaselineChanged:
     """The results of a target without a model differ from the results that ``--keep`` saved in this file."""
@@ -196,6 +217,7 @@ Problem = (
     | ForkBlocked
     | SharedConnection
     | AfterPowerLoss
+    | AfterClockChange
     | BaselineChanged
     | CustomProblem
 )

@@ -12,6 +12,7 @@ from fencepost.techniques.answers import Answers
 from fencepost.techniques.base import Technique
 from fencepost.techniques.blocked import Blocked
 from fencepost.techniques.cancel import Cancel
+from fencepost.techniques.clock.technique import Clock
 from fencepost.techniques.crowd import Crowd
 from fencepost.techniques.forks import Forks
 from fencepost.techniques.interleave.technique import Interleave
@@ -38,6 +39,7 @@ def techniques_for(target: Target) -> list[Technique]:
         Programs(),
         TableReplay(target.table_state) if isinstance(target, Exercise) else Replay(),
         Threads(),
+        Clock(),
     ]
     if isinstance(target, Exercise) and target.contract:
         techniques += [Clauses(target.contract), Tidy()]

@@ -5,6 +5,7 @@ A timeline is a list of steps. All of them are immutable and can be pickled, so 
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from datetime import datetime
 from enum import Enum
 from typing import Any, Protocol, Self
 
@@ -74,6 +75,40 @@ class PowerRestored:
     """The closing and opening of handles between the last call and the power loss."""
 
 
+class ClockChange(Enum):
+    """What happens to the clock between two calls. Each value can follow the word "after"."""
+
+    DST_BEGINS = "daylight saving time begins"
+    DST_ENDS = "daylight saving time ends"
+    SET_BACK = "the clock is set back"
+
+
+@dataclass(frozen=True)
+class ClockChanged:
+    """Marks the point at which the clock changes."""
+
+    change: ClockChange
+
+    @property
+    def text(self) -> str:
+        return self.change.value
+
+
+@dataclass(frozen=True)
+class ClockSet:
+    """The local time at which the next call is made."""
+
+    time: datetime
+    zone: str = ""
+    """The name of a zone that is the local one from now on."""
+    stamps_files: bool = False
+    """Whether the timestamps of files must follow the clock."""
+
+    @property
+    def text(self) -> str:
+        return self.time.isoformat(sep=" ", timespec="microseconds")
+
+
 class Leak(Enum):
     """Something that is still running after all handles have been closed. It can only be the last step.
 
@@ -135,7 +170,7 @@ class PendingCancellation:
     trace: CallTrace | None = field(default=None, compare=False)
 
 
-Annotation = Remark | ProbesBegin | PowerRestored | Leak
+Annotation = Remark | ProbesBegin | PowerRestored | ClockChanged | ClockSet | Leak
 """A step that makes no call. Each has a ``text``."""
 
 TimelineStep = Operation | FaultEvent | PendingCancellation | Annotation

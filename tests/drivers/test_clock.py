@@ -81,3 +81,24 @@ def test_sleep_can_be_stored_in_a_class_like_the_builtin():
         sleep = time.sleep
 
     Backoff().sleep(0)
+
+
+def read_as_code_under_test(expression):
+    return eval(compile(expression, "/project/lock.py", "eval"), {"time": time, "__name__": "lock"})  # noqa: S307
+
+
+def test_only_the_code_under_test_sees_a_skipped_sleep_on_the_monotonic_clocks(clock):
+    with clock.skipping_sleeps(0):
+        for _ in range(200):  # threads that other tests have left behind keep the first sleeps short
+            time.sleep(HOUR_S)
+    real_s = time.clock_gettime(time.CLOCK_MONOTONIC)
+    assert read_as_code_under_test("time.monotonic()") > real_s + HOUR_S
+    assert read_as_code_under_test("time.perf_counter_ns()") > (real_s + HOUR_S) * 1e9
+    assert asyncio.BaseEventLoop.time(None) < real_s + HOUR_S
+
+
+def test_time_hardly_passes_for_a_call_that_waits_for_a_live_holder(clock):
+    with clock.skipping_sleeps(0), clock.holding_a_lock():
+        for _ in range(50):
+            time.sleep(10)
+    assert START + 10 < time.time() < START + 11  # only the first sleep on a line is not known to be a wait

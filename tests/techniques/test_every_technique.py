@@ -87,7 +87,7 @@ def correct_inbox():
 
 
 def test_every_technique_that_applies_to_the_inbox_has_a_planted_bug(correct_inbox):
-    assert {check.technique for check in correct_inbox.checks} == set(BUGS)
+    assert {check.technique for check in correct_inbox.checks} == {*BUGS, "clock"}  # the inbox reads no clock
 
 
 @pytest.mark.parametrize("technique", TECHNIQUES)

@@ -6,6 +6,7 @@ import os
 from dataclasses import replace
 
 from fencepost.diagnosis.changed_results import ChangedResults
+from fencepost.diagnosis.clock_changes import diagnose_clock_change
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.differences import difference_of, notes_on, sequential_results
 from fencepost.diagnosis.evidence import Conclusion, Evidence
@@ -21,7 +22,7 @@ from fencepost.diagnosis.waits import notes_on_wait
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Kind, Trigger
 from fencepost.notices import post_internal_error
-from fencepost.problems import CallHangs, WrongResult
+from fencepost.problems import AfterClockChange, CallHangs, WrongResult
 from fencepost.program.call_sites import CallSite
 from fencepost.target.target import Target
 from fencepost.violations import Violation
@@ -55,6 +56,8 @@ def as_reported(violation: Violation, target: Target) -> Violation:
 
 
 def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Target) -> Diagnostic:
+    if isinstance(evidence.violation.problem, AfterClockChange):
+        return diagnose_clock_change(evidence.violation.problem, evidence, counterfactuals, target)
     conclusion = _conclude(evidence, counterfactuals)
     statements = [(access_text(step.access), step.event.stack) for call in evidence.calls for step in call.steps]
     locator = Locator(target.module.__file__, statements)

@@ -12,10 +12,11 @@ from fencepost.engine.observer import PROBING_CLIENT
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Call, Raised
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.problems import AfterPowerLoss, NotLinearizable, Problem, WrongResult
+from fencepost.problems import AfterClockChange, AfterPowerLoss, NotLinearizable, Problem, WrongResult
 from fencepost.program.call_sites import CallStack
 from fencepost.reproducer import faults
 from fencepost.timeline import (
+    ClockChanged,
     Fault,
     FaultEvent,
     PendingCancellation,
@@ -91,13 +92,13 @@ class Evidence:
 
     @property
     def problem(self) -> Problem:
-        """The problem, without the wrapper that says that a power loss came first."""
+        """The problem, without the wrapper that says that a power loss or a clock change came first."""
         problem = self.violation.problem
-        return problem.problem if isinstance(problem, AfterPowerLoss) else problem
+        return problem.problem if isinstance(problem, AfterPowerLoss | AfterClockChange) else problem
 
     @property
     def power_loss(self) -> AfterPowerLoss | None:
-        """That wrapper, if there is one."""
+        """The wrapper for a power loss, if there is one."""
         problem = self.violation.problem
         return problem if isinstance(problem, AfterPowerLoss) else None
 
@@ -126,6 +127,8 @@ class Evidence:
     def triggers(self) -> list[Trigger]:
         """Everything unusual that happened, the rarest last."""
         triggers = {fault.trigger for call in [self.opening, *self.calls] for _, fault in call.faults}
+        if any(isinstance(step, ClockChanged) for step in self.violation.steps):
+            triggers.add(Trigger.CLOCK_CHANGE)
         if self.races:
             triggers.add(Trigger.CONCURRENCY)
         if self._has_fault(_FORK_FAULTS):

@@ -17,6 +17,7 @@ _CONDITIONS = {
     Trigger.LOCK_TIMEOUT: "another client holds a lock that it needs",
     Trigger.SLOW_JOB: "it takes longer than its lease",
     Trigger.MIXED_VERSIONS: "two versions share the storage",
+    Trigger.CLOCK_CHANGE: "the clock changes",
     Trigger.FORK: "a forked process inherits the handle",
     Trigger.CANCELLATION: "its task is cancelled",
     Trigger.SIGNAL: "it is interrupted by SIGTERM",

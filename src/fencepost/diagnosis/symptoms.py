@@ -11,6 +11,7 @@ from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import Operation
 from fencepost.problems import (
+    AfterClockChange,
     AfterPowerLoss,
     BaselineChanged,
     CallHangs,
@@ -75,6 +76,7 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - on
             | CorruptDatabase()
             | OpenFailed()
             | AfterPowerLoss()
+            | AfterClockChange()
         ):
             return None
         case _:

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from datetime import UTC, datetime
-from types import ModuleType
+from types import FrameType, ModuleType
 from typing import TYPE_CHECKING, Any
 
 from fencepost.drivers.base import Interceptor
@@ -155,6 +155,19 @@ class VirtualClock(Interceptor):
     def before_advance(self, callback: Callable[[], None]) -> AbstractContextManager[None]:
         """Call ``callback`` within the context each time that time is about to pass."""
         return patched(self, "_before_advance", callback)
+
+    def on_reading(self, callback: Callable[[FrameType], None]) -> AbstractContextManager[None]:
+        """Call ``callback`` within the context before each reading of the frozen clock, with the reader's frame."""
+        frozen_ns = self._traveller.time_ns
+
+        def time_ns() -> int:
+            frame = sys._getframe(1)  # noqa: SLF001 - documented
+            while frame.f_back and frame.f_globals is vars(self._time_machine):
+                frame = frame.f_back
+            callback(frame)
+            return int(frozen_ns())
+
+        return patched(self._traveller, "time_ns", time_ns)  # see ``run_since``
 
     def run_since(self, real_ns: int) -> None:
         """Let the frozen clock run at real speed, as if it had been started at the real time ``real_ns``.

@@ -12,7 +12,7 @@ from typing import Any
 
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.clock import VirtualClock
-from fencepost.drivers.sql_time import override_time_functions
+from fencepost.drivers.sql_time import follow_clock
 from fencepost.drivers.sqlite_calls import RoutedConnection, Watch, extended
 from fencepost.drivers.sqlite_library import database_pointer, set_busy_timeout
 from fencepost.failpoints import Failpoint, FailpointKind, announce
@@ -101,7 +101,7 @@ class SqliteInterceptor(Interceptor):
             if is_shared:
                 self._shared.add(connection)
         if self._sql_follows_clock:
-            override_time_functions(connection, self._clock)
+            follow_clock(connection, self._clock)
 
     def _before_statement(self, database: ctypes.c_void_p, watch: Watch, statement: str) -> None:
         if watch.is_muted:

@@ -20,6 +20,7 @@ TRIGGER_NAMES = {
     Trigger.LOCK_TIMEOUT: "lock timeout",
     Trigger.SLOW_JOB: "slow job",
     Trigger.MIXED_VERSIONS: "mixed versions",
+    Trigger.CLOCK_CHANGE: "clock change",
     Trigger.FORK: "fork",
     Trigger.CANCELLATION: "task cancellation",
     Trigger.SIGNAL: "signal",

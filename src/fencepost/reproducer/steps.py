@@ -6,6 +6,7 @@ from itertools import takewhile
 from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import WrongEffects
+from fencepost.program.clocks import set_clock
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display
 from fencepost.reproducer.expectation import ACTUAL, Ending
@@ -19,6 +20,8 @@ from fencepost.target.async_libraries import uses_anyio
 from fencepost.text import counted, shorten
 from fencepost.timeline import (
     CancelledCall,
+    ClockChanged,
+    ClockSet,
     FaultEvent,
     Leak,
     PendingCancellation,
@@ -38,7 +41,7 @@ _LEAKED = {
 }
 """For each kind of leak, an expression for the collection of what has leaked."""
 
-Step = Operation | FaultEvent | Remark | ProbesBegin
+Step = Operation | FaultEvent | Remark | ProbesBegin | ClockChanged | ClockSet
 
 
 def program_steps(timeline: Sequence[TimelineStep]) -> list[Step]:
@@ -102,17 +105,14 @@ class StepWriter:
                     continue
                 case ProbesBegin():
                     lines += ["", "# Read the final state on a new handle.", *self._handles.close_all()]
+                case ClockChanged() | ClockSet():
+                    lines += self._clock(step)
                 case FaultEvent():
                     if is_last:
                         lines += ["", *self._expectation()]
                     lines += [*self._fault(step, _sequel(steps[index + 1 :]), remarks, is_last=is_last), ""]
                 case Operation():
-                    if remarks:
-                        lines += ["", *remarks]
-                    self._is_past_fault |= bool(remarks) or isinstance(step.call, CancelledCall)
-                    if step.call.function != WAIT:
-                        lines += self._handles.open([step.client])
-                    lines += self._last_operation(step) if is_last else self.operation(step)
+                    lines += self._plain_step(step, remarks, is_last=is_last)
             remarks = []
         lines += remarks
         if not operations_in(steps):
@@ -144,6 +144,13 @@ class StepWriter:
             return [*self._calls.expect(symptom.expected), *self._calls.fail(call, symptom.actual)]
         return [*self._calls.expect(symptom.expected), *self._calls.show(ACTUAL, call, symptom.actual)]
 
+    def _plain_step(self, operation: Operation, remarks: Sequence[str], *, is_last: bool) -> list[str]:
+        lines = ["", *remarks] if remarks else []
+        self._is_past_fault |= bool(remarks) or isinstance(operation.call, CancelledCall)
+        if operation.call.function != WAIT:
+            lines += self._handles.open([operation.client])
+        return [*lines, *(self._last_operation(operation) if is_last else self.operation(operation))]
+
     def _last_operation(self, operation: Operation) -> list[str]:
         lines = self.operation(operation, is_last=True)
         if isinstance(self._symptom, WrongCall) and isinstance(operation.result, Raised) and awaits(self._calls.open()):
@@ -168,6 +175,17 @@ class StepWriter:
         self.depends_on_timing |= writer.depends_on_timing
         self._is_past_fault = True
         return [*writer.before, *lines, *writer.after]
+
+    def _clock(self, step: ClockChanged | ClockSet) -> list[str]:
+        if isinstance(step, ClockChanged):
+            return ["", self._comment(step.text)]
+        self.tools.append(set_clock)
+        arguments = [repr(step.text)]
+        if step.zone:
+            arguments.append(f"zone={step.zone!r}")
+        if step.stamps_files:
+            arguments.append("stamp_files=True")
+        return [f"{set_clock.__name__}({', '.join(arguments)})"]
 
     def _expectation(self) -> list[str]:
         """Return the line that precedes the last step, if the symptom is in that step."""

@@ -4,6 +4,8 @@ from dataclasses import dataclass, replace
 
 from fencepost.model.base import Raised
 from fencepost.problems import (
+    AfterClockChange,
+    ClockSource,
     AfterPowerLoss,
     CallHangs,
     CorruptDatabase,
@@ -124,9 +126,11 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return ShownByFault()
         case ResourceLeaked(leak=leak):
             return leak
+        case AfterClockChange(sources=sources) if sources <= {ClockSource.SERVER}:
+            return Invisible("it cannot set the clock of the server")
         case AfterPowerLoss(problem=CorruptDatabase(message=message)):
             return FailedIntegrityCheck(message)
-        case AfterPowerLoss(problem=problem):
+        case AfterPowerLoss(problem=problem) | AfterClockChange(problem=problem):
             return symptom_of(replace(violation, problem=problem), has_observe=has_observe)
         case _:
             return Invisible("it runs the calls, but does not inspect what they leave behind")

@@ -75,6 +75,8 @@ class CallSuite(Suite):
                 # check again with that variant, so that it can find other bugs.
                 check = replace(check, variants=followed)
                 report = self._run(technique.run, technique.profile, check)
+        if technique.profile.only_warns and report.result.status is Status.FAILED:
+            report = replace(report, result=replace(report.result, status=Status.WARNING))
         return self._with_hints(self._confirmer.complete(report, check), check)
 
     # Before the first check

@@ -137,6 +137,8 @@ class CheckJob(Job[Report]):
 
     def _simpler_report(self, context: CheckContext, violation: Violation) -> Report | None:
         """Look for a reproducer that needs no fault, or else for one that does not depend on timing."""
+        if self.profile.only_warns:
+            return None
         try:
             with context.deadline.enforced():
                 simpler = without_faults(context, violation)

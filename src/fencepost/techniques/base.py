@@ -28,6 +28,8 @@ class Profile:
     """A finding may not recur, so the runner tries to reproduce it with a fixed schedule."""
     runs_in_chaos: bool = False
     """``fencepost chaos`` runs the technique repeatedly."""
+    only_warns: bool = False
+    """Each finding is a warning, even a hang, and is reported as it is."""
     slow_imports: tuple[str, ...] = ()
     """Modules that the runner imports once, so that the checks do not each have to import them."""
 

@@ -1,0 +1,82 @@
+"""Explains what a change of the clock has broken. The times of the calls say more here than their accesses."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import datetime
+
+from fencepost.diagnosis.counterfactuals import Counterfactuals
+from fencepost.diagnosis.differences import difference_of, notes_on
+from fencepost.diagnosis.evidence import Evidence
+from fencepost.diagnosis.locations import Locator
+from fencepost.diagnosis.phrases import outcome
+from fencepost.diagnosis.timelines import TEXT_WIDTH
+from fencepost.diagnostics import Diagnostic, Entry, Role
+from fencepost.kinds import Kind, Trigger
+from fencepost.model.base import Raised
+from fencepost.model.history import Operation
+from fencepost.problems import AfterClockChange, WrongResult
+from fencepost.target.target import Target
+from fencepost.text import shorten
+from fencepost.timeline import ClockChange, ClockChanged, ClockSet, TimelineStep
+
+_DAYLIGHT_SAVING_HELP = "store and compare times in UTC, and convert them to local time only for display"
+_STEP_BACK_HELP = "take order and ids from a counter, not from the time, and expect a stored time to lie in the future"
+
+
+def diagnose_clock_change(
+    problem: AfterClockChange, evidence: Evidence, counterfactuals: Counterfactuals, target: Target
+) -> Diagnostic:
+    steps = evidence.violation.steps
+    change = next(step.change for step in steps if isinstance(step, ClockChanged))
+    difference = difference_of(evidence, counterfactuals)
+    if difference and difference.expected:
+        difference = replace(difference, reference="a steady clock gives")
+    elif difference:
+        difference = replace(difference, expected=("a new value",))
+
+    notes = notes_on(evidence, difference)
+    if change is not ClockChange.SET_BACK:
+        notes.append(f"this is the change in {problem.zone}; it affects code that names such a zone, or runs in one")
+    return Diagnostic(
+        kind=Kind.CLOCK_CHANGE,
+        trigger=Trigger.CLOCK_CHANGE,
+        message=f"{_symptom(problem)} after {change.value}",
+        location=Locator(target.module.__file__, []).locate(problem.stack),
+        actors=evidence.actors,
+        timeline=_timeline(steps),
+        difference=difference,
+        notes=notes,
+        help=_STEP_BACK_HELP if change is ClockChange.SET_BACK else _DAYLIGHT_SAVING_HELP,
+    )
+
+
+def _symptom(problem: AfterClockChange) -> str:
+    match problem.problem:
+        case WrongResult(Operation(call, Raised(error))):
+            return f"{call.function}() raises {error}"
+        case WrongResult(Operation(call), expected=()):
+            return f"{call.function}() returns the same id again"
+        case WrongResult(Operation(call)):
+            return f"{call.function}() returns an incorrect result"
+        case _:
+            return "the stored state is incorrect"
+
+
+def _timeline(steps: Sequence[TimelineStep]) -> list[Entry]:
+    entries = []
+    now = ""
+    for step in steps:
+        match step:
+            case ClockSet(time):
+                now = _time_text(time)
+            case ClockChanged(change):
+                entries.append(Entry(Role.FAULT, change.value))
+            case Operation(call, result):
+                entries.append(Entry(Role.CALL, f"{call} at {now}", actor=0))
+                if result is not None:
+                    entries.append(Entry(Role.RESULT, shorten(" ".join(outcome(step)), TEXT_WIDTH), actor=0))
+    return entries
+
+
+def _time_text(time: datetime) -> str:
+    return f"{time.time().isoformat(timespec='milliseconds')} {time.tzname()}"

@@ -1,0 +1,156 @@
+"""Changes the clock between two calls: daylight saving time begins or ends, or the clock is set back.
+
+Many programs never run in a zone with daylight saving time, or on a clock that jumps, so each finding is a warning.
+"""
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+from itertools import chain, zip_longest
+from pathlib import Path
+from zoneinfo import TZPATH
+
+from fencepost.engine.context import CheckContext
+from fencepost.errors import ConfigError, Unsupported
+from fencepost.model.base import WAIT, Call, Raised
+from fencepost.model.explore import Scenario
+from fencepost.problems import AfterClockChange, ClockSource, UnreadableState, WrongResult, WrongState
+from fencepost.stats import Stat
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, Technique
+from fencepost.techniques.clock.changes import NOON, STEPS_BACK, ZONES, ClockPlan
+from fencepost.techniques.clock.comparison import Comparison, Deviation
+from fencepost.techniques.clock.runs import OBSERVE, Case, Runs
+from fencepost.timeline import ClockSet
+from fencepost.violations import Violation
+
+DAYLIGHT_SAVING = "daylight saving"
+STEP_BACK = "step back"
+MAX_CASES = 40
+MAX_CASES_IN_OTHER_ZONES = 8
+MIN_CASES = 6  # whatever the effort is: the shortest sequences are cheap, and show the most
+
+CHANGES = Stat("clock changes", singular="clock change")
+NO_CLOCK = "the code does not read the time of day"
+NO_ZONES = "the machine has no time zone database; install the system package tzdata"
+
+
+class Clock(Technique):
+    name = "clock"
+    summary = "Lets daylight saving time begin and end between two calls, and sets the clock back."
+    profile = Profile(injects_faults=False, only_warns=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [] if target.traits.has_plain_calls else [DAYLIGHT_SAVING, STEP_BACK]
+
+    def run(self, context: CheckContext) -> None:
+        instruments = context.target.instruments
+        with context.session as session, instruments.watching(instruments.lock_timeout_ms, sql_follows_clock=True):
+            try:
+                _try_changes(context, Runs(session))
+            except ConfigError as error:  # the other checks work without this technique, as on a server of the user's
+                raise Unsupported(str(error)) from error
+
+
+def _try_changes(context: CheckContext, runs: Runs) -> None:
+    readers = _operations_that_read_a_clock(context, runs)
+    if not readers:
+        raise Unsupported(NO_CLOCK)
+    comparison = Comparison(context, runs)
+    for case, plan in context.tracked(_trials(context, _cases(context, readers)), "clock change"):
+        deviation = comparison.deviation(case, plan)
+        context.stats[CHANGES] += 1
+        if deviation and (violation := _confirmed(Comparison(context, runs), case, plan, deviation)):
+            raise violation
+
+
+def _operations_that_read_a_clock(context: CheckContext, runs: Runs) -> Collection[str]:
+    """Make each operation with each of its outcomes once, and watch the clocks."""
+    operations = context.target.model.operations
+    if context.target.storage.kind and runs.opening_reads_server_clock():
+        return operations
+    examples = {scenario.outcome: scenario for scenario in reversed(context.exploration.scenarios)}
+    readers: set[str] = set()
+    for scenario in examples.values():
+        calls = (*scenario.prefix, scenario.call)
+        run = runs.run(Case(calls, position=0), ClockPlan(instant=NOON))
+        readers.update(call.function for call, readings in zip(calls, run.readings, strict=True) if readings)
+    return readers
+
+
+def _cases(context: CheckContext, readers: Collection[str]) -> list[Case]:
+    """Return the cases in which calls read the clock, the shortest first. The operations take turns."""
+    ending = (OBSERVE,) if context.target.observer else tuple(context.target.model.probes)
+    by_operation: dict[str, dict[Case, None]] = {}
+    for scenario in sorted(context.exploration.scenarios, key=lambda scenario: _rank(scenario, readers)):
+        calls = (*scenario.prefix, scenario.call)
+        if context.part == STEP_BACK and any(call.function == WAIT for call in calls):
+            continue  # whatever ends during a wait would merely end later
+        for position in _positions(calls, readers):
+            by_operation.setdefault(scenario.call.function, {})[Case((*calls, *ending), position)] = None
+    turns = chain.from_iterable(zip_longest(*by_operation.values()))
+    return [case for case in turns if case is not None]
+
+
+def _rank(scenario: Scenario, readers: Collection[str]) -> tuple[int, bool]:
+    calls = [call for call in scenario.prefix if call.function != WAIT]
+    # Two equal calls cannot show that their order has changed.
+    return len(calls), scenario.call in calls or scenario.call.function not in readers
+
+
+def _positions(calls: Sequence[Call], readers: Collection[str]) -> Iterator[int]:
+    """Yield the positions at which a change can matter: after a reading, and before another one."""
+    readings = [index for index, call in enumerate(calls) if call.function in readers]
+    for position in range(1, len(calls)):
+        if readings and readings[0] < position <= readings[-1] and calls[position - 1].function != WAIT:
+            yield position
+
+
+def _trials(context: CheckContext, cases: Sequence[Case]) -> list[tuple[Case, ClockPlan]]:
+    def pairs(plans: Sequence[ClockPlan], limit: int) -> list[tuple[Case, ClockPlan]]:
+        chosen = cases[: max(MIN_CASES, round(limit * context.effort))]
+        return [(case, plan) for plan in plans for case in chosen]
+
+    if context.part == STEP_BACK:
+        return pairs(STEPS_BACK, MAX_CASES)
+    first_zone, *other_zones = ZONES
+    if not any(Path(directory, first_zone.name).exists() for directory in TZPATH):
+        context.coverage.gap = NO_ZONES
+    other_plans = [plan for zone in other_zones for plan in zone.plans]
+    return pairs(first_zone.plans, MAX_CASES) + pairs(other_plans, MAX_CASES_IN_OTHER_ZONES)
+
+
+def _confirmed(comparison: Comparison, case: Case, plan: ClockPlan, deviation: Deviation) -> Violation | None:
+    """Repeat the case up to its incorrect call, and without the calls that do not matter. It may have been chance."""
+    case = replace(case, calls=case.calls[: deviation.index + 1])
+    repeated = comparison.deviation(case, plan)
+    if repeated is None or repeated.index != deviation.index:
+        return None
+    for index in reversed(range(case.position, deviation.index)):
+        shorter = replace(case, calls=case.calls[:index] + case.calls[index + 1 :])
+        found = comparison.deviation(shorter, plan)
+        if found and found.index == len(shorter.calls) - 1:
+            case = shorter
+            repeated = found
+    return _violation(plan, repeated)
+
+
+def _violation(plan: ClockPlan, deviation: Deviation) -> Violation:
+    run = deviation.run
+    operation = run.operations[deviation.index]
+    symptom: WrongResult | WrongState | UnreadableState
+    if operation.call != OBSERVE:
+        symptom = WrongResult(operation, (deviation.expected,) if deviation.repeats is None else ())
+    elif isinstance(operation.result, Raised):
+        symptom = UnreadableState(operation.result.error, operation.result.message)
+    else:
+        symptom = WrongState.between(run.results[deviation.index], deviation.expected)
+
+    readings = list(chain.from_iterable(run.readings))
+    sources = frozenset(reading.source for reading in readings)
+    stacks = [reading.stack for reading in readings if reading.stack]
+    stamps_files = ClockSource.FILE_TIMES in sources
+    return Violation(
+        AfterClockChange(symptom, plan.zone, sources, stacks[-1] if stacks else ()),
+        steps=[replace(step, stamps_files=stamps_files) if isinstance(step, ClockSet) else step for step in run.steps],
+        observation=repr(operation.result) if operation.call == OBSERVE else "",
+    )
