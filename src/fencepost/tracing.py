@@ -201,6 +201,8 @@ def prepend_fault(trace: CallTrace, trigger: Trigger, text: str) -> None:
 
 def record_hang() -> None:
     """Note where each call that is still running has got stuck."""
-    for recording in _active:
-        if recording.trace.ended_ns is None and recording.paused_in is None:
-            recording.add(Milestone.STUCK, recording.position())
+    running = [recording for recording in _active if recording.trace.ended_ns is None]
+    unpaused = [recording for recording in running if recording.paused_in is None]
+    # A call that polls is paused for a moment in each round, while an interceptor does its work.
+    for recording in unpaused or (running if len(running) == 1 else []):
+        recording.add(Milestone.STUCK, recording.position())

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from fencepost.drivers.clock import START
+from fencepost.drivers.running_calls import Peers
 from fencepost.failpoints import on_blocked
 
 HOUR_S = 3600
@@ -87,10 +88,10 @@ def read_as_code_under_test(expression):
     return eval(compile(expression, "/project/lock.py", "eval"), {"time": time, "__name__": "lock"})  # noqa: S307
 
 
-def test_only_the_code_under_test_sees_a_skipped_sleep_on_the_monotonic_clocks(clock):
+def test_only_the_code_under_test_sees_a_skipped_sleep_on_the_monotonic_clocks(clock, monkeypatch):
+    monkeypatch.setattr("fencepost.drivers.clock.helpers", lambda: Peers.NONE)  # pytest may have threads
     with clock.skipping_sleeps(0):
-        for _ in range(200):  # threads that other tests have left behind keep the first sleeps short
-            time.sleep(HOUR_S)
+        time.sleep(2 * HOUR_S)
     real_s = time.clock_gettime(time.CLOCK_MONOTONIC)
     assert read_as_code_under_test("time.monotonic()") > real_s + HOUR_S
     assert read_as_code_under_test("time.perf_counter_ns()") > (real_s + HOUR_S) * 1e9

@@ -46,7 +46,9 @@ def first_example(kind):
 def test_the_wrong_example_fails_with_its_kind(tmp_path, kind, example):
     limits = {"patience_s": CALL_TIMEOUT_FOR_HANG_S} if kind is Kind.HANG else {}
     result = run_check(tmp_path, example.wrong, example.check, **limits)
-    assert result.status is (Status.WARNING if kind in (Kind.LEFTOVER_DATA, Kind.CLOCK_CHANGE) else Status.FAILED), result.message
+    assert result.status is (Status.WARNING if kind in (Kind.LEFTOVER_DATA, Kind.CLOCK_CHANGE) else Status.FAILED), (
+        result.message
+    )
     assert result.finding.diagnostic.kind is kind, result.message
 
 

@@ -64,6 +64,22 @@ def order(db):
 
 NEWEST_FILE = """
 from pathlib import Path
+from fencepost import Call, Model
+
+class Newest(Model):
+    empty = None
+    probes = (Call("newest"),)
+
+    def actions(self, state):
+        return [Call("save", ("a",)), Call("save", ("b",)), Call("newest")]
+
+    def save(self, state, name):
+        return name, None
+
+    def newest(self, state):
+        return state, state
+
+MODEL = Newest()
 
 def open(path):
     Path(path).mkdir(exist_ok=True)
@@ -118,6 +134,7 @@ def next_id(db):
     (last,) = db.execute("SELECT coalesce(max(at), 0) FROM t").fetchone()
     while (now := time.time_ns() // 10**6) < last:
         pass
+    now = max(now, int(last) + 1)
     db.execute("REPLACE INTO t VALUES (1, 'last', ?)", (now,))
     return now
 """

@@ -67,7 +67,7 @@ THREADS = True
 
 def add(path):
     since = time.time()
-    while not _try_lock(path) and time.time() - since < 8:
+    while not _try_lock(path) and time.time() - since < 3:
         sleep(5)
     return _increment(path)
 """

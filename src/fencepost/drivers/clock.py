@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.monotonic import MonotonicClocks, advance_loop_time
 from fencepost.drivers.running_calls import Peers, RunningCalls, has_other_tasks, helpers
-from fencepost.drivers.sleeps import Sleep, Sleeper
+from fencepost.drivers.sleeps import Company, Sleep, Sleeper
 from fencepost.failpoints import report_blocked
 from fencepost.patching import like_builtin, patched
 from fencepost.program.call_sites import call_stack
@@ -191,7 +191,7 @@ class VirtualClock(Interceptor):
 
         Unless the call waits for somebody else, a sleep takes at most ``longest_s`` of real time.
         """
-        sleeper = Sleeper(longest_s=longest_s, is_outside_operation=not is_operation, on_endless_wait=on_endless_wait)
+        sleeper = Sleeper(longest_s=longest_s, is_operation=is_operation, on_endless_wait=on_endless_wait)
         return _InCall(self._calls, self._thread, sleeper if self.is_frozen else None)
 
     def keeping_sleeps(self) -> AbstractContextManager[None]:
@@ -227,9 +227,9 @@ class VirtualClock(Interceptor):
         if actor:
             actor.note_sleep()
         rivals = Peers.IDLE if self._has_outside_holder else self._calls.others()
-        takes_turns = self._has_outside_holder or (actor is not None and rivals is not Peers.NONE)
-        peers = rivals if takes_turns else max(rivals, helpers())
-        return sleeper.plan(max(0.0, seconds), call_stack(), peers, takes_turns=takes_turns)
+        takes_turns = self._has_outside_holder or actor is not None
+        company = Company(rivals=rivals, helpers=helpers(), takes_turns=takes_turns)
+        return sleeper.plan(max(0.0, seconds), call_stack(), company)
 
     def _sleep(self, sleep: Sleep) -> float:
         """Carry out a sleep, and return how far that has moved the monotonic clocks."""
