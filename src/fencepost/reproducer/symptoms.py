@@ -5,9 +5,9 @@ from dataclasses import dataclass, replace
 from fencepost.model.base import Raised
 from fencepost.problems import (
     AfterClockChange,
-    ClockSource,
     AfterPowerLoss,
     CallHangs,
+    ClockSource,
     CorruptDatabase,
     Deadlock,
     ForkBlocked,

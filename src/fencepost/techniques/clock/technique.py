@@ -10,6 +10,7 @@ from pathlib import Path
 from zoneinfo import TZPATH
 
 from fencepost.engine.context import CheckContext
+from fencepost.engine.observer import probes_of
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.model.base import WAIT, Call, Raised
 from fencepost.model.explore import Scenario
@@ -79,16 +80,24 @@ def _operations_that_read_a_clock(context: CheckContext, runs: Runs) -> Collecti
 
 def _cases(context: CheckContext, readers: Collection[str]) -> list[Case]:
     """Return the cases in which calls read the clock, the shortest first. The operations take turns."""
-    ending = (OBSERVE,) if context.target.observer else tuple(context.target.model.probes)
     by_operation: dict[str, dict[Case, None]] = {}
     for scenario in sorted(context.exploration.scenarios, key=lambda scenario: _rank(scenario, readers)):
         calls = (*scenario.prefix, scenario.call)
         if context.part == STEP_BACK and any(call.function == WAIT for call in calls):
             continue  # whatever ends during a wait would merely end later
+        ending = _ending(context.target, scenario)
         for position in _positions(calls, readers):
             by_operation.setdefault(scenario.call.function, {})[Case((*calls, *ending), position)] = None
     turns = chain.from_iterable(zip_longest(*by_operation.values()))
     return [case for case in turns if case is not None]
+
+
+def _ending(target: Target, scenario: Scenario) -> Sequence[Call]:
+    """Return the calls that read the state after a scenario."""
+    if target.observer:
+        return [OBSERVE]
+    tickets = [call.ticket for call in (*scenario.prefix, scenario.call) if call.ticket is not None]
+    return probes_of(target, [scenario.after], held=tickets).calls
 
 
 def _rank(scenario: Scenario, readers: Collection[str]) -> tuple[int, bool]:
