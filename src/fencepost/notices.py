@@ -27,6 +27,8 @@ class Topic(StrEnum):
     REFUSED = "refused"
     """The guard refused a connection, so the run must stop."""
     WARNING = "warning"
+    UNCHECKED = "unchecked"
+    """A warning that limits what the verdict means, so the report shows it next to the verdict."""
     UNSEEN_DRIVER = "unseen driver"
     """The text is the name of a driver whose statements Fencepost cannot intercept."""
     INTERNAL_ERROR = "internal error"
@@ -46,7 +48,7 @@ class Notice:
     @property
     def is_for_user(self) -> bool:
         """Whether to show the notice as it is. Notices on other topics reach the user as part of a result."""
-        return self.topic in (Topic.WARNING, Topic.INTERNAL_ERROR)
+        return self.topic in (Topic.WARNING, Topic.UNCHECKED, Topic.INTERNAL_ERROR)
 
 
 _INHERITED_PATH = os.environ.get(VARIABLE)  # read on import, before the code under test can clear the environment

@@ -119,6 +119,7 @@ class Campaign:
             directory=Path(os.path.abspath(self._options.results)),
             seed=self._first_seed,
             warnings=self._log.warnings,
+            unchecked=self._log.unchecked,
         )
         terminal.report(run, self._display)
         return verdict

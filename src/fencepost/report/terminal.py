@@ -40,6 +40,9 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
     display.write_commands(annotations(run))
     display.write(*table_lines(run.rows, display.width))
     display.write(*_output_lines(run))
+    if run.unchecked:
+        label = Text("warning: ", styles.CAUTION)
+        display.write("", *(line for text in run.unchecked for line in styles.hanging(label, text, display.width)))
     for error in [*run.errors, *write_failures]:
         display.write("", *error_lines(error, display.width))
     display.write("", *_closing_lines(run))

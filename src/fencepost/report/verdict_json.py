@@ -90,6 +90,7 @@ def render(run: Run) -> str:
         "strict": run.strict,
         "failed": [*_failed_test_ids(run), *run.earlier_failures],
         "warnings": list(run.warnings),
+        "unchecked": list(run.unchecked),
         "caveats": caveats(run.verdict, run.rows) or "",
         "techniques": [_encode_row(row) for row in run.rows],
         "failures": [_encode_failure(outcome) for outcome in run.outcomes if outcome.result.status.is_problem],

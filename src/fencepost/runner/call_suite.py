@@ -104,7 +104,7 @@ class CallSuite(Suite):
             if repeated.status is Status.ERROR:
                 raise ConfigError(repeated.message, repeated.reproducer)
             for warning in unobserved_data_warnings(self._target, self._target.model):
-                post(Topic.WARNING, warning)
+                post(Topic.UNCHECKED, warning)
 
     # Variants of the model
 

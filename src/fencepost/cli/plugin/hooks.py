@@ -212,6 +212,7 @@ class GatePlugin:
             effort=settings.effort,
             strict=settings.strict,
             warnings=self._log.warnings,
+            unchecked=self._log.unchecked,
             errors=self._errors,
             unfinished=[(item.file.label, item.check) for item in self._pending.values()],
             earlier_failures=self._failures_not_retried(),
