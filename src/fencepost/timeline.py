@@ -3,13 +3,13 @@
 A timeline is a list of steps. All of them are immutable and can be pickled, so they can cross process boundaries.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import Enum
 from typing import Any, Protocol, Self
 
-from fencepost.model.base import Call, Raised
+from fencepost.model.base import Call, Raised, Ticket
 from fencepost.model.history import Operation
 from fencepost.program.power_loss import SavedFile
 from fencepost.traces import CallTrace
@@ -73,6 +73,8 @@ class PowerRestored:
     """The trace of the first ``open``, whose settings may be the cause."""
     epilogue: tuple[Operation, ...]
     """The closing and opening of handles between the last call and the power loss."""
+    tickets: Mapping[Ticket, object] = field(default_factory=dict, compare=False)
+    """The objects that the calls had returned."""
 
 
 class ClockChange(Enum):

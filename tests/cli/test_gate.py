@@ -91,6 +91,11 @@ def test_the_return_values_of_a_file_without_a_model_are_shown(tmp_path):
     assert "after add(1)" in result_file(tmp_path, "report.html")
     assert result_file(tmp_path, ".gitignore") == "*\n"
 
+    (warning,) = written(tmp_path)["unchecked"]  # the file has no reader
+    assert "add() changes the file" in warning
+    assert f"warning: {warning}\n\nseed:" in process.stdout
+    assert "which no operation reveals" in result_file(tmp_path, "report.html")
+
 
 def test_keep_saves_the_return_values_next_to_the_file(tmp_path):
     (tmp_path / "mine.py").write_text(WITHOUT_MODEL)

@@ -79,6 +79,19 @@ def put(con, key=("x", "y")):
     con.execute("INSERT OR IGNORE INTO blobs VALUES (?)", (key,))
     con.execute("INSERT OR IGNORE INTO names VALUES (?)", (key,))
 """
+UNSYNCED_FILES = """
+import pathlib, uuid
+
+def open(path):
+    return pathlib.Path(path).parent
+
+def upload(directory):
+    (directory / "tmp").write_text("text")
+    return (directory / "tmp").rename(directory / uuid.uuid4().hex).name
+
+def download(directory, upload):
+    return (directory / upload).read_text()
+"""
 LISTS_NAMES = 'def names(con): return con.execute("SELECT k FROM names ORDER BY k").fetchall()\n'
 ORPHANS = "FROM blobs WHERE k NOT IN (SELECT k FROM names)"
 
@@ -137,3 +150,8 @@ def has(con, key: str):
     return [con.execute(f"SELECT k FROM {table} WHERE k = ?", (key,)).fetchone() for table in ("blobs", "names")]
 """
     assert run_check(write_check_file(tmp_path, BLOBS + reader), quick("kill", "put")).status is Status.FAILED
+
+
+def test_an_id_is_still_known_after_a_power_loss(tmp_path):
+    result = run_check(write_check_file(tmp_path, UNSYNCED_FILES), quick("power_cut", "1"))
+    assert_found(result, "t1 = ")

@@ -122,7 +122,7 @@ class BehaviorSearch:
             starts += [step.before for step in own if not step.writes]
         else:  # it has only read, and its result varies; but it may be a writer that gives reasons for its refusals
             starts += [step.before for step in own if not step.result or isinstance(step.result, str)]
-        written = {word_for(part) for write in writes for part in write.step.imprint.changed_data}
+        written = {word_for(part) for write in writes for part in write.step.imprint.changes}
         is_opaque = all(isinstance(step.result, Raised) for step in own) or written.isdisjoint(self._words[name])
 
         candidates = []
@@ -139,7 +139,7 @@ class BehaviorSearch:
         objects = {writer, *self._operations.issuers_for(writer)}
         if writer == name or not objects.isdisjoint(self._operations.issuers_for(name)):
             return Relation.SAME_OBJECT
-        if any(word_for(part) in self._words[name] for part in write.imprint.changed_data):
+        if any(word_for(part) in self._words[name] for part in write.imprint.changes):
             return Relation.SAME_DATA
         return Relation.NONE
 

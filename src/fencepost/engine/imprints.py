@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.traces import CallTrace, Command, Event, FileOperation, Milestone, Statement
 
-MAX_STAMP_WIDTH = 80  # of the repr of a part that holds a single number or token, with its mode or its expiry time
+MAX_STAMP_WIDTH = 80  # of the repr of a part that holds a single number or token, with a file's mode
 
 
 @dataclass(frozen=True)

@@ -94,11 +94,6 @@ class InferredModel(ProbedModel):
             self._probes[key] = self._chooser.probes(tickets)
         return self._probes[key]
 
-    @property
-    def probes(self) -> Sequence[Call]:
-        """The probes that need no ticket."""
-        return self.probes_for([self.empty], held=()).calls
-
     def observation(self, state: Prefix, probes: Probes) -> object:
         if (state, probes) not in self._observations:
             self._observations[state, probes] = self.baseline.observation(state, probes)

@@ -50,6 +50,8 @@ class Trial:
 
         The state is not checked from then on, and the caller must not check any further result.
         """
+        self.probes: Probes | None = None
+        """The probes of the final state, if they are not to follow from ``states``."""
         self._history = list(start.history)
         self._start = start
         self._scenario = scenario
@@ -158,7 +160,7 @@ class Trial:
     def check_final_state(self) -> None:
         """Check what the storage holds, then the effects, and then the storage after a wait. This ends the trial."""
         observer = self.session.observer
-        may_write = self.session.effect_oracle is not None or observer.probes_for(self.states).may_write
+        may_write = self.session.effect_oracle is not None or self._choose_probes().may_write
         checkpoint = self._checkpoint or self._take_checkpoint(may_write=may_write)
         self._check_observation(observer.observe_final, may_be_locked=False)
         self._check_effects()
@@ -214,11 +216,14 @@ class Trial:
         if self.session.target.direct_state:
             self._check_observation(self.session.observer.observe_now, may_be_locked=True)
 
+    def _choose_probes(self) -> Probes:
+        return self.probes or self.session.observer.probes_for(self.states)
+
     def _check_observation(self, observe: Callable[[Probes], Any], *, may_be_locked: bool) -> None:
         if not self.states:
             return
         observer = self.session.observer
-        probes = observer.probes_for(self.states)
+        probes = self._choose_probes()
         try:
             observation = observe(probes)
             allowed = [view for state in self.states for view in observer.allowed_in(state, probes)]

@@ -42,11 +42,11 @@ def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Pa
     observed: set[Part] = set()
     suspects: dict[str, set[Part]] = {}
     for step in model.search.kept.values():
-        parts = [part for part in step.imprint.changed_data if part not in observed and not _is_auxiliary(part, step)]
+        parts = [part for part in step.imprint.changed_data if part not in observed]
         for part in parts[:MAX_EXPERIMENTS_PER_STEP]:
             if _is_observed(target, model, step, part):
                 observed.add(part)
-            else:
+            elif not _is_auxiliary(part, step):
                 suspects.setdefault(step.call.function, set()).add(part)
     return {name: sorted(parts - observed) for name, parts in sorted(suspects.items()) if parts - observed}
 

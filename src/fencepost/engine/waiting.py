@@ -9,7 +9,7 @@ from fencepost.model.base import WAIT, Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.queries import allowed_calls
 from fencepost.target.target import Target
-from fencepost.timeline import TimelineStep
+from fencepost.timeline import TimelineStep, operations_in
 
 WAITS_FOR_LEFTOVERS = 10
 """What a call without a result leaves behind is no bug if it is gone after this many waits."""
@@ -28,7 +28,7 @@ class Checkpoint:
 
     @property
     def may_have_leftovers(self) -> bool:
-        return any(operation.result is INDETERMINATE for operation in self.history)
+        return any(operation.result is INDETERMINATE for operation in operations_in(self.steps))
 
 
 def ends_with_wait(target: Target) -> bool:

@@ -2,11 +2,11 @@
 
 import ast
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.model.base import CLOSE, LOCKED, WAIT, Call, Raised, Ticket
-from fencepost.model.history import INDETERMINATE
+from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.reproducer.check_file import CheckFile
 from fencepost.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.reproducer.inliner import Expression, as_expression, as_statement
@@ -148,6 +148,17 @@ class CallWriter:
         if display.prints or display.is_wrong:
             return [*assignments, *self.show(label, expression, repr(result))]
         return [with_comment(assignments[0] if assignments else expression, repr(result))]
+
+    def assign_tickets(self, tickets: Mapping[Ticket, object], *, used_by: Sequence[Operation]) -> list[str]:
+        """Define the tickets that these operations need, if the program does not make the calls that returned them."""
+        used = {
+            argument for operation in used_by for argument in operation.call.arguments if isinstance(argument, Ticket)
+        }
+        return [
+            f"{self.names.ticket(ticket)} = {self.values.expression(value)}"
+            for ticket, value in tickets.items()
+            if ticket in used
+        ]
 
     def _evaluation(
         self, function: CheckFunction, values: Sequence[object], ticket: Ticket | None

@@ -153,6 +153,7 @@ class _Program:
         self._tools += POWER_LOSS_TOOLS
         preparation = ["", *restoring_lines(operations_in(earlier), restored)]
         probes = operations_in(later)
+        preparation += self._calls.assign_tickets(restored.tickets, used_by=probes)
         handles = Handles(self._calls, is_new_storage=True)
         writer = StepWriter(self._calls, handles, self._symptom, self._file_name, is_past_fault=True)
         match self._symptom:

@@ -13,7 +13,7 @@ class PartKind(StrEnum):
     FILE = "file"
     PRAGMA = "pragma"
     METADATA = "metadata"
-    """It can affect later calls, but holds no data of the application: a schema, a sequence, an empty file."""
+    """It can affect later calls, but holds no data of the application: a schema, an expiry, an empty file."""
 
 
 class Part(NamedTuple):

@@ -7,14 +7,19 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from typing import Any
 
+from fencepost.engine.calling import Tickets
+from fencepost.engine.observer import probes_of
+from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import Snapshot
 from fencepost.engine.trial import Trial
+from fencepost.engine.waiting import ends_with_wait
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.kinds import Trigger
 from fencepost.model.base import WAIT
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.model.linearizability import final_states
+from fencepost.model.queries import first_by_repr
 from fencepost.problems import AfterPowerLoss, CorruptDatabase, Problem, UnreadableState
 from fencepost.program.power_loss import SavedFile
 from fencepost.storage.directory import DirectorySnapshot
@@ -76,13 +81,16 @@ class CrashChecker:
         self._states = self._states_by_count()
         self._integrity = IntegrityChecker()
         self._allowed: dict[tuple[float, int], list[Any]] = {}
-        self._observations: dict[tuple[int, int], object] = {}
+        self._observations: dict[tuple[int, int, Probes], object] = {}
+        self._correct_after_wait: set[tuple[int, int, Probes]] = set()
+        self._probes = [self._choose_probes(returned) for returned in range(len(run.operations) + 1)]
 
     def possible_counts(self, outage: Outage) -> list[float]:
         """Return each number of calls that explains a disk, in ascending order. There are several if states recur."""
         observation = self._observe(outage)
         counts = [count for count in self._states if count <= outage.point.started]
-        return [count for count in counts if observation in self._allowed_after(count, outage.point.returned)]
+        matches = [count for count in counts if observation in self._allowed_after(count, outage.point.returned)]
+        return matches if matches and self._is_correct_after_wait(outage) else []
 
     def violation(self, failure: Failure, *, is_hidden_by_ext4: bool = False) -> Violation:
         """Return the violation for a disk, with the calls before the power loss and the probes after it."""
@@ -125,37 +133,64 @@ class CrashChecker:
                 states = states | final_states(self._model, [operation], states)
         return states
 
+    def _choose_probes(self, returned: int) -> Probes:
+        """Probe with what the calls have returned, even on a disk that has lost these calls."""
+        states = self._states[returned]
+        tickets = self._tickets(returned)
+        probes = probes_of(self._session.target, states, held=tickets)
+        if tickets and self._session.target.is_inferred:
+            return replace(probes, ticket_state=first_by_repr(states))
+        return probes
+
+    def _tickets(self, returned: int) -> Tickets:
+        issued = {operation.call.ticket for operation in self._run.operations[:returned]}
+        return {ticket: value for ticket, value in self._run.tickets.items() if ticket in issued}
+
     def _allowed_after(self, count: float, returned: int) -> list[Any]:
         if (count, returned) not in self._allowed:
             states = self._states_after(count, returned)
             observer = self._session.observer
-            self._allowed[count, returned] = [view for state in states for view in observer.allowed_in(state)]
+            probes = self._probes[returned]
+            self._allowed[count, returned] = [view for state in states for view in observer.allowed_in(state, probes)]
         return self._allowed[count, returned]
 
     # What the target sees
 
     def _observe(self, outage: Outage) -> object:
         """Return what the target sees on a disk when the power is back. Disks recur often, so this is cached."""
-        time = self._run.times[outage.point.returned]
-        key = (outage.content_hash, int(time))  # in whole seconds, because each call moves the clock a little
+        key = self._key(outage)
         if key not in self._observations:
             self._restore(outage, self._timeline(outage))
-            self._observations[key] = self._open_and_observe()
+            self._observations[key] = self._open_and_observe(self._probes[outage.point.returned])
         return self._observations[key]
 
+    def _key(self, outage: Outage) -> tuple[int, int, Probes]:
+        returned = outage.point.returned
+        seconds = int(self._run.times[returned])  # not more exact, because each call moves the clock a little
+        return outage.content_hash, seconds, replace(self._probes[returned], ticket_state=())
+
+    def _is_correct_after_wait(self, outage: Outage) -> bool:
+        key = self._key(outage)
+        if ends_with_wait(self._session.target) and key not in self._correct_after_wait:
+            if self._find_violation(outage, self._timeline(outage), required=0):
+                return False
+            self._correct_after_wait.add(key)
+        return True
+
     def _restore(self, outage: Outage, steps: Iterable[TimelineStep]) -> None:
-        self._session.snapshots.restore(Snapshot(outage.files, self._run.times[outage.point.returned]))
+        returned = outage.point.returned
+        self._session.snapshots.restore(Snapshot(outage.files, self._run.times[returned], self._tickets(returned)))
         self._session.progress.completed = list(steps)  # for the report, if the target hangs
 
-    def _open_and_observe(self) -> object:
+    def _open_and_observe(self, probes: Probes) -> object:
         session = self._session
         try:
             session.clients.open()  # this runs the recovery
             if error := self._integrity.find_error(session.address()):
                 return _Unreadable(CorruptDatabase(error))
             if session.target.observer:
-                return session.observer.observe_final()
-            return session.observer.observe_now()  # the handle is a new one already
+                return session.observer.observe_final(probes)
+            return session.observer.observe_now(probes)  # the handle is a new one already
         except Violation as violation:
             return _Unreadable(violation.problem)
         except ConfigError:
@@ -169,13 +204,15 @@ class CrashChecker:
         """Observe the disk again, this time in a trial, which finds the first result that no allowed state gives."""
         outage = failure.outage
         observation = self._observe(outage)
-        trial = Trial(self._session)
-        self._restore(outage, steps)
-        trial.steps = self._session.progress.completed
         if isinstance(observation, _Unreadable):
-            return trial.violation(observation.problem)
+            return self._start_trial(outage, steps).violation(observation.problem)
+        if violation := self._find_violation(outage, steps, failure.required):
+            return violation
+        raise Unsupported("the code returns different results each time that it opens the same files")
 
-        counts = [count for count in self._states if failure.required <= count <= outage.point.started]
+    def _find_violation(self, outage: Outage, steps: list[TimelineStep], required: float) -> Violation | None:
+        trial = self._start_trial(outage, steps)
+        counts = [count for count in self._states if required <= count <= outage.point.started]
         trial.states = {state for count in counts for state in self._states_after(count, outage.point.returned)}
         try:
             if self._session.target.observer:
@@ -183,7 +220,14 @@ class CrashChecker:
             trial.check_final_state()
         except Violation as violation:
             return violation
-        raise Unsupported("the code returns different results each time that it opens the same files")
+        return None
+
+    def _start_trial(self, outage: Outage, steps: list[TimelineStep]) -> Trial:
+        trial = Trial(self._session)
+        self._restore(outage, steps)
+        trial.steps = self._session.progress.completed
+        trial.probes = self._probes[outage.point.returned]
+        return trial
 
     def _timeline(self, outage: Outage) -> list[TimelineStep]:
         """Return the calls as far as they had come when the power failed, and the disk that they left."""
@@ -205,6 +249,7 @@ class CrashChecker:
             files=_saved_files(outage.files),
             opening=opening.trace,
             epilogue=tuple(activities[point.started :]),
+            tickets=self._tickets(point.returned),
         )
         return [*activities[: point.started], restored]
 

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
+from fencepost.engine.calling import Tickets
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
 from fencepost.engine.trial import Trial
@@ -19,6 +20,7 @@ from fencepost.techniques.disk.recorder import record
 from fencepost.techniques.disk.simulator import SimulatedDisk
 from fencepost.techniques.disk.strace import Message, wait_for_detach, wait_for_strace
 from fencepost.techniques.disk.units import Cutoffs
+from fencepost.techniques.forked_calls import portable_tickets
 from fencepost.timeline import CancelledCall
 from fencepost.traces import CallTrace, Milestone
 from fencepost.tracing import Recording as TraceRecording
@@ -37,6 +39,8 @@ class RecordedRun:
     times: Sequence[float]
     """The target's clock after ``open``, and after each call."""
     recording: Recording
+    tickets: Tickets
+    """The objects that the calls returned. Clients elsewhere still have them after a power loss."""
 
     @property
     def activities(self) -> list[Operation]:
@@ -64,7 +68,7 @@ def record_calls(session: Session, calls: Sequence[Call], *, reopens: bool = Fal
         pipe.send(Message.FINISHED)
         wait_for_detach(pipe)
         session.clients.close()
-        pipe.send((opening, operations, epilogue, times))
+        pipe.send((opening, operations, epilogue, times, portable_tickets(session)))
 
     with session.fork(make_calls) as fork:
         # The files that the fork writes must keep their timestamps, rather than get the time of this process.
@@ -73,9 +77,9 @@ def record_calls(session: Session, calls: Sequence[Call], *, reopens: bool = Fal
         message = fork.receive()
     if message is None:
         raise Trial(session).violation(ProcessExited())
-    opening, operations, epilogue, times = message
+    opening, operations, epilogue, times, tickets = message
     _require_correct_results(session, operations)
-    return RecordedRun(opening, operations, epilogue, times, recording)
+    return RecordedRun(opening, operations, epilogue, times, recording, tickets)
 
 
 def _trace(name: str, function: Callable[[], object], pipe: Connection) -> Operation:

@@ -22,7 +22,7 @@ from fencepost.program import network as reproducer_tools
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
-from fencepost.storage.parts import LogicalContent, Part
+from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.redis.confinement import Confinement, reject_all
@@ -136,10 +136,14 @@ class Redis(ServerStorage[RedisSnapshot]):
         self._acquire(directory)
 
     def logical_content(self, snapshot: RedisSnapshot) -> LogicalContent:
-        """Return each key with its expiry time, and its dump, which includes its type."""
-        return {
-            part_of(key, number): (key.expires_at_ms, key.dump) for number, keys in snapshot.items() for key in keys
-        }
+        """Return the dump of each key, which includes its type, and its expiry time."""
+        content: dict[Part, object] = {}
+        for number, keys in snapshot.items():
+            for key in keys:
+                part = part_of(key, number)
+                content[part] = key.dump
+                content[part._replace(kind=PartKind.METADATA)] = key.expires_at_ms
+        return content
 
     def with_part_of(self, snapshot: RedisSnapshot, other: RedisSnapshot, part: Part) -> RedisSnapshot:
         number = int(part.container)
