@@ -12,6 +12,7 @@ from tests.techniques.support import (
     ROOT,
     assert_passed,
     check_source,
+    difference,
     first_failure,
     run_reproducer,
     write_worker_solution,
@@ -322,3 +323,34 @@ def test_a_handle_that_does_not_keep_its_tasks_apart_is_found(tmp_path):
 
 def test_a_handle_may_be_declared_to_be_for_one_task(tmp_path):
     assert_passed(check_source(tmp_path, TRANSFER + move(lock="asyncio.Lock()") + "SHARED = False\n", SHORT))
+
+
+PUBLISHES_IN_TWO_COMMITS = """
+import sqlite3
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS drafts (id PRIMARY KEY)")
+    con.execute("CREATE TABLE IF NOT EXISTS posts (id PRIMARY KEY)")
+    return con
+def write(con): con.execute("INSERT OR IGNORE INTO drafts VALUES (1)")
+def read(con): return con.execute("SELECT count(*) FROM posts").fetchone()[0]
+def publish(con):
+    if con.execute("DELETE FROM drafts").rowcount:
+        con.execute("INSERT OR IGNORE INTO posts VALUES (1)")
+"""
+
+
+def test_a_repeated_call_that_returns_before_the_first_one_is_done_is_found(tmp_path):
+    model = """
+from fencepost import Call, Model
+class Blog(Model):
+    empty = (False, 0)
+    probes = (Call("read"), Call("publish"), Call("read"))
+    def actions(self, state): return [Call("write"), Call("publish"), Call("read")]
+    def write(self, state): return (True, state[1]), None
+    def publish(self, state): return (False, max(map(int, state))), None
+    def read(self, state): return state, state[1]
+MODEL = Blog()
+"""
+    result = check_source(tmp_path, PUBLISHES_IN_TWO_COMMITS + model, Check("interleave", "publish", seed=1))
+    assert difference(result) == "read() returned 0; expected 1"

@@ -101,6 +101,8 @@ class _Rival:
     call: Call
     both_write: bool
     """Whether each of the two calls writes in at least one of their two orders."""
+    sees_the_call: bool
+    """Whether its result depends on the call of the scenario."""
     commutes: bool
     pattern: Hashable
     """Rivals with the same pattern probably take the same paths through the code."""
@@ -132,6 +134,16 @@ class Races:
         drawn = [tuple(draw_rivals(self._random, self._model, self.scenario)) for _ in range(SEQUENCE_DRAWS)]
         drawn.sort(key=lambda calls: not self._changes_outcome(calls))
         races = [self._race(calls) for calls in dict.fromkeys(repetitions + drawn) if len(calls) > 1]
+        return [race for race in races if self._is_possible(race)]
+
+    def early_returns(self) -> list[Race]:
+        """Return races with an actor that repeats the call, and then relies on its effect.
+
+        The repetition may find nothing left to do, and return while the work of the first call is not visible yet.
+        """
+        call = self.scenario.call
+        observers = [rival.call for rival in self._rivals if rival.sees_the_call]
+        races = [self._race([call, observer]) for observer in observers if observer.function != call.function]
         return [race for race in races if self._is_possible(race)]
 
     def expiries(self) -> list[Race]:
@@ -206,6 +218,7 @@ class Races:
         return _Rival(
             rival,
             both_write=(rival_first.writes or rival_second.writes) and (scenario.changes_state or call_second.writes),
+            sees_the_call=not keeps_its_result,
             commutes=keeps_its_result and keeps_the_other and keeps_the_state,
             pattern=(keeps_its_result, keeps_the_other, writes, candidate == scenario.call),
         )
