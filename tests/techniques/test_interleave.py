@@ -354,3 +354,4 @@ MODEL = Blog()
 """
     result = check_source(tmp_path, PUBLISHES_IN_TWO_COMMITS + model, Check("interleave", "publish", seed=1))
     assert difference(result) == "read() returned 0; expected 1"
+    assert not any("busy" in note for note in result.finding.diagnostic.notes)

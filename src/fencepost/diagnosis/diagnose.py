@@ -63,7 +63,7 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     locator = Locator(target.module.__file__, statements)
     difference = difference_of(evidence, counterfactuals)
     notes = notes_on(evidence, difference) + notes_on_wait(evidence)
-    if refusal := note_on_refusal(evidence, counterfactuals, target):
+    if refusal := note_on_refusal(evidence, conclusion.kind, counterfactuals, target):
         notes.append(refusal)
     if evidence.power_loss:
         notes += notes_on_power_loss(evidence.power_loss, target)

@@ -5,7 +5,7 @@ import re
 from fencepost.diagnosis.counterfactuals import Counterfactuals
 from fencepost.diagnosis.evidence import Evidence
 from fencepost.diagnosis.traced_calls import TracedCall
-from fencepost.kinds import Trigger
+from fencepost.kinds import Kind, Trigger
 from fencepost.model.base import Raised
 from fencepost.model.comparison import same_result
 from fencepost.target.target import Target
@@ -14,11 +14,14 @@ _BUSY_WORDS = re.compile(
     r"busy|lock|time.?out|timed out|conflict|contention|serializ|again|retry|in use", re.IGNORECASE
 )
 _CONTENTION = {Trigger.CONCURRENCY, Trigger.LOCK_TIMEOUT, Trigger.SERVER_FULL, Trigger.FORK}
+_HALF_DONE = (Kind.PARTIAL_WRITE, Kind.INCONSISTENT_READ)
 
 
-def note_on_refusal(evidence: Evidence, counterfactuals: Counterfactuals, target: Target) -> str | None:
+def note_on_refusal(evidence: Evidence, kind: Kind, counterfactuals: Counterfactuals, target: Target) -> str | None:
     """Return the declaration that would excuse the violation, if one would and it is plausible."""
     if not target.traits.may_have_mistakes or _CONTENTION.isdisjoint(evidence.triggers):
+        return None
+    if kind in _HALF_DONE:  # the call was misled by what it read, and did not give up
         return None
     refusals = [call for call in evidence.calls if _may_have_refused(call, evidence)]
     for call in reversed(refusals):
