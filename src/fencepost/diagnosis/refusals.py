@@ -43,9 +43,9 @@ def _may_have_refused(call: TracedCall, evidence: Evidence) -> bool:
         return True
     if result is False:
         return True
-    # These are also the results of many calls that succeed. Such a call has written, or else met a lock in doing so.
-    is_empty = result in (None, 0, [], (), {}, "")
-    return is_empty and (bool(call.faults) or not call.commits)
+    if call.faults:  # it has met the lock that Fencepost held
+        return result in (None, 0, [], (), {}, "")
+    return result is None and not call.commits  # many calls that succeed return None, too
 
 
 def _note(call: TracedCall, target: Target) -> str:
