@@ -124,7 +124,7 @@ def test_a_slow_job_without_a_heartbeat_runs_twice(tmp_path):
         Kind.JOB_DUPLICATED,
         Trigger.SLOW_JOB,
     )
-    assert diagnostic.help.startswith("renew the lease")
+    assert diagnostic.help.startswith("keep the job claimed")
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
@@ -144,6 +144,20 @@ def test_a_file_can_accept_that_a_slow_job_runs_again(tmp_path):
 def test_a_job_that_sleeps_after_its_effect_is_waited_for(job_s, status, tmp_path):
     result = result_of(tmp_path, TOGETHER, f"def run(job): did(job); time.sleep({job_s})")
     assert result.status is status, result.message
+
+
+def test_concurrent_jobs_that_sleep_after_their_effect_are_waited_for(tmp_path):
+    in_threads = """
+def finish(job):
+    time.sleep(70)
+    execute("DELETE FROM jobs WHERE name = ?", job)
+
+def run(job):
+    did(job)
+    threading.Thread(target=finish, args=[job]).start()
+    raise TimeoutError  # so that the loop does not acknowledge the job
+"""
+    assert result_of(tmp_path, TOGETHER, in_threads).finding.diagnostic.kind is Kind.JOB_DUPLICATED
 
 
 @pytest.mark.parametrize(

@@ -19,6 +19,7 @@ from fencepost.workers.target import WorkerTarget
 
 LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
 LONG_JOBS_BUDGET_S = 15  # and in real time
+ACKNOWLEDGMENT_BUDGET_S = 3  # the real time in which to look for an acknowledgment that may never come
 # A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded.
 MAX_OCCURRENCES_WHILE_WORKING = 12
 MAX_OCCURRENCES_WHEN_IDLE = 4
@@ -96,7 +97,8 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
         usual_s = run.clock.poll() - started
         deployment.wait(QUIET_S, has_exited, recorder.record)  # let the worker acknowledge its last job
         _require_completion(run, worker)
-        usual_s += _wait_for_rest_of_job(run, recorder)
+        if not has_exited() and not run.duplicated_job():
+            usual_s += _wait_for_rest_of_job(run, recorder)
         repeated = run.repeated_job()
         duplicate = run.evidence(repeated, fault=None) if repeated else None
         pending_words = recorder.words_of_jobs() - words_in(target.rows())
@@ -117,12 +119,21 @@ def _require_completion(run: Run, worker: psutil.Popen) -> None:
 
 def _wait_for_rest_of_job(run: Run, recorder: "_Recorder") -> float:
     """Wait for a last job that may still be running after its effect. Return the time that it needed for that."""
-    rest_s = recorder.expected_rest_of_job_s()
-    if rest_s <= 0:
-        return 0
     rows = run.target.rows()
-    run.wait_for_long(lambda: False, rest_s + QUIET_S, LONG_JOBS_BUDGET_S, recorder.record)
-    return 0 if run.target.rows() == rows else rest_s + QUIET_S  # without an acknowledgment, the worker was idle
+    started = run.clock.poll()
+    if (rest_s := recorder.expected_rest_of_job_s()) > 0:  # the jobs run one after the other
+        run.wait_for_long(lambda: False, rest_s + QUIET_S, LONG_JOBS_BUDGET_S, recorder.record)
+        is_acknowledged = run.target.rows() != rows
+    elif rows and rows == recorder.rows_at_last_effect:
+
+        def has_changed() -> bool:  # in more than a number, which may be the time of a heartbeat
+            now = run.target.rows()
+            return len(now) != len(rows) or words_in(now) != words_in(rows)
+
+        is_acknowledged = run.wait_for_long(has_changed, LONG_JOBS_S, ACKNOWLEDGMENT_BUDGET_S, recorder.record)
+    else:
+        return 0
+    return run.clock.poll() - started + QUIET_S if is_acknowledged else 0  # otherwise, the worker was only idle
 
 
 class _StorageState(NamedTuple):
@@ -135,21 +146,18 @@ class _Recorder:
 
     def __init__(self, run: Run) -> None:
         self.failpoints: list[Failpoint] = []
+        self.rows_at_last_effect: Rows = frozenset()
         self._run = run
         self._rows_of_put = run.target.rows()
         self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
         self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
         self._completion_times: list[float] = []
-        self._threads_in_job: set[int] = set()  # they have had an effect, and executed no statement since
 
     def record(self, reached: ReachedFailpoint) -> None:
         """Record a failpoint at which the worker is waiting."""
-        report = reached.report
-        if report.kind is WorkerFailpointKind.JOB_DONE:
+        if reached.report.kind is WorkerFailpointKind.JOB_DONE:
             self._completion_times.append(self._run.clock.poll())
-            self._threads_in_job.add(report.thread_id)
-        else:
-            self._threads_in_job.discard(report.caller_thread_id or report.thread_id)
+            self.rows_at_last_effect = self._run.target.rows()
         limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
         if reached.occurrence > limit:
             return
@@ -165,13 +173,11 @@ class _Recorder:
         self.failpoints.append(Failpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
 
     def expected_rest_of_job_s(self) -> float:
-        """Return how much longer the last job may run: as long as the one before it, or as long as it sleeps."""
-        clock = self._run.clock
-        estimates = [clock.warp.remaining_wait_s(thread_id) for thread_id in self._threads_in_job]
-        if len(self._completion_times) > 1:
-            *_, previous, last = self._completion_times
-            estimates.append(last + (last - previous) - clock.poll())
-        return max(estimates, default=0)
+        """Return how much longer the last job runs if it takes as long as the one before it. This may be negative."""
+        if len(self._completion_times) < 2:
+            return 0
+        *_, previous, last = self._completion_times
+        return last + (last - previous) - self._run.clock.poll()
 
     def words_of_jobs(self) -> set[StoredWord]:
         """Return all words that were stored about jobs, except those that came and went during the worker's startup."""

@@ -139,7 +139,8 @@ def _location_without_fault(problem: Problem, history: History) -> Location | No
         return history.location_of_crash(problem.worker)
     if isinstance(problem, JobDuplicated) and (restarts := history.starts_of(problem.job)[1:]):
         statements = [other for other in history.statements_before(restarts[0]) if not history.steps[other].is_commit]
-        return history.location_at(statements[-1] if statements else restarts[0])
+        claim = history.location_at(statements[-1]) if statements else None
+        return claim or history.location_at(restarts[0])
     return None
 
 

@@ -69,7 +69,7 @@ def _for_stalled_worker(history: History) -> str:
 def _for_slow_job(fault: Fault) -> str:
     if fault.failpoint.report.job_style is JobStyle.BLOCKS_LOOP:
         return "the job blocks the event loop: run it with asyncio.to_thread, and renew its lease while it runs"
-    return "renew the lease while the job runs, well before it expires, or give the job a shorter time limit"
+    return "keep the job claimed while it runs: renew its lease well before it expires, or set a shorter time limit"
 
 
 def _for_duplicate_without_fault(evidence: Evidence) -> str:

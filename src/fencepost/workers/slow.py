@@ -11,7 +11,7 @@ from fencepost.workers.baseline import Baseline
 from fencepost.workers.events import Event
 from fencepost.workers.evidence import Evidence, Fault
 from fencepost.workers.findings import JobDuplicated
-from fencepost.workers.run import FEW_JOBS, RECOVERY_S, Run, new_directory, start_run
+from fencepost.workers.run import FEW_JOBS, Run, new_directory, start_run
 from fencepost.workers.target import WorkerTarget
 
 BUDGET_S = 15  # the real time in which to get as close to the lease as possible, at an effort of 1
@@ -51,21 +51,20 @@ def _prolong_job(run: Run, worker: PausedWorker, budget_s: float) -> SlowOutcome
     deployment = run.deployment
     job = worker.failpoint.report.job or ""
     deployment.prolong_job(worker)
-    started = run.clock.poll()
+    started = run.clock.warp.monotonic()
     has_restarted = _outlast_lease(run, job, budget_s)
-    now = run.clock.poll()
+    now = run.clock.warp.monotonic()
     if not has_restarted:
         if not run.clock.moves_storage:
             raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
         return SlowOutcome(None, now - started)
 
-    restarted_at = run.clock.warp.monotonic()
     deployment.resume(worker.failpoint)
     # If a time limit has ended the first attempt, the second one is an ordinary retry.
-    is_duplicated = deployment.wait(RECOVERY_S, lambda: deployment.completions[job] > 1)
+    is_duplicated = deployment.wait(run.traits.recovery_s, lambda: deployment.completions[job] > 1)
     if not is_duplicated:
         return SlowOutcome(None, now - started)
-    if run.clock.warp.has_stalled_since(restarted_at - STALL_WINDOW_S):
+    if run.clock.warp.has_stalled_since(now - STALL_WINDOW_S):
         raise _MachineStalled
     fault = Fault(Event.SLOW, worker.failpoint, duration_s=now - started)
     return SlowOutcome(run.evidence(JobDuplicated(job, deployment.completions[job]), fault), now - started)

@@ -86,7 +86,10 @@ class Crash(Symptom):
     status: int
 
     def steps(self) -> list[str]:
-        return _printing(self, "[worker.poll() for worker in workers]", "None (still running) or 0 for each worker")
+        return [
+            f"deployment.wait({RECOVERY_S}, until=lambda: any(worker.poll() for worker in workers))",
+            *_printing(self, "[worker.poll() for worker in workers]", "None (still running) or 0 for each worker"),
+        ]
 
     def is_shown_by(self, value: list[int | None]) -> bool:
         return self.status in value

@@ -59,7 +59,7 @@ class _SharedTimes(ctypes.Structure):
         ("last_work_ns", ctypes.c_int64),
         ("last_stall_ns", ctypes.c_int64),
         ("is_fast_forwarding", ctypes.c_bool),
-        ("deadlines_ns", ctypes.c_int64 * THREAD_ID_LIMIT),
+        ("is_waiting", ctypes.c_bool * THREAD_ID_LIMIT),
         ("idle_at_ns", ctypes.c_int64 * THREAD_ID_LIMIT),
         ("waits_for_redis", ctypes.c_bool * THREAD_ID_LIMIT),
         ("wait_ends_ns", ctypes.c_int64 * THREAD_ID_LIMIT),
@@ -71,7 +71,7 @@ class _SharedTimes(ctypes.Structure):
     last_stall_ns: int  # by the warped clock
     is_fast_forwarding: bool
     # The rest is indexed by thread id.
-    deadlines_ns: "ctypes.Array[ctypes.c_int64]"  # on the warped clock; 0 outside of a wait
+    is_waiting: "ctypes.Array[ctypes.c_bool]"
     idle_at_ns: "ctypes.Array[ctypes.c_int64]"  # when it last found that it had nothing to do, by the real clock
     waits_for_redis: "ctypes.Array[ctypes.c_bool]"
     wait_ends_ns: "ctypes.Array[ctypes.c_int64]"  # how far the next jump may go, on the warped clock
@@ -170,11 +170,6 @@ class TimeWarp:
         """Permit jumps up to this time, as far as this thread is concerned."""
         self._shared.wait_ends_ns[thread_id] = end_ns
 
-    def remaining_wait_s(self, thread_id: int) -> float:
-        """Return when the timeout of this thread's current wait expires, or 0 if it has none."""
-        remaining_s = self._shared.deadlines_ns[thread_id] / 1e9 - self.monotonic()
-        return remaining_s if 0 < remaining_s < FOREVER_S / 2 else 0
-
     def has_stalled_since(self, moment: float) -> bool:
         """Return whether a thread has had to wait long for a CPU after this time of the warped clock."""
         return self._shared.last_stall_ns > moment * 1e9
@@ -204,7 +199,7 @@ class TimeWarp:
                 if step_s <= 0:
                     break
                 # A signal handler may have waited in the meantime, so write these at each step.
-                shared.deadlines_ns[thread_id] = round(deadline * 1e9)
+                shared.is_waiting[thread_id] = True
                 shared.waits_for_redis[thread_id] = source.is_redis
                 alarm.follow_jumps()
                 is_idle = source.is_silent() and not _has_greenlets()
@@ -219,7 +214,7 @@ class TimeWarp:
                     shared.last_stall_ns = self.monotonic_ns()
         finally:
             self.announce_wait(thread_id, BUSY)
-            shared.deadlines_ns[thread_id] = 0
+            shared.is_waiting[thread_id] = False
             alarm.follow_jumps()
         return result
 
@@ -230,7 +225,7 @@ class TimeWarp:
         for pid, thread in threads:
             if shared.is_exempt[thread]:
                 continue
-            if shared.deadlines_ns[thread]:
+            if shared.is_waiting[thread]:
                 sleeps[thread] = None
             elif (sleep := untimed_sleep(pid, thread)) is not None:
                 sleeps[thread] = sleep

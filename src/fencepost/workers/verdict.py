@@ -25,11 +25,12 @@ from fencepost.workers.findings import (
     WorkerCrashed,
     WorkerStalled,
 )
-from fencepost.workers.run import FEW_JOBS, Run, new_directory, start_run
+from fencepost.workers.run import FEW_JOBS, RECOVERY_S, Run, new_directory, start_run
 from fencepost.workers.stalls import NEW_JOBS, has_stalled
 from fencepost.workers.target import WorkerTarget
 
 CONCURRENT_WORKERS = 3
+MANY_JOBS_LIMIT_S = 20  # a worker that needs longer for its first two jobs gets only a few in ``check_together``
 CONCURRENT_LONG_JOBS = 5  # two rounds, the second of which leaves a worker idle
 
 
@@ -54,7 +55,7 @@ def check_event(target: WorkerTarget, baseline: Baseline, directory: Path, event
 
 def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
     """Return the jobs of ``check_together``."""
-    return JOB_NAMES[:CONCURRENT_LONG_JOBS] if baseline.traits.has_long_jobs else JOB_NAMES
+    return JOB_NAMES[:CONCURRENT_LONG_JOBS] if baseline.traits.usual_s > MANY_JOBS_LIMIT_S else JOB_NAMES
 
 
 def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
@@ -72,12 +73,20 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
 
         problems: list[Problem | None] = []
         # While the workers repeat one long job, the others are only waiting for their turn.
-        if not (traits.has_long_jobs and run.duplicated_job()) and (job := run.wait_for_owed_jobs()):
+        if not (traits.has_long_jobs and run.duplicated_job()) and (job := _job_that_never_completes(run)):
             problems.append(JobLost(job))
         problems.append(run.duplicated_job())
         problems.extend(_crash_of(run, worker) for worker in workers)
         problems.append(run.repeated_job())
         return _evidence(run, problems, fault=None) or baseline.duplicate
+
+
+def _job_that_never_completes(run: Run) -> str | None:
+    """Like ``Run.wait_for_owed_jobs``, but allow for workers that are all busy with long jobs."""
+    while job := run.wait_for_owed_jobs():
+        if not run.wait_for_long(lambda: run.owed_job() != job, run.target.config.lease_s, RECOVERY_S):
+            return job
+    return None
 
 
 def _stalls_anyway(target: WorkerTarget, baseline: Baseline, directory: Path) -> bool:
