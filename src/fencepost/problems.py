@@ -91,6 +91,8 @@ class WrongEffects:
     """Whether that operation failed, and left nothing in the storage."""
     is_repeatable: bool
     """Whether declaring the effect as at-least-once would make it correct."""
+    is_compensated: bool
+    """Whether the check file declares another effect that undoes this one."""
     sequel: str
     """The name of an effect by which that operation may have tried to undo this one, if there is one."""
     pattern: str

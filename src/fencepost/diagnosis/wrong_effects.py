@@ -30,8 +30,8 @@ def _message(problem: WrongEffects, culprit: TracedCall) -> str:
     if problem.kind is Kind.DUPLICATE_EFFECT:
         return f"{subject(culprit)} repeats a call of {effect}"
     if problem.has_failed:
-        return f"{subject(culprit)} calls {effect}, but its write is not stored"
-    return f"{subject(culprit)} calls {effect} although it must not"
+        return f"{subject(culprit)} calls {effect} without storing its write"
+    return f"{subject(culprit)} calls {effect} where no sequential run does"
 
 
 def _stack(problem: WrongEffects, calls: list[TracedCall]) -> CallStack:
@@ -53,16 +53,18 @@ def notes_on_effects(problem: WrongEffects) -> list[str]:
     if problem.kind is Kind.LOST_EFFECT:
         return []
     notes = []
-    if problem.effect.idempotency_key:
-        notes.append("the idempotency key does not help, because another attempt of the same call uses another key")
-    if problem.sequel:
+    if problem.effect.idempotency_key and (problem.has_failed or problem.kind is Kind.DUPLICATE_EFFECT):
+        notes.append("the idempotency key does not help, because it differs from one attempt to the next")
+    if problem.sequel and not problem.is_compensated:
         declaration = f"fencepost.compensated({name}, by={problem.sequel})"
         notes.append(f"if {problem.sequel}() undoes {name}(), write {declaration} in EFFECTS")
     if problem.is_repeatable:
         notes.append(
             f"if {name}() may be repeated, as by an outbox relay, write fencepost.at_least_once({name}) in EFFECTS"
         )
-    notes.append(f"if its calls do not matter, as for logging, write fencepost.unchecked({name}) in EFFECTS")
+    notes.append(
+        f"if its calls do not matter, as for logging or a lookup, write fencepost.unchecked({name}) in EFFECTS"
+    )
     return notes
 
 
@@ -70,6 +72,10 @@ def remedy_for_effects(problem: WrongEffects, trigger: Trigger) -> str:
     name = f"{problem.effect.name}()"
     if problem.kind is Kind.LOST_EFFECT and trigger is not Trigger.CONCURRENCY:
         return f"store the intent in the transaction, and mark it as done only after {name} has returned"
+    if problem.kind is Kind.LOST_EFFECT:
+        return f"decide whether to call {name} in the same transaction as the write, or from the result of that write"
+    if problem.is_compensated:
+        return f"undo {name} on every path on which the call stores nothing, including exceptions"
     if trigger is Trigger.CONCURRENCY and not problem.has_failed:
         return f"decide with one atomic write which call acts, and call {name} only in that one, after its commit"
     return f"call {name} after the commit and outside of any retry loop, or pass it an idempotency_key"

@@ -117,7 +117,9 @@ class EffectOracle:
             run = self._run(outcome, order.positions, repetitions)
             if order.state not in final_states(self._model, in_sequence(run.operations), outcome.starts):
                 return None  # the model leaves the code a choice, and this time it has made another one
-            attempts = [_attempt(each, position in order.positions) for position, each in enumerate(outcome.history)]
+            attempts = [
+                _attempt(each, took_effect=index in order.positions) for index, each in enumerate(outcome.history)
+            ]
             usual = self._usual_effects(outcome, order, repetitions)
             self._rules.deliveries.update(dict.fromkeys(self._effects.abandoned, Delivery.UNCHECKED))
             discrepancies = self._rules.compare(attempts, run.effects, usual)
@@ -191,6 +193,7 @@ class EffectOracle:
             operation=None if discrepancy.attempt is None else outcome.history[discrepancy.attempt],
             has_failed=culprit is not None and culprit.had_fault and not culprit.took_effect,
             is_repeatable=discrepancy not in relaxed.compare(attempts, expected, usual),
+            is_compensated=effect.name in self._rules.compensations,
             sequel=_unusual_sequel(effect, culprit.effects, usual) if culprit else "",
             pattern=pattern,
             actual_count=count_matches(pattern, actual_texts),
@@ -204,7 +207,7 @@ def _unusual_sequel(effect: EffectCall, effects: Sequence[EffectCall], usual: Se
     return next((each.name for each in effects[effects.index(effect) + 1 :] if each.name not in usual_names), "")
 
 
-def _attempt(operation: Operation, took_effect: bool) -> Attempt:  # noqa: FBT001 - private
+def _attempt(operation: Operation, *, took_effect: bool) -> Attempt:
     has_failed = isinstance(operation.result, Raised) and not took_effect
     faults = operation.trace.faults if operation.trace else []
     return Attempt(

@@ -83,7 +83,10 @@ class EffectRules:
         ]
         expected = self._lasting(expected)
         had_fault = any(attempt.had_fault for attempt in attempts)
-        discrepancies = [*self._surplus(attempts, made, expected, usual), *self._missing(made, expected, had_fault)]
+        discrepancies = [
+            *self._surplus(attempts, made, expected, usual),
+            *self._missing(made, expected, had_fault=had_fault),
+        ]
         if discrepancies or had_fault:
             return discrepancies
         return list(self._copies(made, expected))
@@ -126,7 +129,8 @@ class EffectRules:
         self,
         made: Sequence[tuple[int, EffectCall]],
         expected: Sequence[EffectCall],
-        had_fault: bool,  # noqa: FBT001 - private
+        *,
+        had_fault: bool,
     ) -> Iterator[Discrepancy]:
         available = Counter(self._shape(effect) for _, effect in made)
         for effect in _without_repeated_keys(expected):

@@ -9,7 +9,7 @@ from fencepost.failpoints import announce_effect
 from fencepost.model.effects import EffectRules
 from fencepost.notices import Topic, post
 from fencepost.program.effect_log import MAX_NESTING, describe_arguments, describe_value
-from fencepost.program.effects import Arguments, effect_function, effect_names, watch_effects
+from fencepost.program.effects import Arguments, effect_function, effect_names, stub_effects, watch_effects
 from fencepost.traces import EffectCall
 from fencepost.tracing import responsible_recording
 
@@ -30,6 +30,10 @@ class Effects:
     def install(self) -> None:
         """Replace the functions for the rest of the process."""
         watch_effects(self._entries, self._record)
+
+    def stop_recording(self) -> None:
+        """Only stub the functions from now on, in a process whose calls have no traces."""
+        stub_effects(self._entries)
 
     def new_rules(self) -> EffectRules:
         """Return the rules that the check file declares."""

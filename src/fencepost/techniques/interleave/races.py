@@ -111,8 +111,9 @@ class _Rival:
 class Races:
     """The races of one scenario. Each list is built on demand, the most promising race first."""
 
-    def __init__(self, model: Model, scenario: Scenario, random: Random) -> None:
+    def __init__(self, model: Model, scenario: Scenario, random: Random, *, has_effects: bool = False) -> None:
         self.scenario = scenario
+        self._has_effects = has_effects
         self._model = model
         self._random = random
 
@@ -215,11 +216,13 @@ class Races:
         keeps_the_other = same_result(call_second.result, scenario.result)
         keeps_the_state = rival_second.after == call_second.after
         writes = (rival_first.writes, rival_second.writes, call_second.writes)
+        # If only the first of two calls has work to do, both may make its effect, which the model does not know.
+        keeps_the_effects = not self._has_effects or rival_first.writes == rival_second.writes
         return _Rival(
             rival,
             both_write=(rival_first.writes or rival_second.writes) and (scenario.changes_state or call_second.writes),
             sees_the_call=not keeps_its_result,
-            commutes=keeps_its_result and keeps_the_other and keeps_the_state,
+            commutes=keeps_its_result and keeps_the_other and keeps_the_state and keeps_the_effects,
             pattern=(keeps_its_result, keeps_the_other, writes, candidate == scenario.call),
         )
 

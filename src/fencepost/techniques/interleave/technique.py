@@ -154,7 +154,9 @@ class _Stages:
             key = digest(scenario)
             if key not in self._races:
                 is_reachable = context.set_up(scenario)
-                self._races[key] = Races(context.target.model, scenario, context.random) if is_reachable else None
+                target = context.target
+                of_scenario = Races(target.model, scenario, context.random, has_effects=target.effects is not None)
+                self._races[key] = of_scenario if is_reachable else None
             if races := self._races[key]:
                 yield races
 

@@ -1,0 +1,174 @@
+"""The calls of ``EFFECTS`` are part of the outcome. The examples of ``fencepost explain`` cover the basic cases."""
+
+import pytest
+
+from fencepost.errors import ConfigError
+from fencepost.kinds import Kind
+from fencepost.results import Reproduction
+from fencepost.runner import Check
+from tests.check_files import run_checks, write_check_file
+from tests.techniques.support import assert_passed, check_source, difference, run_reproducer
+
+MEMBERS = """
+import sqlite3, threading, time, uuid, fencepost
+def _send(to, **details): raise SystemExit("the real function has run")
+def _undo(to): raise SystemExit("the real function has run")
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS members (name PRIMARY KEY)")
+    return con
+def members(con): return con.execute("SELECT name FROM members ORDER BY name").fetchall()
+def _insert(con, name): return con.execute("INSERT OR IGNORE INTO members VALUES (?)", (name,)).rowcount
+EFFECTS = [_send]
+"""
+
+MODEL = """
+class Members(fencepost.Model):
+    empty = ()
+    probes = (fencepost.Call("members"),)
+    def actions(self, state): return [fencepost.Call("join", ("ann",)), fencepost.Call("members")]
+    def join(self, state, name): return ((name,),), None
+    def members(self, state): return state, list(state)
+MODEL = Members()
+"""
+
+IN_TRANSACTION = """
+def join(con, name="ann"):
+    with con:
+        con.execute("BEGIN IMMEDIATE")
+        if _insert(con, name):
+            _send(name, token=uuid.uuid4(), lock=threading.Lock())
+"""
+
+COMPENSATING = """
+def join(con, name="ann"):
+    _send(name)
+    try:
+        _insert(con, name)
+    except sqlite3.Error:
+        _undo(name)
+        raise
+"""
+
+FAULTS_AND_RACES = [
+    Check(technique, "join", effort=0.3) for technique in ("blocked", "interrupt", "kill", "interleave")
+]
+
+
+def assert_found(result, kind):
+    assert result.finding, result.message
+    assert result.finding.diagnostic.kind is kind, result.message
+    assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
+
+
+def test_sending_after_the_commit_passes_whatever_the_arguments(tmp_path):
+    source = """
+def join(con, name=("ann", "bob")):
+    if _insert(con, name):
+        _send(name, token=uuid.uuid4(), sent=time.time(), lock=threading.Lock())
+"""
+    for result in run_checks(write_check_file(tmp_path, MEMBERS + source), *FAULTS_AND_RACES):
+        assert_passed(result)
+
+
+def test_a_mail_before_a_commit_that_fails_is_found_with_a_model(tmp_path):
+    path = write_check_file(tmp_path, MEMBERS + IN_TRANSACTION + MODEL)
+    blocked, interrupted = run_checks(path, Check("blocked", "join"), Check("interrupt", "join"))
+    assert_found(blocked, Kind.ORPHANED_EFFECT)
+    assert_found(interrupted, Kind.ORPHANED_EFFECT)
+    diagnostic = blocked.finding.diagnostic
+    assert diagnostic.location.source.startswith("_send(name")
+    assert any(entry.text.startswith("effect: _send(to='ann', token=UUID(") for entry in diagnostic.timeline)
+    assert any("fencepost.at_least_once(_send)" in note for note in diagnostic.notes)
+
+
+def test_a_retry_loop_repeats_its_mail(tmp_path):
+    source = """
+def join(con, name="ann"):
+    while True:
+        count = len(members(con))
+        _send(name)
+        if con.execute("INSERT INTO members SELECT ?1 WHERE (SELECT count(*) FROM members) = ?1", [count]).rowcount:
+            return
+"""
+    assert_found(check_source(tmp_path, MEMBERS + source, Check("interleave", "join")), Kind.DUPLICATE_EFFECT)
+
+
+def test_a_compensation_must_be_declared_and_the_finding_says_how(tmp_path):
+    declaration = "fencepost.compensated(_send, by=_undo)"
+    result = check_source(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [_send, _undo]", Check("blocked", "join"))
+    assert any(declaration in note for note in result.finding.diagnostic.notes)
+
+    path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [{declaration}, _undo]")
+    for result in run_checks(path, *FAULTS_AND_RACES[:3]):
+        assert_passed(result)
+
+
+def test_a_compensation_that_would_really_run_is_refused(tmp_path):
+    path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [fencepost.compensated(_send, by=_undo)]")
+    with pytest.raises(ConfigError, match="_undo compensates an effect, but would really run"):
+        run_checks(path)
+
+
+def test_a_standalone_reproducer_shows_the_effects_without_the_declarations(tmp_path):
+    source = f"{MEMBERS}{IN_TRANSACTION}EFFECTS = [_send, fencepost.unchecked(_undo)]"
+    result = check_source(tmp_path, source, Check("kill", "join"))
+    assert_found(result, Kind.ORPHANED_EFFECT)
+    assert "unchecked" not in "\n".join(result.reproducer)
+    output = run_reproducer(tmp_path, result).stdout
+    count = output.count("effect: _send(to='ann'")
+    assert output.splitlines()[-2:] == [
+        f"expected: {count - 1} call{'s' * (count != 2)} of _send(...)",
+        f"actual:   {count}",
+    ]
+
+
+def test_tasks_switch_and_are_cancelled_at_a_coroutine(tmp_path):
+    source = """
+async def join(con, name="ann"):
+    if not con.execute("SELECT * FROM members").fetchall():
+        await _send(name)
+        _insert(con, name)
+"""
+    members = MEMBERS.replace("def _send", "async def _send").replace("def open", "async def open")
+    assert_found(check_source(tmp_path, members + source, Check("cancel", "join")), Kind.ORPHANED_EFFECT)
+
+
+def test_threads_switch_at_an_effect(tmp_path):
+    source = """
+THREADS = True
+class Mailer:
+    is_greeted = False
+def open(path):
+    mailer = Mailer()
+    mailer.path = pathlib.Path(path)
+    return mailer
+def join(mailer):
+    if not mailer.is_greeted:
+        _send("ann")
+        mailer.is_greeted = True
+    mailer.path.touch()
+def members(mailer): return mailer.path.exists()
+"""
+    members = "import pathlib\ndef _send(to): raise SystemExit\nEFFECTS = [_send]\n"
+    result = check_source(tmp_path, members + source, Check("threads", "join"))
+    assert_found(result, Kind.DUPLICATE_EFFECT)
+    assert difference(result).startswith("_send(...) was called 2 times")
+
+
+def test_rivals_that_commute_are_raced_if_only_the_first_has_work_to_do(tmp_path):
+    source = """
+def join(con, name=("ann", "bob", "cat", "dan")):
+    is_new = (name,) not in members(con)
+    _insert(con, name)
+    if is_new:
+        _send(name)
+"""
+    result = check_source(tmp_path, MEMBERS + source, Check("interleave", "join", effort=0.1))
+    assert_found(result, Kind.DUPLICATE_EFFECT)
+
+
+def test_an_effect_in_open_is_left_unchecked_with_a_warning(tmp_path, capfd):
+    source = MEMBERS.replace("    return con", "    _send('hello')\n    return con") + IN_TRANSACTION
+    assert_passed(check_source(tmp_path, source, Check("kill", "join")))
+    assert "the calls of _send() are not checked" in capfd.readouterr().err
