@@ -5,13 +5,15 @@ What happens:
     disappear. No error is raised.
 
 Cause:
-    `BaseJSONConfigManager.update` reads the file and then rewrites all of it, without a lock.
+    `BaseJSONConfigManager.update` reads the file and then rewrites all of it, without a lock. It rewrites the
+    file in place, and an empty file is read as no settings, so a crash or a power loss during a save erases them all.
 
 Reproduction:
     This script saves 200 settings in each of two processes, and counts how many are stored.
 
 Suggested fix:
-    Hold `fcntl.flock` on the file from `get` to `set`, and write a new file and move it into place with `os.replace`.
+    Hold `fcntl.flock` on the file from `get` to `set`, and write a new file, sync it, and move it into place with
+    `os.replace`.
 """
 
 import multiprocessing

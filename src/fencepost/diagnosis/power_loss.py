@@ -42,7 +42,10 @@ def notes_on_power_loss(loss: AfterPowerLoss, target: Target) -> list[str]:
     """Say which calls had to survive and which did not, and whether the file system matters."""
     notes = []
     if loss.erases_data:
-        notes.append(f"the effect of {_lost_calls(loss)} had already reached the disk, but is gone after the restart")
+        notes.append(
+            f"the effect of {_lost_calls(loss)} had already reached the disk, through a sync or the kernel's"
+            " writeback, but is gone after the restart"
+        )
     elif loss.lost:
         notes.append(f"{_lost_calls(loss)} had returned, but the effect is missing after the restart")
     if loss.undoable:

@@ -75,7 +75,11 @@ def access_text(access: Access) -> str:
             return shorten(" ".join(words), TEXT_WIDTH)
         case FileOperation(action, name, destination):
             text = f"{action.value} {name} to {destination}" if destination else f"{action.value} {name}"
-            return _LONG_HASH.sub(r"\g<start>...", without_scratch_path(text))
+            return _with_short_names(text)
+
+
+def _with_short_names(text: str) -> str:
+    return _LONG_HASH.sub(r"\g<start>...", without_scratch_path(text))
 
 
 class _Builder:
@@ -169,7 +173,8 @@ class _Builder:
             # A connection fault is set up just before its request, but it reads better after it.
             is_about_request = fault.trigger is Trigger.CONNECTION_LOSS
             time_ns = _next_request_ns(call, event) if is_about_request else event.time_ns
-            timed.append((time_ns, Entry(Role.FAULT, fault.text, actor, self._locator.locate(event.stack))))
+            text = _with_short_names(fault.text) if fault.trigger is Trigger.POWER_LOSS else fault.text
+            timed.append((time_ns, Entry(Role.FAULT, text, actor, self._locator.locate(event.stack))))
         return timed
 
     def _accesses(self, call: TracedCall) -> list[_Timed]:

@@ -120,10 +120,6 @@ class CrashPoint:
     """How many of them had returned."""
     time_ns: int
 
-    @property
-    def is_in_epilogue(self) -> bool:
-        return self.activity > self.started
-
 
 def crash_points(run: RecordedRun, disk: SimulatedDisk, *, writes_back: bool = False) -> Iterator[CrashPoint]:
     """Replay a run on a new disk, and pause at each point at which a power loss is worth simulating.

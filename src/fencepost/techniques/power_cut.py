@@ -11,7 +11,6 @@ import contextlib
 import itertools
 import math
 from collections.abc import Iterable, Sequence
-from functools import cached_property
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.trial import Trial
@@ -125,8 +124,6 @@ class _Search:
         for point in crash_points(self._run, disk, writes_back=writes_back):
             if point.started < self._first_call:
                 continue
-            if point.is_in_epilogue:
-                on_disk = min(on_disk, self._held_after_epilogue)
             held = []
             for outage in self._outages(point, disk):
                 if self._worst_loss and self._context.deadline.has_expired:
@@ -153,14 +150,6 @@ class _Search:
         else:
             states = crash_states(disk, context.random, samples=samples, brief=brief)
         return outages_at(point, disk, states)
-
-    @cached_property
-    def _held_after_epilogue(self) -> float:
-        """How many calls the files hold in the end. Closing a handle can undo a call, such as one that took a lock."""
-        disk = SimulatedDisk(self._run.recording.start_ns)
-        *_, last_point = crash_points(self._run, disk)
-        (intact,) = outages_at(last_point, disk, [{}])
-        return max(self._checker.possible_counts(intact), default=math.inf)
 
     def _note_lost_calls(self, outage: Outage, held: float) -> None:
         returned = outage.point.returned
