@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 
+from fencepost.engine.lock_model import LockModel
 from fencepost.exercises.clauses import Clauses
 from fencepost.exercises.exercise import Exercise
 from fencepost.exercises.table_replay import TableReplay
@@ -18,6 +19,10 @@ from fencepost.techniques.forks import Forks
 from fencepost.techniques.interleave.technique import Interleave
 from fencepost.techniques.interrupt import Interrupt
 from fencepost.techniques.kill import Kill
+from fencepost.techniques.locks.faults import CancelHolder, ForkHolder, KillHolder
+from fencepost.techniques.locks.races import InterleaveHolders
+from fencepost.techniques.locks.serial import FormerHolders, HolderAnswers
+from fencepost.techniques.locks.untried import Untried
 from fencepost.techniques.power_cut import PowerLoss
 from fencepost.techniques.programs import Programs
 from fencepost.techniques.replay import Replay
@@ -52,7 +57,16 @@ def techniques_for(target: Target) -> list[Technique]:
         WithCancellation(Server()),
         WithCancellation(Syscalls()),
     ]
+    if isinstance(target.model, LockModel):
+        return _for_lock(techniques)
     return techniques
+
+
+def _for_lock(techniques: Iterable[Technique]) -> list[Technique]:
+    """Replace each technique by its version for handles that hold a lock, or else by a note that it has none."""
+    versions = [HolderAnswers(), FormerHolders(), InterleaveHolders(), CancelHolder(), KillHolder(), ForkHolder()]
+    by_name: dict[str, Technique] = {version.name: version for version in versions}
+    return [by_name.get(technique.name) or Untried(technique) for technique in techniques]
 
 
 def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Check]:

@@ -60,6 +60,16 @@ class FirstOpens:
 
 
 @dataclass(frozen=True)
+class LockHolders:
+    """In the reproducer, each client is a process that keeps its handle. These operations take and free the lock."""
+
+    acquire: str
+    release: str
+    refused: object
+    """The result of ``acquire`` if another client holds the lock."""
+
+
+@dataclass(frozen=True)
 class Listing:
     """The reproducer is given line by line."""
 
@@ -69,7 +79,7 @@ class Listing:
     expected: str = ""
 
 
-Layout = OpenOnly | AcrossVersions | FirstOpens | Listing
+Layout = OpenOnly | AcrossVersions | FirstOpens | LockHolders | Listing
 """The form of a reproducer that does not simply run the steps in one process."""
 
 

@@ -12,6 +12,7 @@ from fencepost.diagnosis.differences import difference_of, notes_on, sequential_
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.faults import explain_lock, explain_write
 from fencepost.diagnosis.locations import Locator, location_of
+from fencepost.diagnosis.locks import explain_holders, remedy_for_lock
 from fencepost.diagnosis.power_loss import explain_power_loss, notes_on_power_loss
 from fencepost.diagnosis.races import explain_race
 from fencepost.diagnosis.refusals import note_on_refusal
@@ -25,7 +26,7 @@ from fencepost.notices import post_internal_error
 from fencepost.problems import AfterClockChange, CallHangs, WrongResult
 from fencepost.program.call_sites import CallSite
 from fencepost.target.target import Target
-from fencepost.violations import Violation
+from fencepost.violations import LockHolders, Violation
 
 SHARED_HANDLE_NOTE = "the two tasks share one handle; if that is not supported, set SHARED = False in the check file"
 UNEXPLAINED = "the check failed, but an internal error kept Fencepost from explaining why; see the reproducer"
@@ -83,12 +84,14 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
         timeline=timeline,
         difference=difference,
         notes=notes,
-        help=remedy(evidence, conclusion, target),
+        help=remedy_for_lock(evidence, conclusion) or remedy(evidence, conclusion, target),
     )
 
 
 def _conclude(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion:
     """Apply the rules, those with the most direct evidence first."""
+    if isinstance(evidence.violation.layout, LockHolders):  # there, a lock that outlives its call is intended
+        return explain_symptom(evidence) or explain_holders(evidence, counterfactuals, evidence.violation.layout)
     if isinstance(evidence.problem, CallHangs) and (conclusion := explain_lock(evidence)):
         return conclusion
     return (

@@ -24,6 +24,7 @@ from fencepost.engine.probes import Probes
 from fencepost.engine.snapshots import Prefix
 from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, Ticket
+from fencepost.model.clients import KILL, Script
 from fencepost.notices import post_internal_error
 from fencepost.storage.parts import Part
 from fencepost.storage.resources import Resources
@@ -81,6 +82,11 @@ class Baseline:
         (results,) = self._ask(Query(prefix, probes, undone=part))
         return results
 
+    def results(self, script: Script) -> list[object]:
+        """Return the result of each call, if each client keeps its handle. ``Blocked`` stands for an endless wait."""
+        first, second = self._ask(Query(script, keeps_handles=True))
+        return list(map(generalize, first, second))
+
     def stop(self) -> None:
         """Kill the processes. The next query starts new ones."""
         while self._processes:
@@ -137,9 +143,12 @@ class Baseline:
     def _failure(self, prefix: Prefix, *, hangs: bool) -> ConfigError:
         calls = prefix or (Call("open"),)
         name = calls[-1].function
-        function = self._target.function("open" if name == WAIT else name)
+        function = self._target.function("open" if name in (WAIT, KILL) else name)
         symptom = "does not return" if hangs else "exits the process"
-        return operation_error(function, f"{symptom} without any fault, in the sequence {', '.join(map(str, calls))}")
+        reason = f"{symptom} without any fault, in the sequence {', '.join(map(str, calls))}"
+        if hangs and any(call.function == name for call in calls[:-1]):
+            reason += "; if it waits for a lock, make it give up instead, as with blocking=False or timeout=0"
+        return operation_error(function, reason)
 
 
 def _stamps(first: Imprint, second: Imprint) -> frozenset[Part]:

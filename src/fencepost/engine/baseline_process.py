@@ -2,13 +2,18 @@
 
 import contextlib
 import functools
+import itertools
 import os
 import signal
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from multiprocessing.connection import Connection
+from typing import cast
 
 from fencepost.drivers.clock import START
 from fencepost.engine.activity import ActivityMonitor
+from fencepost.engine.client_processes import Client, ClientProcesses, make_call
 from fencepost.engine.clients import OpenErrors
 from fencepost.engine.fork import confine_to
 from fencepost.engine.imprints import Digest, Imprint, digests_of, imprint_of
@@ -17,7 +22,9 @@ from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import Prefix, Snapshot
 from fencepost.failpoints import on_blocked
-from fencepost.model.base import Ticket
+from fencepost.model.base import WAIT, Ticket
+from fencepost.model.clients import KILL, ClientCall, Script
+from fencepost.model.history import Operation
 from fencepost.storage.parts import Part
 from fencepost.storage.scratch import scratch_directory
 from fencepost.target.target import Target
@@ -37,6 +44,8 @@ class Query:
     probes: Probes | None = None
     undone: Part | None = None
     """A part that is observed as it was before the last call."""
+    keeps_handles: bool = False
+    """Whether the prefix is a ``Script``. The answer is then the result of each of its calls."""
 
 
 @dataclass(frozen=True)
@@ -109,18 +118,9 @@ class _Responder:
         self._digests = functools.lru_cache(DIGEST_CACHE_SIZE)(self._compute_digests)
 
     def respond(self, request: Request) -> None:
-        waits = 0
-
-        def give_up_eventually() -> None:
-            nonlocal waits
-            waits += 1
-            if waits > MAX_WAITS:
-                self._pipe.send(Reply(request.sender_pid, Blocked()))
-                os._exit(0)  # an exception could be swallowed by the very loop that waits
-
         query = request.query
         if query not in self._answers:
-            with on_blocked(give_up_eventually):
+            with _giving_up_eventually(functools.partial(self._pipe.send, Reply(request.sender_pid, Blocked()))):
                 try:
                     self._answers[query] = self._answer(query)
                 except Exception:  # noqa: BLE001 - a check may have crashed the shared server, so retry once
@@ -129,6 +129,8 @@ class _Responder:
         self._pipe.send(Reply(request.sender_pid, self._answers[query]))
 
     def _answer(self, query: Query) -> object:
+        if query.keeps_handles:
+            return _results_of_script(self._session, cast(Script, query.prefix))
         if query.probes is None:
             return self._outcome(query.prefix)
         session = self._session
@@ -163,3 +165,37 @@ class _Responder:
     def _compute_digests(self, prefix: Prefix) -> dict[Part, Digest]:
         session = self._session
         return digests_of(session.storage.logical_content(session.snapshots.after(prefix).content))
+
+
+def _results_of_script(session: Session, script: Script) -> list[object]:
+    session.snapshots.restore(session.snapshots.initial)
+    results = []
+    with ClientProcesses(session) as processes:
+        for call in script:
+            if call.function in (KILL, WAIT):
+                results.append(processes.call(call).result)
+                continue
+            response = processes.run(call.client, functools.partial(_call_or_give_up, call))
+            if response is None:
+                os._exit(0)  # as if this process had made the call
+            if isinstance(response, Blocked):
+                processes.kill(call.client)
+            results.append(response if isinstance(response, Blocked) else response.result)
+    return results
+
+
+def _call_or_give_up(call: ClientCall, client: Client) -> Operation:
+    with _giving_up_eventually(functools.partial(client.pipe.send, Blocked())):
+        return replace(make_call(call, client), trace=None)
+
+
+def _giving_up_eventually(report: Callable[[], object]) -> AbstractContextManager[None]:
+    """Return a context in which this process reports a call that keeps waiting, and then exits."""
+    waits = itertools.count()
+
+    def count_wait() -> None:
+        if next(waits) >= MAX_WAITS:
+            report()
+            os._exit(0)  # an exception could be swallowed by the very loop that waits
+
+    return on_blocked(count_wait)

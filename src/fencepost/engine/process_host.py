@@ -92,7 +92,7 @@ class ProcessHost(Host):
 
     def _run(self, number: int, backends: Sequence[Backend], pipe: Connection) -> None:
         forget_scheduler()
-        link = _PipeLink(pipe)
+        link = PipeLink(pipe)
         self._on_entry()
         pipe.send("ready")
         link.recv()
@@ -101,7 +101,7 @@ class ProcessHost(Host):
         self._on_exit()
 
 
-class _PipeLink:
+class PipeLink:
     def __init__(self, pipe: Connection) -> None:
         self._pipe = pipe
 

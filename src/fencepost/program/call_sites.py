@@ -77,7 +77,8 @@ def is_under_test(frame: FrameType) -> bool:
     path = frame.f_code.co_filename
     result = _is_under_test_by_path.get(path)
     if result is None:
-        result = _is_under_test(path, str(frame.f_globals.get("__name__")))
+        spec = frame.f_globals.get("__spec__")  # it has the real name of a module that runs as ``__main__``
+        result = _is_under_test(path, spec.name if spec else str(frame.f_globals.get("__name__")))
         _is_under_test_by_path[path] = result
     return result
 

@@ -1,7 +1,7 @@
 """The reproducer tool that makes several processes follow a schedule.
 
 A schedule is a list of turns. In each, one process runs up to a *point*, such as "statement 2": just before the second
-statement of its calls. ``END`` is the end of its calls.
+statement of its calls. "call 3, statement 2" counts only within the third call. ``END`` is the end of its calls.
 """
 
 import contextlib
@@ -21,6 +21,8 @@ STATEMENT = "statement"
 COMMIT = "commit"
 """Between a statement outside of a transaction block and its automatic commit."""
 END = "end"
+SIGKILL = "SIGKILL"
+"""In place of a point: the process is killed where it is."""
 TURN_TIMEOUT_S = 2
 """A process that has not reached its point by then waits for a lock, so the next turn begins."""
 START_TIMEOUT_S = 60
@@ -37,12 +39,17 @@ class TurnTaker:
         self.pipe: Pipe | None = None
         self.goal = f"{CALL} 1"
         self.counts: Counter[str] = Counter()
+        self.counts_in_call: Counter[str] = Counter()
 
     def reach(self, name: str) -> None:
         if name != CALL and not self.counts[CALL]:
             return  # the process is still opening its handle
         self.counts[name] += 1
-        while self.pipe is not None and self.goal == f"{name} {self.counts[name]}":
+        self.counts_in_call[name] += 1
+        if name == CALL:
+            self.counts_in_call.clear()
+        points = (f"{name} {self.counts[name]}", f"{CALL} {self.counts[CALL]}, {name} {self.counts_in_call[name]}")
+        while self.pipe is not None and self.goal in points:
             sys.stdout.flush()
             self.pipe.send(self.goal)
             self.goal = self.pipe.recv()
@@ -62,20 +69,24 @@ def in_turns(
     """Run each function in a process of its own. For each turn in order, let its process run up to the given point."""
     warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
     pipes = {}
-    processes = []
+    processes = {}
     for function in dict.fromkeys(function for function, _ in turns):
         pipes[function], child_pipe = multiprocessing.Pipe()
         target = functools.partial(take_turns, function, child_pipe, watch)
-        processes.append(multiprocessing.get_context("fork").Process(target=target))
-        processes[-1].start()
+        processes[function] = multiprocessing.get_context("fork").Process(target=target)
+        processes[function].start()
         child_pipe.close()
         await_point(pipes[function], f"{CALL} 1", START_TIMEOUT_S)
 
     for function, point in [*turns, *((function, END) for function in pipes)]:
+        if point == SIGKILL:
+            processes[function].kill()
+            processes[function].join()
+            continue
         with contextlib.suppress(OSError):  # the process has exited
             pipes[function].send(point)
         await_point(pipes[function], point, timeout_s)
-    for process in processes:
+    for process in processes.values():
         process.join()
 
 

@@ -23,6 +23,7 @@ from fencepost.reproducer.expectation import ACTUAL
 from fencepost.reproducer.fault_writer import FaultWriter, Tool
 from fencepost.reproducer.lines import indented, suppressing_errors
 from fencepost.reproducer.turns import Turn
+from fencepost.storage.base import Dialect
 from fencepost.text import one_line, shorten
 
 MAX_REQUEST_WIDTH = 60
@@ -123,11 +124,7 @@ class Scheduled:
         handles = writer.no_handles()
         names, definitions = writer.define_processes(marks_each_call=CALL in point_names)
         arguments = [_turn_argument(turn, names[turn.actor]) for turn in self.turns]
-        watchers = [writer.storage_tool("statements")] if STATEMENT in point_names else []
-        if COMMIT in point_names:
-            watchers.append(writer.storage_tool("automatic_commits"))
-        if point_names & {verb.value for verb in FileVerb}:
-            watchers.append(file_operations)
+        watchers = watchers_for(point_names, writer.calls.dialect)
         if watchers:
             arguments.append(f"watch=[{', '.join(map(writer.use, watchers))}],")
         if writer.sleep_s:
@@ -143,6 +140,16 @@ class Scheduled:
             *indented(arguments),
             ")",
         ]
+
+
+def watchers_for(point_names: set[str], dialect: Dialect) -> list[Tool]:
+    """Return the tools with which ``in_turns`` sees the points of these names."""
+    watchers = [dialect.tools.statements] if STATEMENT in point_names else []
+    if COMMIT in point_names:
+        watchers.append(dialect.tools.automatic_commits)
+    if point_names & {verb.value for verb in FileVerb}:
+        watchers.append(file_operations)
+    return watchers
 
 
 def _turn_argument(turn: Turn, function: str) -> str:

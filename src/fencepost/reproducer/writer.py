@@ -25,6 +25,7 @@ from fencepost.reproducer.draft import Draft
 from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Ending, Expectation, Thrown
 from fencepost.reproducer.fault_writer import Tool, in_own_loop_if_needed, with_own_handle
 from fencepost.reproducer.handles import Handles
+from fencepost.reproducer.holders import HolderWriter
 from fencepost.reproducer.imports import packages_of, sorted_imports
 from fencepost.reproducer.lines import (
     ENTER_TEMPORARY_DIRECTORY,
@@ -52,7 +53,7 @@ from fencepost.target.syntax import names_in
 from fencepost.target.target import Target
 from fencepost.text import one_line
 from fencepost.timeline import FaultEvent, PowerRestored, TimelineStep, format_result, operations_in
-from fencepost.violations import AcrossVersions, FirstOpens, Listing, OpenOnly, Violation
+from fencepost.violations import AcrossVersions, FirstOpens, Listing, LockHolders, OpenOnly, Violation
 
 VERSION_NAMES = ("old", "new")
 """For clients 0 and 1, the variable that holds the interpreter with that client's version of the library."""
@@ -105,6 +106,8 @@ def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Dra
             return _Program(target, symptom, several_handles=clients > 1).opening(clients)
         case FirstOpens(first, second):
             return _Program(target, symptom, several_handles=True).racing_first_opens(first, second)
+        case LockHolders():
+            return _Program(target, symptom, several_handles=False).in_several_processes(steps)
         case Listing() as listing:
             return replace(write_listing(listing), import_roots=_import_roots(target))
 
@@ -139,9 +142,7 @@ class _Program:
         self._tools += writer.tools
         may_block = writer.may_block or any(operation.result == LOCKED for operation in operations_in(steps))
         preparation = self._use_on_address(self._dialect.before_waits) if may_block else []
-        before_faults = self._dialect.before_faults
-        if before_faults and any(tool.__module__ == before_faults.__module__ for tool in writer.tools):
-            preparation += self._use_on_address(before_faults)
+        preparation += self._preparation_for(writer.tools)
         lines = self._module(preparation, body, writer.observation())
         return self._draft(lines, steps, depends_on_timing=writer.depends_on_timing)
 
@@ -170,6 +171,13 @@ class _Program:
                 body = writer.steps(probes)
         draft = self._draft(self._module(preparation, body, writer.observation()), probes)
         return replace(draft, restores_files=True)
+
+    def in_several_processes(self, steps: Sequence[Step]) -> Draft:
+        """Let each client be a process, which keeps its handle until the end."""
+        writer = HolderWriter(self._calls, self._symptom)
+        body = writer.steps(steps)
+        self._tools += writer.tools
+        return self._draft(self._module(self._preparation_for(writer.tools), body), steps)
 
     def opening(self, clients: int) -> Draft:
         """Only open handles."""
@@ -238,6 +246,12 @@ class _Program:
 
     def _use_on_address(self, tool: Tool | None) -> list[str]:
         return [f"{tool.__name__}({self._calls.address})"] if tool else []
+
+    def _preparation_for(self, tools: Sequence[Tool]) -> list[str]:
+        before_faults = self._dialect.before_faults
+        if before_faults and any(tool.__module__ == before_faults.__module__ for tool in tools):
+            return self._use_on_address(before_faults)
+        return []
 
     def _module(
         self, preparation: Sequence[str], body: Sequence[str], epilogue: Sequence[str] = (), *, with_setup: bool = True

@@ -8,9 +8,11 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+from fencepost.engine.baseline import Baseline
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
+from fencepost.engine.lock_model import LockModel, find_lock
 from fencepost.engine.unobserved import unobserved_data_warnings
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import Exercise
@@ -51,11 +53,11 @@ class CallSuite(Suite):
         self._target = target
         self._supervisor = supervisor
         self._settings = settings
-        self._techniques = {technique.name: technique for technique in techniques_for(target)}
         self._explorations: dict[Variants, Exploration] = {(): Exploration(target)}
         self._replays: dict[Variants, Result] = {}
         self._may_reuse_handles = True
         self._require_working_file(path)
+        self._techniques = {technique.name: technique for technique in techniques_for(self._target)}
 
     def describe(self) -> Ready:
         techniques = self._techniques.values()
@@ -95,6 +97,8 @@ class CallSuite(Suite):
                 raise ConfigError(opened.message, opened.reproducer)
 
         if isinstance(self._target.model, InferredModel):
+            self._use_lock_model_if_needed(self._target.model.baseline)
+        if isinstance(self._target.model, InferredModel):
             self._target.model.require_useful_calls()
             self._target.model.choose_probes()
             report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
@@ -105,6 +109,11 @@ class CallSuite(Suite):
                 raise ConfigError(repeated.message, repeated.reproducer)
             for warning in unobserved_data_warnings(self._target, self._target.model):
                 post(Topic.UNCHECKED, warning)
+
+    def _use_lock_model_if_needed(self, baseline: Baseline) -> None:
+        if lock := find_lock(self._target, baseline):
+            self._target = replace(self._target, model=LockModel(self._target, baseline, lock))
+            self._explorations = {(): Exploration(self._target)}
 
     # Variants of the model
 
@@ -145,7 +154,7 @@ class CallSuite(Suite):
 
     def _run(self, function: CheckFunction, profile: Profile, check: Check) -> Report:
         exploration = self._exploration(check.variants)
-        if isinstance(self._target.model, InferredModel):
+        if isinstance(self._target.model, InferredModel | LockModel):
             self._target.model.baseline.restart_if_dead()
         try:
             _prepare_for_fork(exploration, profile, check)

@@ -228,6 +228,14 @@ class ServerStorage(Storage[SnapshotT], Protocol[SnapshotT]):
         """Kill the server, and let it recover from its log. Every acknowledged write must survive."""
 
 
+@runtime_checkable
+class RestlessStorage(Protocol):
+    """A server whose state can change between two calls, depending on how much real time lies between them."""
+
+    def settle(self, directory: Path) -> None:
+        """Make sure that no lock is released from now until the next request, however late that comes."""
+
+
 def is_busy_message(text: str) -> bool:
     """Return whether an error message says that a storage is temporarily unavailable.
 

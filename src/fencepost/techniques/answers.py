@@ -1,7 +1,7 @@
 """Shows what each operation of a file without a model returns, and compares that with what ``--keep`` saved."""
 
 import difflib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fencepost.engine.context import CheckContext
@@ -35,13 +35,16 @@ class Answers(Technique):
         answers = distinct_answers(context.exploration)
         context.output = answer_table(answers)
         context.stats[ANSWERS] = sum(map(len, answers.values()))
+        compare_or_keep(context, lambda: answer_table(distinct_answers(context.exploration, with_searched=False)))
 
-        saved = Path(context.target.module.__file__ or "").with_suffix(SAVED_SUFFIX)
-        if context.settings.keep:
-            saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")
-        elif saved.is_file():
-            earlier_form = answer_table(distinct_answers(context.exploration, with_searched=False))
-            _compare(saved, context.output, earlier_form)
+
+def compare_or_keep(context: CheckContext, earlier_form: Callable[[], list[str]] = list) -> None:
+    """Compare the output of the check with the saved one or, with ``--keep``, save it."""
+    saved = Path(context.target.module.__file__ or "").with_suffix(SAVED_SUFFIX)
+    if context.settings.keep:
+        saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")
+    elif saved.is_file():
+        _compare(saved, context.output, earlier_form())
 
 
 def _compare(saved: Path, lines: list[str], earlier_form: list[str]) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import psutil
 import psycopg
 from psycopg import sql
 
@@ -65,6 +66,11 @@ _OTHER_SESSIONS = (
     "FROM pg_stat_activity WHERE datname = %s AND pid <> pg_backend_pid() AND backend_type = 'client backend'"
 )
 _BUSY_SESSIONS = f"{_OTHER_SESSIONS} AND state <> 'idle'"
+_ADVISORY_LOCK_HOLDERS = (
+    "SELECT pid, wait_event = 'ClientRead' FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)"
+    " WHERE locktype = 'advisory' AND granted AND pid <> pg_backend_pid()"
+    " AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) ORDER BY pid"
+)
 
 
 class Postgres(ServerStorage[PostgresSnapshot]):
@@ -307,6 +313,17 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             time.sleep(POLL_INTERVAL_S)
         self._clocks.freeze()
 
+    def settle(self, directory: Path) -> None:
+        """Wait until each holder of an advisory lock sleeps. Closing a connection wakes its server process at once.
+
+        Only the processes of Fencepost's own server can be seen.
+        """
+        while self.is_ours and (holders := self._connection(directory).execute(_ADVISORY_LOCK_HOLDERS).fetchall()):
+            are_asleep = all(is_reading and _is_asleep(pid) for pid, is_reading in holders)
+            if are_asleep and holders == self._connection(directory).execute(_ADVISORY_LOCK_HOLDERS).fetchall():
+                return
+            time.sleep(POLL_INTERVAL_S)
+
     def wait_until_available(self) -> None:
         """Wait until the server has recovered."""
         self._disconnect()
@@ -381,3 +398,10 @@ def _new_server(instruments: Instruments, resources: Resources) -> OwnPostgresSe
     # The server's directory is private and may belong to another user, so the clock's file gets a separate one.
     directory = resources.enter_context(scratch_directory())
     return OwnPostgresServer(resources, Faketime(library, directory, instruments.clock))
+
+
+def _is_asleep(pid: int) -> bool:
+    try:
+        return bool(psutil.Process(pid).status() == psutil.STATUS_SLEEPING)
+    except psutil.NoSuchProcess:
+        return False

@@ -252,6 +252,10 @@ class Redis(ServerStorage[RedisSnapshot]):
         admin.execute("PING")
         admin.execute("PING")
 
+    def settle(self, directory: Path) -> None:
+        """Stop the server's clock until the next command, or a key could expire in real time."""
+        self._clock_sync.freeze()
+
     def wait_until_available(self) -> None:
         """Do nothing: ``crash`` already waits for the restart."""
 

@@ -4,7 +4,7 @@ import contextlib
 import mmap
 import pickle
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -46,7 +46,10 @@ class Actors(Backend):
     def __init__(self, session: Session, race: Race) -> None:
         self._session = session
         self._backends = [self, *session.backends()]
-        self._callers = [_Caller(session, race, number) for number in range(len(race.actors))]
+        self._callers = [
+            Caller(session, number, calls, pauses_at_start=race.lets_time_pass and number == 0)
+            for number, calls in enumerate(race.actors)
+        ]
         # Each fork has a frozen clock of its own, so they pass the time on in shared memory.
         self._shared_time: memoryview[float] | None = None
 
@@ -54,9 +57,9 @@ class Actors(Backend):
         """Open a handle for each actor, unless it has one, and run an execution. The outcomes are ``ActorLog``s."""
         clients = self._session.clients
         clients.threads.enable()
-        jobs: dict[Future[None], _Caller] = {}
+        jobs: dict[Future[None], Caller] = {}
 
-        def submit(client: int, caller: _Caller, job: Job) -> None:
+        def submit(client: int, caller: Caller, job: Job) -> None:
             jobs[clients.threads.submit(client, job)] = caller
 
         hosts = []
@@ -107,15 +110,15 @@ class Actors(Backend):
             self._session.activity.show(outer)
 
 
-class _Caller:
+class Caller:
     """One actor. Its requests become steps through the storage's backends, and everything else does here."""
 
-    def __init__(self, session: Session, race: Race, number: int) -> None:
+    def __init__(self, session: Session, number: int, calls: Sequence[Call], *, pauses_at_start: bool) -> None:
         self._session = session
         self._number = number
-        self._calls = race.actors[number]
+        self._calls = calls
         # The code before a call's first request belongs to the step of that request. But it may read the clock.
-        self._pauses_at_start = race.lets_time_pass and number == 0
+        self._pauses_at_start = pauses_at_start
         self._log = ActorLog()
         self._trace: CallTrace | None = None
         self._activity = Activity()
@@ -165,7 +168,7 @@ class _Caller:
         self._log.failpoints += 1
 
 
-def _await_abandoned(jobs: dict[Future[None], _Caller]) -> None:
+def _await_abandoned(jobs: dict[Future[None], Caller]) -> None:
     """An abandoned actor that never ends is a hang. The supervisor must see its call, whatever the others do."""
     while running := [job for job in jobs if not job.done()]:
         jobs[running[0]].resume()

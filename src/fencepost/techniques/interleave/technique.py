@@ -54,7 +54,7 @@ class Interleave(ScenarioTechnique):
 def explore_race(context: CheckContext, scenario: Scenario, rivals: Sequence[Call]) -> None:
     """Explore the call of a scenario against one other actor. The session must have been entered."""
     race = Race(scenario, (tuple(rivals),))
-    limits = Limits(_budget(context, SCHEDULES_PER_SEQUENCE))
+    limits = Limits(budget(context, SCHEDULES_PER_SEQUENCE))
     explored = list(context.coverage.explored)
     try:
         _with_explorer(context, lambda explorer: explorer.explore([race], limits))
@@ -72,7 +72,7 @@ def _with_explorer(context: CheckContext, explore: Callable[[Explorer], None]) -
     explore(explorer)
 
 
-def _budget(context: CheckContext, schedules: int) -> int:
+def budget(context: CheckContext, schedules: int) -> int:
     return max(MIN_SCHEDULES, round(schedules * context.effort))
 
 
@@ -96,8 +96,8 @@ class _Stages:
         """Race each outcome with each operation in any case, and then other scenarios and arguments within a budget."""
         context = self._context
         context.coverage.stage = "pairs of calls"
-        end = explorer.schedules + _budget(context, SCHEDULES_OF_ALL_PAIRS)
-        schedules = _budget(context, SCHEDULES_PER_PAIR)
+        end = explorer.schedules + budget(context, SCHEDULES_OF_ALL_PAIRS)
+        schedules = budget(context, SCHEDULES_PER_PAIR)
         first_of_each = {(each.outcome, each.changes_state): each for each in reversed(self._scenarios)}
         essential = [each for each in self._scenarios if first_of_each[each.outcome, each.changes_state] is each]
 
@@ -144,8 +144,8 @@ class _Stages:
     def _explore_some(
         self, explorer: Explorer, races: Iterator[Race], each: int, total: int, preemptions: int | None = None
     ) -> None:
-        end = explorer.schedules + _budget(self._context, total)
-        _explore_until(explorer, end, races, Limits(_budget(self._context, each), preemptions))
+        end = explorer.schedules + budget(self._context, total)
+        _explore_until(explorer, end, races, Limits(budget(self._context, each), preemptions))
 
     def _set_up(self, scenarios: Iterable[Scenario]) -> Iterator[Races]:
         """Set up each scenario only when it is needed, so that the first one is raced before that of the others."""

@@ -69,7 +69,7 @@ class Trials:
             trial = Trial(self.session, self.race.scenario)
             prefix = list(trial.steps)
             execution = self._execute(actors, choose)
-            _raise_actors_error(trial, execution)
+            raise_actors_error(trial, execution)
             trial.steps[:] = prefix
             try:
                 _check(trial, execution)
@@ -92,7 +92,7 @@ def actor_logs(execution: Execution) -> list[ActorLog]:
     return [value for value in values if isinstance(value, ActorLog)]
 
 
-def _raise_actors_error(trial: Trial, execution: Execution) -> None:
+def raise_actors_error(trial: Trial, execution: Execution) -> None:
     """Raise what was no result of a call, such as ``SystemExit`` or a mistake in the check file."""
     for outcome in execution.outcomes.values():
         if isinstance(outcome.error, ActorExited):

@@ -1,0 +1,235 @@
+"""``kill``, ``cancel`` and ``forks`` for a lock: a client suffers the fault, and then others ask for the lock."""
+
+import contextlib
+import gc
+import itertools
+import signal
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from multiprocessing.connection import Connection
+
+from fencepost.engine.client_processes import Client, as_made_by
+from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
+from fencepost.engine.context import CheckContext
+from fencepost.engine.exploration import SHORT, operation_parts
+from fencepost.engine.tasks import TaskOutcome, TaskPlan
+from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
+from fencepost.kinds import Trigger
+from fencepost.model.base import CLOSE, Call, Raised
+from fencepost.model.clients import ClientCall, Script, kill_of
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.problems import ProcessExited
+from fencepost.program.file_patch import file_operations
+from fencepost.program.tasks import cancelled
+from fencepost.program.turns import STATEMENT
+from fencepost.reproducer.faults import CalledInFork, TaskCancelled
+from fencepost.reproducer.holders import KilledAt
+from fencepost.target.async_libraries import uses_anyio
+from fencepost.target.target import Target
+from fencepost.techniques.base import Profile, Technique
+from fencepost.techniques.cancel import Cancel
+from fencepost.techniques.cancellation import CANCELLATIONS, retry_with_patience
+from fencepost.techniques.forks import FORKS, Forks
+from fencepost.techniques.kill import KILLS, Kill
+from fencepost.techniques.locks.scripts import Start, calls_in, model_of, probes, starts, wait_of
+from fencepost.techniques.locks.trials import LockTrial, scenarios, trial_after, with_fewest_probes
+from fencepost.techniques.with_cancellation import ENDS_OF_WAITS
+from fencepost.timeline import FaultEvent
+from fencepost.traces import CallTrace
+from fencepost.tracing import record_fault
+from fencepost.violations import Violation
+
+LONGEST_LEASE_S = 7 * 86_400
+
+Inject = Callable[[LockTrial], bool]
+"""Makes a call with a fault, and records it. Returns False if the call ended before the fault."""
+
+
+def _try_fault(context: CheckContext, start: Start, inject: Inject, after: Script, *, may_expire: bool) -> bool:
+    """Run a trial that ends with the probes ``after``, and return whether the call reached the fault.
+
+    With ``may_expire``, it is no bug if the fault leaves the lock taken, as long as it becomes free in the end.
+    """
+
+    def run(script: Script) -> bool:
+        with trial_after(context.session, start.script) as trial:
+            if not inject(trial):
+                return False
+            trial.follow(script)
+        return True
+
+    try:
+        return run(after)
+    except Violation as violation:
+        if may_expire and start.holder != SECOND_CLIENT:  # the wait would also hide that a holder has lost its lock
+            with contextlib.suppress(Violation):
+                return run((wait_of(LONGEST_LEASE_S), *after))
+        raise with_fewest_probes(run, after, violation) from None
+
+
+def _calls_with_starts(context: CheckContext) -> Iterator[tuple[Start, ClientCall]]:
+    model = model_of(context.target)
+    candidates = [
+        (start, call) for start in starts(context.target) for call in calls_in(model, start, context.part, FIRST_CLIENT)
+    ]
+    return scenarios(context, candidates)
+
+
+def _other_holders(start: Start) -> list[int]:
+    return [SECOND_CLIENT] if start.holder == SECOND_CLIENT else []
+
+
+class KillHolder(Technique):
+    """What a dead process leaves behind is learned, too: the kernel releases a ``flock``, but a key stays in Redis."""
+
+    name = Kill.name
+    summary = Kill.summary
+    profile = Profile(needs_exploration=False, runs_in_chaos=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return target.model.operations
+
+    def run(self, context: CheckContext) -> None:
+        model = model_of(context.target)
+        with context.session:
+            for start, call in _calls_with_starts(context):
+                after = probes(model, _other_holders(start))
+                if wait_s := context.target.options.wait_s:  # whatever the victim has left must expire
+                    after += (wait_of(wait_s), *probes(model, []))
+                for number in itertools.count():
+                    if not _try_fault(context, start, partial(_kill_at, call, number), after, may_expire=True):
+                        break
+                    context.count_fault(call, KILLS)
+
+
+@dataclass(frozen=True)
+class _Dying:
+    fault: KilledAt
+    trace: CallTrace
+
+
+def _kill_at(call: ClientCall, number: int, trial: LockTrial) -> bool:
+    trial.open(call.client)
+    response: _Dying | Operation | None = trial.processes.run(call.client, partial(_die_at, call, number))
+    if isinstance(response, Operation):
+        return False
+    if response is None:
+        trial.record_unchecked(Operation(call, INDETERMINATE, call.client))
+        raise trial.violation(ProcessExited())
+    trial.processes.kill(call.client)
+    trial.check(FaultEvent(response.fault, Operation(call, INDETERMINATE, call.client, trace=response.trace)))
+    trial.note_certain(kill_of(call.client))
+    return True
+
+
+def _die_at(call: ClientCall, number: int, client: Client) -> Operation:
+    """An order: make the call, and stop for good before its statement or file operation with this number."""
+    trace = CallTrace()
+    counts: Counter[str] = Counter()
+
+    def reach(name: str) -> None:
+        counts[name] += 1
+        if counts.total() > number:
+            record_fault(Trigger.KILL, "killed by SIGKILL")
+            client.pipe.send(_Dying(KilledAt(f"{name} {counts[name]}"), trace))
+            signal.raise_signal(signal.SIGKILL)
+
+    def pass_failpoint(failpoint: Failpoint) -> None:
+        if failpoint.kind in (FailpointKind.STATEMENT, FailpointKind.REQUEST):
+            reach(STATEMENT)
+
+    with on_failpoint(pass_failpoint), file_operations(reach):
+        return client.session.invoker.call(call.plain, trace=trace)
+
+
+class CancelHolder(Technique):
+    """After a cancellation, the lock must be free, or its client must be able to release it."""
+
+    name = Cancel.name
+    summary = Cancel.summary
+    profile = Profile(needs_exploration=False)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [part for part in operation_parts(target, coroutines=True) if part != SHORT]
+
+    def run(self, context: CheckContext) -> None:
+        with context.session:
+            for start, call in _calls_with_starts(context):
+                # The start and the end of a wait mostly behave alike, so only the first scenario gets both.
+                is_first = not context.stats[CANCELLATIONS]
+                for moment in range(1, ENDS_OF_WAITS.stop) if is_first else ENDS_OF_WAITS:
+                    if not retry_with_patience(partial(self._attempt, context, start, call, moment)):
+                        break
+                    context.count_fault(call, CANCELLATIONS)
+
+    def _attempt(self, context: CheckContext, start: Start, call: ClientCall, moment: int, patience_s: float) -> bool:
+        model = model_of(context.target)
+        plan = TaskPlan(tool=cancelled, moments=(moment,), patience_s=patience_s, cancels_by_anyio=uses_anyio())
+        after = probes(model, [FIRST_CLIENT, *_other_holders(start)])
+        # A client that never learns that it was granted a lease is like one that has died.
+        is_acquiring = call.function == model.lock.acquire.function
+        return _try_fault(context, start, partial(_cancel, call, plan), after, may_expire=is_acquiring)
+
+
+def _cancel(call: ClientCall, plan: TaskPlan, trial: LockTrial) -> bool:
+    fault = TaskCancelled(tuple(plan.moments), anyio_scope=plan.cancels_by_anyio)
+    unfinished = FaultEvent(fault, Operation(call, INDETERMINATE, call.client))
+    trial.open(call.client)
+    with trial.session.progress.during(unfinished):
+        outcome: TaskOutcome | None = trial.processes.run(call.client, partial(_run_task, call, plan, fault))
+    if outcome is None:
+        trial.record_unchecked(unfinished)
+        raise trial.violation(ProcessExited())
+    if outcome.moment_count < plan.moments[0]:
+        return False
+    operation = as_made_by(call, outcome.operation)
+    if isinstance(operation.result, Raised):  # the cancellation may have caused the error
+        operation = replace(operation, result=INDETERMINATE)
+    trial.check(FaultEvent(fault, operation))
+    return True
+
+
+def _run_task(call: ClientCall, plan: TaskPlan, fault: TaskCancelled, client: Client) -> TaskOutcome:
+    """An order: make the call according to the plan."""
+    return client.session.tasks.run(call.plain, plan, fault)
+
+
+class ForkHolder(Technique):
+    """A child that closes the handle which it has inherited must not release the lock of its parent."""
+
+    name = Forks.name
+    summary = Forks.summary
+    profile = Profile(needs_exploration=False, runs_in_chaos=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return ["child closes"] if target.options.forks else []
+
+    def run(self, context: CheckContext) -> None:
+        model = model_of(context.target)
+        start = next(start for start in starts(context.target) if start.holder == FIRST_CLIENT)
+        with context.session:
+            _try_fault(context, start, _close_in_child, probes(model, [FIRST_CLIENT]), may_expire=False)
+        context.count_fault(model.lock.acquire, FORKS, during_call=False)
+        context.coverage.gap = "the handle holds a lock, so a child only closes it, and makes no call"
+
+
+def _close_in_child(trial: LockTrial) -> bool:
+    trial.processes.run(FIRST_CLIENT, _fork_and_close)
+    trial.record_unchecked(FaultEvent(CalledInFork(), Operation(Call(CLOSE), None)))
+    return True
+
+
+def _fork_and_close(client: Client) -> bool:
+    """An order: let a child close the handle, and exit."""
+
+    def close(pipe: Connection) -> None:
+        with contextlib.suppress(Exception):  # a library may refuse to use an inherited handle
+            client.session.clients.close()
+        gc.collect()  # run the finalizers, as the exit of an interpreter does
+        pipe.send(None)
+
+    with client.session.fork(close) as fork:
+        fork.receive()
+    return True

@@ -1,0 +1,222 @@
+"""Check files whose handles hold a lock. Each incorrect one differs from a correct one in a few lines."""
+
+OPERATIONS = """
+def open(address): return Lock(address)
+def enter(lock): return lock.enter()
+def leave(lock): return lock.leave()
+"""
+
+FLOCK = f"""
+import fcntl, os
+
+class Lock:
+    def __init__(self, path):
+        self.path = path
+        self.descriptor = None
+
+    def enter(self):
+        if self.descriptor is None:
+            descriptor = os.open(self.path, os.O_CREAT | os.O_RDWR)
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except OSError:
+                os.close(descriptor)
+                return False
+            self.descriptor = descriptor
+        return True
+
+    def leave(self):
+        if self.descriptor is not None:
+            os.close(self.descriptor)
+            self.descriptor = None
+
+    close = leave
+{OPERATIONS}"""
+LOCKF = FLOCK.replace("fcntl.flock", "fcntl.lockf")
+BLOCKING_FLOCK = FLOCK.replace(" | fcntl.LOCK_NB", "")
+FLOCK_THAT_DELETES_ITS_FILE = FLOCK.replace(
+    "os.close(self.descriptor)", "os.unlink(self.path); os.close(self.descriptor)"
+)
+FLOCK_THAT_A_CHILD_UNLOCKS = "FORKS = True\n" + FLOCK.replace(
+    "os.close(self.descriptor)", "fcntl.flock(self.descriptor, fcntl.LOCK_UN); os.close(self.descriptor)"
+)
+
+LOCK_FILE = f"""
+import os
+
+class Lock:
+    def __init__(self, path):
+        self.path = path
+        self.is_held = False
+
+    def enter(self):
+        try:
+            os.close(os.open(self.path, os.O_CREAT | os.O_EXCL))
+        except FileExistsError:
+            return False
+        self.is_held = True
+        return True
+
+    def leave(self):
+        if self.is_held:
+            os.unlink(self.path)
+            self.is_held = False
+{OPERATIONS}"""
+CHECK_THEN_CREATE = LOCK_FILE.replace(" | os.O_EXCL", "").replace(
+    "        try:", "        if os.path.exists(self.path):\n            return False\n        try:"
+)
+
+SQLITE_TRANSACTION = f"""
+import sqlite3
+
+class Lock:
+    def __init__(self, path):
+        self.con = sqlite3.connect(path, isolation_level=None, timeout=0)
+
+    def enter(self):
+        try:
+            self.con.execute("BEGIN IMMEDIATE")
+        except sqlite3.OperationalError:
+            return False
+        return True
+
+    def leave(self):
+        self.con.rollback()
+{OPERATIONS}"""
+
+ADVISORY_LOCK = f"""
+import psycopg
+
+class Lock:
+    def __init__(self, url):
+        self.con = psycopg.connect(url, autocommit=True)
+
+    def enter(self):
+        return self.con.execute("SELECT pg_try_advisory_lock(1)").fetchone()[0]
+
+    def leave(self):
+        return self.con.execute("SELECT pg_advisory_unlock(1)").fetchone()[0]
+
+    def close(self):
+        self.con.close()
+{OPERATIONS}"""
+
+_COMPARE_AND_DELETE = """self.server.eval(
+            "return redis.call('GET', 'lock') == ARGV[1] and redis.call('DEL', 'lock')", 0, self.token)"""
+LEASE = f"""
+import uuid
+import redis
+
+WAIT = 2
+
+class Lock:
+    def __init__(self, url):
+        self.server = redis.Redis.from_url(url)
+        self.token = uuid.uuid4().hex
+
+    def enter(self):
+        return bool(self.server.set("lock", self.token, nx=True, ex=1))
+
+    def leave(self):
+        return bool({_COMPARE_AND_DELETE})
+{OPERATIONS}"""
+LEASE_WITH_GET_THEN_DELETE = LEASE.replace(
+    _COMPARE_AND_DELETE, 'self.server.get("lock") == self.token.encode() and self.server.delete("lock")'
+)
+LEASE_THAT_DELETES_ANY_LOCK = (
+    LEASE.replace(_COMPARE_AND_DELETE, 'vars(self).pop("is_held", False) and self.server.delete("lock")')
+    .replace("return bool(self.server.set", "self.is_held = bool(self.server.set")
+    .replace("ex=1))", "ex=1))\n        return self.is_held")
+)
+LEASE_WITH_SEPARATE_EXPIRY = LEASE.replace(", ex=1))", ') and self.server.expire("lock", 1))')
+
+ASYNC_LOCK_FILE = """
+import asyncio, os
+
+class Lock:
+    def __init__(self, path):
+        self.path = path
+        self.is_held = False
+
+async def open(path): return Lock(path)
+
+async def enter(lock):
+    await asyncio.sleep(0)
+    try:
+        os.close(os.open(lock.path, os.O_CREAT | os.O_EXCL))
+    except FileExistsError:
+        return False
+    lock.is_held = True
+    return True
+
+async def leave(lock):
+    if lock.is_held:
+        await asyncio.sleep(0)
+        lock.is_held = False
+        os.unlink(lock.path)
+"""
+RELEASE_THAT_FORGETS_FIRST = ASYNC_LOCK_FILE.replace(
+    "await asyncio.sleep(0)\n        lock.is_held = False", "lock.is_held = False\n        await asyncio.sleep(0)"
+)
+
+COUNTER = """
+def _count(lock):
+    return os.stat(lock.path + ".count").st_size if os.path.exists(lock.path + ".count") else 0
+
+def count(lock): return _count(lock)
+
+def increment(lock):
+    descriptor = os.open(lock.path + ".count", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
+    os.write(descriptor, b"x")
+    os.close(descriptor)
+"""
+RACY_COUNTER = COUNTER.replace("    descriptor = os.open", "    size = _count(lock)\n    descriptor = os.open").replace(
+    'os.write(descriptor, b"x")', "os.ftruncate(descriptor, size + 1)"
+)
+
+# These keep state in their handles, too, but that state is a bug.
+
+STALE_CACHE = """
+import os
+
+class Names:
+    def __init__(self, path):
+        self.path = path
+        self.is_there = os.path.exists(path)
+
+def open(path): return Names(path)
+
+def add(names):
+    if names.is_there:
+        return False
+    os.close(os.open(names.path, os.O_CREAT))
+    names.is_there = True
+    return True
+
+def remove(names):
+    if names.is_there:
+        os.unlink(names.path)
+        names.is_there = False
+"""
+FORGOTTEN_COMMIT = """
+import sqlite3
+
+def open(path):
+    con = sqlite3.connect(path)
+    con.execute("CREATE TABLE IF NOT EXISTS t (n)")
+    return con
+
+def close(con):
+    con.commit()
+    con.close()
+
+def add(con):
+    con.execute("INSERT INTO t VALUES (1)")
+
+def count(con):
+    return con.execute("SELECT count(*) FROM t").fetchone()[0]
+
+def clear(con):
+    con.execute("DELETE FROM t")
+    con.commit()
+"""
