@@ -10,18 +10,17 @@ from fencepost.diagnosis.symptoms import explain_generally
 from fencepost.diagnosis.traced_calls import TracedCall
 from fencepost.kinds import Kind, Trigger
 from fencepost.model.comparison import same_result
+from fencepost.traces import FileAction, FileOperation
 from fencepost.violations import LockHolders
 
 _REMEDIES = {
     Trigger.NONE: "release the lock only if it is still this handle's, and check that in the same atomic step",
-    Trigger.CONCURRENCY: (
-        "take and release the lock in one atomic step each, such as O_EXCL, SET NX or a conditional DELETE;"
-        " never delete a file that is locked with flock"
-    ),
+    Trigger.CONCURRENCY: "check and change the lock in one atomic step, such as O_EXCL, SET NX or a conditional delete",
     Trigger.KILL: "store the lock together with its owner and its expiry, in one atomic step",
     Trigger.CANCELLATION: "keep the token from before the lock is requested until its release has been confirmed",
     Trigger.FORK: "remember which process took the lock, and release it only in that process",
 }
+_KEEP_THE_FILE = "keep the lock file, or check after locking it that its path still leads to the same file"
 
 
 def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: LockHolders) -> Conclusion:
@@ -60,6 +59,10 @@ def _is_about_lock(evidence: Evidence) -> bool:
 def remedy_for_lock(evidence: Evidence, conclusion: Conclusion) -> str | None:
     if conclusion.kind in (Kind.HANG, Kind.PROCESS_EXIT) or not _is_about_lock(evidence):
         return None
+    accesses = [step.access for call in evidence.calls for step in call.steps]
+    actions = {access.action for access in accesses if isinstance(access, FileOperation)}
+    if conclusion.trigger is Trigger.CONCURRENCY and {FileAction.LOCK, FileAction.DELETE} <= actions:
+        return _KEEP_THE_FILE
     return _REMEDIES.get(conclusion.trigger)
 
 

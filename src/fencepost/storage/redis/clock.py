@@ -12,7 +12,8 @@ from fencepost.drivers.server_clock import ServerClock
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
 
-JUMP_S = 2  # more than the real time between two commands, plus the rounding of TIME to whole seconds
+JUMP_S = 2  # more than the real time between two commands
+STEP_S = 0.5  # a shorter step of Python's clock is not worth waiting for
 CATCH_UP_TIMEOUT_S = 10
 EXTRAPOLATION_S = (
     0.0011  # for up to a millisecond after it has read the time, the server adds that of a monotonic clock
@@ -27,6 +28,7 @@ class ClockSync:
         self._python_clock = python_clock
         self._server_clock = server_clock
         self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
+        self._time = 0.0  # Python's time when this process last set the server's clock
 
     def sync(self) -> None:
         """Let the server's clock run from Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
@@ -46,7 +48,9 @@ class ClockSync:
 
     def _set(self, set_clock: Callable[[], None]) -> None:
         set_clock()
-        if self._detect_jump():  # every process must wait, even if another one already set the clock
+        has_stepped = abs(self._python_clock.now() - self._time) > STEP_S  # a short wait can end a short lease
+        self._time = self._python_clock.now()
+        if self._detect_jump() or has_stepped:  # every process must wait, even if another one already set the clock
             self._wait_until_caught_up(set_clock)
 
     def _detect_jump(self) -> bool:
@@ -71,8 +75,8 @@ class ClockSync:
         deadline = time.monotonic() + CATCH_UP_TIMEOUT_S
         with AdminConnection(self._url) as connection:
             while True:
-                seconds, _microseconds = connection.execute("TIME")
-                if abs(int(seconds) - self._python_clock.now()) <= JUMP_S:
+                seconds, microseconds = connection.execute("TIME")
+                if abs(int(seconds) + int(microseconds) / 1e6 - self._python_clock.now()) <= STEP_S:
                     return
                 if time.monotonic() > deadline:
                     raise ConfigError(

@@ -124,7 +124,7 @@ class _Stages:
         """An atomic call just falls between two calls of a sequence, which is like a pair in another scenario."""
         self._context.coverage.stage = "sequences of calls"
         early_returns = chain.from_iterable(races.early_returns() for races in self._overtaken(explorer))
-        explorer.explore(islice(early_returns, 1), Limits(_budget(self._context, SCHEDULES_PER_SEQUENCE)))
+        explorer.explore(islice(early_returns, 1), Limits(budget(self._context, SCHEDULES_PER_SEQUENCE)))
         overtaken = _in_turns(races.sequences() for races in self._overtaken(explorer))
         others = explorer.divisible - explorer.overtaken
         divisible = _in_turns(races.sequences() for races in self._prepared if digest(races.scenario) in others)
