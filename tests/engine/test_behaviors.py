@@ -4,6 +4,7 @@ import pytest
 
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.unobserved import unobserved_data_warnings
+from fencepost.report.answers import answer_table, distinct_answers
 from fencepost.runner import Check, Status
 from fencepost.runner.loading import loaded_target
 from tests.check_files import run_check, write_check_file
@@ -76,3 +77,25 @@ def test_data_that_no_operation_reveals_is_named_but_locks_and_timestamps_are_no
 def test_a_writer_that_reveals_the_data_is_enough(tmp_path):
     purge = "def purge(con): return con.execute('DELETE FROM audit').rowcount"
     assert warnings_for(write_check_file(tmp_path, OPEN + AUDITED + purge)) == []
+
+
+def test_on_redis_only_the_key_that_nothing_reads_is_named(tmp_path):
+    text = """
+import redis
+WAIT = 61
+def open(url): return redis.Redis.from_url(url)
+def send(r): r.pipeline().set("code", 1, ex=60).set("sent", 1, ex=60).execute()
+def code(r): return r.get("code")
+"""
+    (warning,) = warnings_for(write_check_file(tmp_path, text))
+    assert "send() changes the key 'sent', which" in warning
+
+
+def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path):
+    path = write_check_file(tmp_path, OPEN + "\n".join(SHOP))
+    with loaded_target(path) as target:
+        earlier = answer_table(distinct_answers(Exploration(target), with_searched=False))
+    path.with_suffix(".answers.txt").write_text("\n".join(earlier))
+    result = run_check(path, Check("answers", "all"))
+    assert result.status is Status.PASSED
+    assert len(result.output) > len(earlier)

@@ -117,11 +117,7 @@ class BehaviorSearch:
     def _candidates(self, name: str, writes: Sequence[_Write]) -> list[tuple[Relation, Prefix, _Write]]:
         """Return the pairs of a state and a write to add to it that have not been tried, the most promising first."""
         own = self._kept_steps(name)
-        starts: list[Prefix] = [()]
-        if len(own) == 1 or any(step.writes or isinstance(step.result, Raised) for step in own):
-            starts += [step.before for step in own if not step.writes]
-        else:  # it has only read, and its result varies; but it may be a writer that gives reasons for its refusals
-            starts += [step.before for step in own if not step.result or isinstance(step.result, str)]
+        starts = [(), *_refusals(own)]
         written = {word_for(part) for write in writes for part in write.step.imprint.changes}
         is_opaque = all(isinstance(step.result, Raised) for step in own) or written.isdisjoint(self._words[name])
 
@@ -210,6 +206,14 @@ class BehaviorSearch:
 
     def _kept_steps(self, name: str) -> list[LearnedStep]:
         return [step for step in self.kept.values() if step.call.function == name]
+
+
+def _refusals(steps: Sequence[LearnedStep]) -> list[Prefix]:
+    """Return the states of these steps of one operation in which it may have lacked something that it needs."""
+    is_plain_reader = len(steps) > 1 and not any(step.writes or isinstance(step.result, Raised) for step in steps)
+    if is_plain_reader:  # unless it is a writer that has not succeeded yet, and returns False or a reason
+        return [step.before for step in steps if not step.result or isinstance(step.result, str)]
+    return [step.before for step in steps if not step.writes]
 
 
 def _rank(candidate: tuple[Relation, Prefix, _Write]) -> tuple[object, ...]:

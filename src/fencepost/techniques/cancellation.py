@@ -94,7 +94,8 @@ class Canceller:
             if isinstance(operation.result, Raised):  # the cancellation may have caused the error
                 operation = replace(operation, result=INDETERMINATE)
             was_swallowed = self._checks_cleanup and operation.result is not INDETERMINATE
-            tally(self._context.stats, SWALLOWED, happened=was_swallowed)
+            if clients:  # the other attempt only repeats this one
+                tally(self._context.stats, SWALLOWED, happened=was_swallowed)
             trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
             trial.check_recovery(clients)
         _check_for_leaks(trial)
