@@ -147,6 +147,8 @@ class ForkBlocked:
 
     gives_up: bool
     """Whether the call returns a lock error. Otherwise it hangs."""
+    function: str
+    """The name of the call."""
 
 
 @dataclass(frozen=True)

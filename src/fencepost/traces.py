@@ -85,6 +85,8 @@ class InjectedFault:
 
     trigger: Trigger
     text: str
+    access: Access | None = None
+    """What another process did to the storage, if that is the fault. The timeline shows it after the text."""
 
 
 class Milestone(Enum):

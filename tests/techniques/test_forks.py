@@ -2,9 +2,21 @@
 
 import pytest
 
-from fencepost.runner import Check, Status
+from fencepost.results import Reproduction
+from fencepost.runner import Check, Runner, Status
 from fencepost.techniques.forks import FORKS
+from tests.check_files import write_check_file
 from tests.techniques.counters import counter
+from tests.techniques.locked_counters import (
+    CLOSE_RELEASES,
+    DIRECTORY,
+    EXIT_RELEASES,
+    FLOCK,
+    LOCKF,
+    NO_LOCK,
+    UNLOCKS_BY_CLOSING,
+    locked_counter,
+)
 from tests.techniques.support import assert_passed, check_source, difference, run_program
 
 LIBRARY = """
@@ -95,7 +107,17 @@ def count(file):
     return len(file.read_text())
 """
 
-IN_THE_MIDDLE = Check("forks", "in the middle", seed=1)
+IN_THE_MIDDLE = Check("forks", "in the middle", seed=1, effort=0.2, patience_s=1)
+EXIT_IN_THE_MIDDLE = Check("forks", "exit in the middle", seed=1, effort=0.2)
+
+EXIT_HANDLER_FOR_EACH_HANDLE = """
+import atexit
+
+def open(path):
+    notes = Notes(path)
+    atexit.register(notes.close)
+    return notes
+"""
 
 
 def check_notes(directory, notes_class, part, *, additions="", effort=0.3):
@@ -107,7 +129,7 @@ def check_notes(directory, notes_class, part, *, additions="", effort=0.3):
 def test_a_fork_that_closes_the_session_of_its_parent_is_found(tmp_path):
     result = check_notes(tmp_path, "Notes", "add")
     assert result.status is Status.FAILED
-    assert "in_a_copy(call_close)" in map(str.strip, result.reproducer)
+    assert "in_a_copy(child)" in map(str.strip, result.reproducer)
     assert "RuntimeError: closed" in run_program(tmp_path, result.reproducer).stderr
 
 
@@ -115,6 +137,7 @@ def test_a_finalizer_that_closes_the_session_of_the_parent_is_found(tmp_path):
     result = check_notes(tmp_path, "FinalizedNotes", "add")
     assert result.status is Status.FAILED
     assert difference(result).endswith("raised RuntimeError: closed; expected no exception")
+    assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
 @pytest.mark.parametrize("part", ["add", "all", "at the same time"])
@@ -146,3 +169,43 @@ def test_a_target_without_locks_may_fork_in_the_middle_of_a_call(tmp_path):
     result = check_source(tmp_path, APPENDS_WITHOUT_ANY_LOCK, IN_THE_MIDDLE)
     assert_passed(result)
     assert result.stats[FORKS] > 0
+
+
+def test_the_exit_handlers_of_earlier_handles_do_not_run_in_a_fork(tmp_path):
+    additions = EXIT_HANDLER_FOR_EACH_HANDLE + FORKED_DETACHES_THE_SESSION
+    assert_passed(check_notes(tmp_path, "Notes", "add", additions=additions, effort=0.1))
+
+
+@pytest.mark.parametrize(
+    ("lock", "cleanup", "ending", "release"),
+    [
+        (FLOCK, EXIT_RELEASES, "exits", "unlock a file"),
+        (DIRECTORY, CLOSE_RELEASES, "closes the handle", "delete if empty: data.lock"),
+    ],
+    ids=["flock", "directory"],
+)
+def test_a_fork_that_releases_the_lock_of_its_parent_is_found(lock, cleanup, ending, release, tmp_path):
+    result = check_source(tmp_path, locked_counter(lock, cleanup, checks_pid=False), EXIT_IN_THE_MIDDLE)
+    assert result.message == f"add() is not safe if a forked child {ending} in the middle of it"
+    assert f"in the child: {release}" in [entry.text for entry in result.finding.diagnostic.timeline]
+    assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+@pytest.mark.parametrize("lock", [FLOCK, LOCKF, DIRECTORY], ids=["flock", "lockf", "directory"])
+def test_a_fork_that_waits_for_its_turn_and_releases_only_its_own_lock_passes(lock, tmp_path):
+    source = locked_counter(lock, CLOSE_RELEASES + EXIT_RELEASES)
+    with Runner(write_check_file(tmp_path, source)) as runner:
+        for part in ("at the same time", "in the middle", "exit in the middle"):
+            result = runner.run(Check("forks", part, seed=1, effort=0.2))
+            assert_passed(result)
+            assert result.stats[FORKS] > 0
+
+
+def test_a_race_that_needs_no_fork_is_not_blamed_on_one(tmp_path):
+    assert_passed(check_source(tmp_path, locked_counter(NO_LOCK), EXIT_IN_THE_MIDDLE))
+
+
+def test_a_fork_never_gets_a_flock_that_its_parent_releases_only_by_closing(tmp_path):
+    result = check_source(tmp_path, locked_counter(UNLOCKS_BY_CLOSING), IN_THE_MIDDLE)
+    assert result.message == "add() hangs in a forked process, although no call is running in its parent"
+    assert result.finding.reproduction is Reproduction.CONFIRMED

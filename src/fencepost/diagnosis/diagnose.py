@@ -17,7 +17,7 @@ from fencepost.diagnosis.power_loss import explain_power_loss, notes_on_power_lo
 from fencepost.diagnosis.races import explain_race
 from fencepost.diagnosis.refusals import note_on_refusal
 from fencepost.diagnosis.remedies import remedy
-from fencepost.diagnosis.symptoms import explain_generally, explain_symptom
+from fencepost.diagnosis.symptoms import explain_fork_ending, explain_generally, explain_symptom
 from fencepost.diagnosis.timelines import access_text, timeline_of
 from fencepost.diagnosis.waits import notes_on_wait
 from fencepost.diagnostics import Diagnostic, Location
@@ -96,6 +96,7 @@ def _conclude(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusio
         return conclusion
     return (
         explain_symptom(evidence)
+        or explain_fork_ending(evidence)
         or explain_power_loss(evidence)
         or explain_lock(evidence)
         or explain_race(evidence, counterfactuals)

@@ -30,9 +30,9 @@ from fencepost.violations import AcrossVersions, Violation
 
 _THREAD_FAULTS = (faults.ThreadPreempted, faults.ThreadsRacing)
 _TASK_FAULTS = (faults.TaskOvertaken, faults.TaskCancelled, faults.TaskCancelledBeforeResult)
-_CHILD_FAULTS = (faults.CalledInFork, faults.CalledInTwoForks)
+_CHILD_FAULTS = (faults.CalledInFork, faults.CalledInTwoForks, faults.ForkEnds)
 """With these, the operation itself runs in a fork."""
-_FORK_FAULTS = (*_CHILD_FAULTS, faults.ForkedDuringCall, faults.RacingWithFork)
+_FORK_FAULTS = (*_CHILD_FAULTS, faults.ForkedDuringCall, faults.ForkEndsDuringCall, faults.RacingWithFork)
 
 
 @dataclass(frozen=True)
@@ -163,6 +163,12 @@ class Evidence:
         return self.has_wrong_results(race) and any(call.stopped_in_open for call in errors)
 
     @property
+    def fork_ending(self) -> str | None:
+        """How a fork has ended in the middle of a call, if one has: a key of ``faults.ENDINGS``."""
+        endings = [fault.ending for fault in self._injected if isinstance(fault, faults.ForkEndsDuringCall)]
+        return endings[-1] if endings else None
+
+    @property
     def shares_handle_between_tasks(self) -> bool:
         return bool(self.races) and self._has_fault(_TASK_FAULTS)
 
@@ -179,7 +185,8 @@ class Evidence:
             return ["new version" if actor.client > 0 else "old version" for actor in actors]
         if self._has_fault(_FORK_FAULTS):
             child = "each of two forked children" if self._has_fault((faults.CalledInTwoForks,)) else "forked child"
-            return [child if actor.is_guest else "parent process" for actor in actors]
+            processes = {0: "parent process"}
+            return [child if actor.is_guest else processes.get(actor.client, "other process") for actor in actors]
         names = []
         for actor, letter in zip(actors, itertools.cycle(string.ascii_uppercase)):
             noun = self._noun_on_shared_handle if actor.client == 0 else "process"

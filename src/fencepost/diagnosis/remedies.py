@@ -90,6 +90,8 @@ def _for_sharing(evidence: Evidence, trigger: Trigger) -> str | None:
     """Return the help for a handle or a storage that is shared in a way that the code does not expect."""
     if isinstance(evidence.problem, ForkBlocked):
         return "fork before any thread starts, or open the handle after the fork"
+    if evidence.fork_ending:
+        return "remember os.getpid() when taking a lock or opening a connection, and release it only in that process"
     if evidence.fails_to_open_concurrently:
         return "create the schema or the files once, before the processes start, or under a lock that all of them take"
     if trigger is Trigger.LOCK_TIMEOUT and evidence.failing and evidence.failing is evidence.faulted:

@@ -30,6 +30,7 @@ from fencepost.problems import (
     WrongState,
 )
 from fencepost.program.call_sites import CallStack
+from fencepost.reproducer.faults import ENDINGS
 from fencepost.timeline import Leak
 
 _LEAKED = {Leak.SESSION: "a server session", Leak.TASK: "a task", Leak.THREAD: "a thread"}
@@ -84,12 +85,12 @@ def explain_symptom(evidence: Evidence) -> Conclusion | None:  # noqa: C901 - on
 
 
 def _explain_fork(evidence: Evidence, problem: ForkBlocked | SharedConnection) -> Conclusion:
-    name = evidence.calls[-1].name if evidence.calls else "a call"
     if isinstance(problem, SharedConnection):
+        name = evidence.calls[-1].name
         message = f"{name} can receive the response to another process's request, because forks share one connection"
         return _conclusion(evidence, Kind.RACE_CONDITION, message, ())
     symptom = "raises a lock error" if problem.gives_up else "hangs"
-    message = f"{name} {symptom} in a forked process, although no call is running in its parent"
+    message = f"{problem.function}() {symptom} in a forked process, although no call is running in its parent"
     kind = Kind.LOCK_NOT_RELEASED if problem.gives_up else Kind.HANG
     return _conclusion(evidence, kind, message, _race_stack(evidence))
 
@@ -106,6 +107,17 @@ def _explain_deadlock(evidence: Evidence, operations: tuple[Operation, ...]) -> 
 
 def hang_message(hang: CallHangs) -> str:
     return f"{hang.call} does not return within {hang.seconds:g} s"
+
+
+def explain_fork_ending(evidence: Evidence) -> Conclusion | None:
+    """A fork has ended in the middle of a call. The technique has shown that all is correct without that fork."""
+    parent = evidence.faulted
+    if evidence.fork_ending is None or parent is None:
+        return None
+    message = f"{parent.name} is not safe if a forked child {ENDINGS[evidence.fork_ending]} in the middle of it"
+    stacks = [event.stack for event, _ in parent.faults if event.stack]
+    kind = Kind.RACE_CONDITION if evidence.races else Kind.FAILED_RECOVERY
+    return _conclusion(evidence, kind, message, stacks[0] if stacks else _race_stack(evidence))
 
 
 def explain_generally(evidence: Evidence) -> Conclusion:

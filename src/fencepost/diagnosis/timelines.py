@@ -174,6 +174,8 @@ class _Builder:
             is_about_request = fault.trigger is Trigger.CONNECTION_LOSS
             time_ns = _next_request_ns(call, event) if is_about_request else event.time_ns
             text = _with_short_names(fault.text) if fault.trigger is Trigger.POWER_LOSS else fault.text
+            if fault.access:
+                text += f": {access_text(fault.access)}"
             timed.append((time_ns, Entry(Role.FAULT, text, actor, self._locator.locate(event.stack))))
         return timed
 

@@ -2,8 +2,13 @@
 
 import contextlib
 import fcntl
+import os
+import re
+import threading
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 from fencepost.drivers.base import Interceptor
 from fencepost.patching import like_builtin, patched
@@ -12,6 +17,13 @@ from fencepost.tracing import record
 
 RETRY_INTERVAL_S = 0.001  # the same order as the retries of SQLite's busy handler
 LOCKED_FILE = "a file"  # for the trace; a lock has only a file descriptor
+
+
+class _ThreadState(threading.local):
+    awaited_file: Any = None  # the file or descriptor for which this thread waits in a blocking ``flock``
+
+
+_thread = _ThreadState()
 
 
 class FileLockInterceptor(Interceptor):
@@ -30,16 +42,40 @@ class FileLockInterceptor(Interceptor):
 
 def _polling(real_lock: Callable[..., object]) -> Callable[..., object]:
     def lock(file: object, operation: int, *region: int) -> object:
+        attempt = operation if operation == fcntl.LOCK_UN else operation | fcntl.LOCK_NB  # ``lockf`` rejects both
         while True:
             try:
-                result = real_lock(file, operation | fcntl.LOCK_NB, *region)
+                result = real_lock(file, attempt, *region)
             except (BlockingIOError, PermissionError):  # POSIX allows either EAGAIN or EACCES for a held lock
                 record(FileOperation(FileAction.TRY_LOCK, LOCKED_FILE))
                 if operation & fcntl.LOCK_NB:
                     raise
-                time.sleep(RETRY_INTERVAL_S)
+                with patched(_thread, "awaited_file", file if real_lock.__name__ == "flock" else None):
+                    time.sleep(RETRY_INTERVAL_S)
             else:
                 record(FileOperation(FileAction.UNLOCK if operation & fcntl.LOCK_UN else FileAction.LOCK, LOCKED_FILE))
                 return result
 
     return like_builtin(lock)
+
+
+def awaits_inherited_flock() -> bool:
+    """In a fork: return whether it waits without a timeout for a lock that it holds itself, and nobody can release.
+
+    A ``flock`` lasts until all copies of its file descriptor are closed, including the one that a fork has inherited.
+    """
+    file = _thread.awaited_file
+    if file is None or threading.active_count() > 1:
+        return False
+    inode = os.fstat(file if isinstance(file, int) else file.fileno()).st_ino
+    return _holds_flock(os.getpid(), inode) and not _holds_flock(os.getppid(), inode)
+
+
+def _holds_flock(pid: int, inode: int) -> bool:
+    """Return whether a file descriptor of the process has a ``flock`` on the file; see proc_pid_fdinfo(5)."""
+    lock = re.compile(rf"^lock:.* FLOCK .*:{inode} ", re.MULTILINE)
+    for info in Path(f"/proc/{pid}/fdinfo").glob("*"):
+        with contextlib.suppress(OSError):  # it has been closed meanwhile
+            if lock.search(info.read_text()):
+                return True
+    return False

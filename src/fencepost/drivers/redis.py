@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.drivers.base import Interceptor
-from fencepost.drivers.redis_timeouts import with_short_timeouts
-from fencepost.failpoints import Failpoint, FailpointKind, announce
+from fencepost.drivers.redis_timeouts import timeout_index, with_short_timeouts
+from fencepost.failpoints import Failpoint, FailpointKind, announce, report_blocked
 from fencepost.guard.addresses import Endpoint
 from fencepost.guard.rules import guard
 from fencepost.patching import patched
@@ -116,6 +116,8 @@ class RedisInterceptor(Interceptor):
             return True
         if commands:
             _announce(commands)
+            if any(timeout_index(command) is not None for command in commands):
+                report_blocked()
             server.sync_clock()
             data = with_short_timeouts(data)
 

@@ -19,6 +19,8 @@ WAIT = "wait"
 """The name of the operation that advances the clock. The engine performs it; the target has no such function."""
 CLOSE = "close"
 """Stands for the closing of a handle where a timeline needs a call. It is not an operation of any model."""
+EXIT = "sys.exit"
+"""Stands for the normal exit of a process in the same way."""
 
 
 class Ticket(NamedTuple):

@@ -5,7 +5,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from fencepost.model.base import CLOSE, LOCKED, WAIT, Call, Raised, Ticket
+from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.reproducer.check_file import CheckFile
 from fencepost.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
@@ -119,11 +119,11 @@ class CallWriter:
         return [with_comment(line, self._describe(error))]
 
     def call(self, call: Call, result: object, client: int, display: Display) -> list[str]:
-        """Run a call, or one of the special ones: a cancelled call, ``CLOSE`` or ``WAIT``."""
+        """Run a call, or one of the special ones: a cancelled call, ``CLOSE``, ``EXIT`` or ``WAIT``."""
         if isinstance(call, CancelledCall) and result is INDETERMINATE:
             return self._cancelled_call(call, client)
-        if call.function == CLOSE:
-            return self.close(client)
+        if call.function in (CLOSE, EXIT):
+            return self.close(client) if call.function == CLOSE else []  # an exit needs a tool, so its fault writes it
         if call.function == WAIT:
             return [f"time.sleep({call.arguments[0]})"]
 

@@ -8,10 +8,18 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from signal import Signals
 
+from fencepost.model.base import CLOSE, EXIT
 from fencepost.program.effect_log import killed_at_effect
 from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
-from fencepost.program.forks import beside_a_copy, copied_within, in_a_copy
+from fencepost.program.forks import (
+    beside_a_copy,
+    child_ends_within,
+    copied_within,
+    forked_in_advance,
+    in_a_copy,
+    run_exit_handlers,
+)
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.shared_connections import forks_share_connection
 from fencepost.program.signals import interrupted
@@ -20,7 +28,7 @@ from fencepost.program.threads import at_once, in_two_threads
 from fencepost.program.turns import CALL, COMMIT, STATEMENT, TURN_TIMEOUT_S, in_turns
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
 from fencepost.reproducer.expectation import ACTUAL
-from fencepost.reproducer.fault_writer import FaultWriter, Tool
+from fencepost.reproducer.fault_writer import FaultWriter, Tool, with_own_handle
 from fencepost.reproducer.lines import indented, suppressing_errors
 from fencepost.reproducer.turns import Turn
 from fencepost.storage.base import Dialect
@@ -287,6 +295,63 @@ class CalledInFork:
             *writer.comment("Fork, and run the call in the child process, on the handle that it inherits."),
             *writer.invoke(in_a_copy),
         ]
+
+
+@dataclass(frozen=True)
+class ForkEnds:
+    """A child process closes the handle, or exits without closing it. The operation stands for that."""
+
+    def render(self, writer: FaultWriter) -> list[str]:
+        return [
+            *writer.new_handles(),
+            *_define_ending(writer, writer.function),
+            *writer.comment(f"Fork a child process that {ENDINGS[writer.function]}."),
+            f"{writer.use(in_a_copy)}({writer.calls.names.variable('child')})",
+        ]
+
+
+@dataclass(frozen=True)
+class ForkEndsDuringCall:
+    """A second thread forks while the call is paused. The child ends, and then any rival runs in another process."""
+
+    at: FunctionReturn
+    ending: str
+    """A key of ``ENDINGS``."""
+
+    def render(self, writer: FaultWriter) -> list[str]:
+        writer.name_actors("process")
+        lines = writer.no_handles()
+        arguments = [self.at.number, repr(self.at.function), writer.calls.names.variable("child")]
+        comment = f"Pause process A {self.at}. Another of its threads then forks a child that {ENDINGS[self.ending]}."
+        if writer.rival_lines:
+            run_rival = writer.calls.names.variable(f"run_{writer.rival_name}")
+            body = with_own_handle(writer.calls, writer.rival_lines, client=1)
+            lines += writer.define_synchronously(writer.rival_name, body)
+            lines.append(f"{run_rival} = {writer.use(forked_in_advance)}({writer.rival_name})")
+            arguments.append(f"then={run_rival}")
+            comment += " Run process B before A continues."
+        return [
+            *lines,
+            *writer.new_handles(),
+            *writer.define_call(),
+            *_define_ending(writer, self.ending),
+            *writer.comment(comment),
+            *writer.invoke(child_ends_within, *arguments),
+        ]
+
+
+ENDINGS = {EXIT: "exits", CLOSE: "closes the handle"}
+"""What a child process can do to be rid of a handle, by the name of the call that stands for it."""
+
+
+def _define_ending(writer: FaultWriter, ending: str) -> list[str]:
+    body = writer.after_fork()
+    if ending == CLOSE:
+        body += writer.calls.close()
+    else:
+        handle = writer.calls.names.handle(0)
+        body = [f"nonlocal {handle}", *body, f"{handle} = None", f"{writer.use(run_exit_handlers)}()"]
+    return writer.define_synchronously(writer.calls.names.variable("child"), body or ["pass"])
 
 
 @dataclass(frozen=True)

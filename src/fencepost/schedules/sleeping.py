@@ -53,6 +53,18 @@ def waits_for_other_process(pid: int) -> bool:
     return is_shared_futex or call.number in (_NUMBERS.fcntl, _NUMBERS.flock)
 
 
+def is_deadlocked(pid: int) -> bool:
+    """Return whether the only thread of a process sleeps without a timeout, in a lock that no other process has."""
+    call = _sleeping_syscall(pid, pid)
+    if call is None or _NUMBERS is None or call.number != _NUMBERS.futex:
+        return False
+    _, command, _, timeout, *_ = call.arguments
+    if timeout or not command & _FUTEX_PRIVATE_FLAG or command & _FUTEX_COMMAND_MASK != _FUTEX_WAIT_BITSET:
+        return False
+    # Look again, since another thread may have released the lock just before it exited.
+    return _threads(pid, ignoring=None) == {pid} and _sleeping_syscall(pid, pid) == call
+
+
 def all_asleep(pid: int, *, ignoring: int | None = None) -> bool:
     """Return whether there was a moment during this call at which no thread of the process could run."""
     threads = _threads(pid, ignoring)

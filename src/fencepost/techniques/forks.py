@@ -2,13 +2,12 @@
 
 The fork closes the handle; or exits without closing it; or makes a call, and is perhaps killed in it. The parent must
 then be able to continue. In further parts, both make a call at the same time, and a thread forks while another one is
-in the middle of a call.
+in the middle of a call. That fork makes a call, or ends (``fork_exits``).
 """
 
 import contextlib
-import gc
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from multiprocessing.connection import Connection
 
 from fencepost.engine.clients import FIRST_CLIENT
@@ -18,20 +17,29 @@ from fencepost.engine.fork import Fork
 from fencepost.engine.session import Session
 from fencepost.engine.stopwatch import Stopwatch
 from fencepost.engine.trial import Trial
-from fencepost.failpoints import at_failpoint
-from fencepost.model.base import CLOSE, LOCKED, Call
+from fencepost.failpoints import at_failpoint, on_blocked
+from fencepost.model.base import LOCKED, Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE, Operation
-from fencepost.problems import ForkBlocked, SharedConnection
+from fencepost.problems import ForkBlocked, Problem, ProcessExited, SharedConnection
 from fencepost.program.shared_connections import forks_share_connection, inherited_connections
-from fencepost.program.threads import preempt_at_moment
-from fencepost.reproducer.faults import CalledInFork, CalledInTwoForks, ForkedDuringCall, RacingWithFork
+from fencepost.reproducer.faults import (
+    ENDINGS,
+    CalledInFork,
+    CalledInTwoForks,
+    ForkedDuringCall,
+    ForkEnds,
+    RacingWithFork,
+)
 from fencepost.stats import Stat
 from fencepost.storage.base import ServerStorage
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
+from fencepost.techniques.exit_handlers import ExitHandlers
+from fencepost.techniques.fork_exits import end_forks_during_call, give_up_handle
+from fencepost.techniques.fork_waits import Child
 from fencepost.techniques.forked_calls import die_at, receive_operation, send_outcome
-from fencepost.techniques.moments import Moment, moments_of
+from fencepost.techniques.moments import Moment, call_with_pause, moments_of
 from fencepost.techniques.rivals import draw_rivals
 from fencepost.timeline import FaultEvent, Remark
 from fencepost.traces import CallTrace
@@ -39,9 +47,9 @@ from fencepost.traces import CallTrace
 MAX_SCENARIOS = 10
 KILL_FAILPOINTS = 6  # the fork is killed at one of its first failpoints; if it has fewer, it survives
 RACES_PER_SCENARIO = 10
-BLOCKED_AFTER_S = 5  # a fork whose call takes longer is taken to be deadlocked
 AT_THE_SAME_TIME = "at the same time"
 IN_THE_MIDDLE = "in the middle"
+EXIT_IN_THE_MIDDLE = "exit in the middle"
 
 FORKS = Stat("copies of the process", plural="forks")
 
@@ -56,44 +64,44 @@ class Forks(Technique):
             return []
         parts = [*operation_parts(target), AT_THE_SAME_TIME]
         if target.options.threads:
-            parts.append(IN_THE_MIDDLE)
+            parts += [IN_THE_MIDDLE, EXIT_IN_THE_MIDDLE]
         return parts
 
     def run(self, context: CheckContext) -> None:
-        with context.session:
-            if context.part in (AT_THE_SAME_TIME, IN_THE_MIDDLE):
+        exit_handlers = ExitHandlers()
+        with exit_handlers.watching(), context.session as session:
+            if context.part == AT_THE_SAME_TIME:
                 for scenario in context.short_scenarios(MAX_SCENARIOS):
-                    if context.part == AT_THE_SAME_TIME:
-                        _look_for_shared_connection(context.session, scenario)
-                    _race_with_forks(context, scenario)
+                    _look_for_shared_connection(session, scenario)
+                    _race_with_forks(context, scenario, [None] * RACES_PER_SCENARIO)
+            elif context.part == IN_THE_MIDDLE:
+                for scenario in context.short_scenarios(MAX_SCENARIOS):
+                    _race_with_forks(context, scenario, moments_of(session, scenario, with_file_opens=True))
+            elif context.part == EXIT_IN_THE_MIDDLE:
+                for scenario in context.short_scenarios(MAX_SCENARIOS):
+                    context.count_fault(scenario.call, FORKS, end_forks_during_call(context, scenario, exit_handlers))
             else:
                 for scenario in context.scenarios(MAX_SCENARIOS):
-                    _take_turns_with_forks(context, scenario)
+                    _take_turns_with_forks(context, scenario, exit_handlers)
 
 
-def _take_turns_with_forks(context: CheckContext, scenario: Scenario) -> None:
+def _take_turns_with_forks(context: CheckContext, scenario: Scenario, exit_handlers: ExitHandlers) -> None:
     session = context.session
-    releases = [session.clients.close, session.clients.handles.abandon]
-    for release in releases:
-        _fork_releases_handle(session, scenario, release)
+    for ending in ENDINGS:
+        _fork_ends(session, scenario, ending, exit_handlers)
     kill_points = [None, context.random.randrange(KILL_FAILPOINTS)]
     for killed_at in kill_points:
         _fork_makes_call(session, scenario, killed_at)
-    context.count_fault(scenario.call, FORKS, len(releases) + len(kill_points))
+    context.count_fault(scenario.call, FORKS, len(ENDINGS) + len(kill_points))
 
 
-def _fork_releases_handle(session: Session, scenario: Scenario, release: Callable[[], None]) -> None:
+def _fork_ends(session: Session, scenario: Scenario, ending: str, exit_handlers: ExitHandlers) -> None:
     """Run one trial in which a fork gives up the handle, and its parent then makes the call."""
     trial = Trial(session, scenario)
+    exit_handlers.drop_stale()
     session.clients.open()
-    trial.record_unchecked(FaultEvent(CalledInFork(), Operation(Call(CLOSE), None)))
-
-    def release_handle(pipe: Connection) -> None:
-        release()
-        gc.collect()  # run the finalizers, as the exit of an interpreter does
-        pipe.send(None)
-
-    with session.fork(release_handle) as fork:
+    trial.record_unchecked(FaultEvent(ForkEnds(), Operation(Call(ending), None)))
+    with session.fork(lambda _pipe: give_up_handle(session, ending)) as fork:
         fork.receive()
     trial.call_and_check(scenario.call)
     trial.check_recovery(clients=[FIRST_CLIENT])
@@ -143,12 +151,10 @@ def _look_for_shared_connection(session: Session, scenario: Scenario) -> None:
         raise trial.violation(SharedConnection())
 
 
-def _race_with_forks(context: CheckContext, scenario: Scenario) -> None:
-    session = context.session
-    moments = [None] * RACES_PER_SCENARIO if context.part == AT_THE_SAME_TIME else moments_of(session, scenario)
+def _race_with_forks(context: CheckContext, scenario: Scenario, moments: Sequence[Moment | None]) -> None:
     for moment in moments:
         if rivals := draw_rivals(context.random, context.target.model, scenario):
-            _Race(session, scenario, rivals[0]).run(moment)
+            _Race(context.session, scenario, rivals[0]).run(moment)
             context.count_fault(scenario.call, FORKS)
 
 
@@ -157,56 +163,60 @@ class _Race:
 
     def __init__(self, session: Session, scenario: Scenario, rival: Call) -> None:
         self._session = session
+        self._call = scenario.call
         self._rival = rival
         self._trial = Trial(session, scenario)
-        self._operation = Operation(scenario.call, INDETERMINATE)
-        self._fork: Fork | None = None
 
     def run(self, moment: Moment | None) -> None:
         """Fork from a second thread at this moment of the call or, with None, just before the call."""
         self._session.clients.open()
         self._session.target.instruments.untrace_shared_connections()
-        if moment is None:
-            with self._session.progress.during(Remark("a forked child makes a call concurrently")):
-                self._fork = self._session.fork(self._make_rival_call)
-                self._make_call()
-        else:
-            preempt_at_moment(self._make_call, moment.matcher(), self._fork_and_wait)
-        if self._fork is None:  # the call did not reach the moment
-            return
+        with Child(self._session, self._make_rival_call) as child:
+            operation = self._make_call(child, moment)
+            if child.fork is None:  # the call did not reach the moment
+                return
+            rival = self._rival_operation(child, child.fork)
+            problem = self._problem_of(rival, child, child.fork)
 
-        timeout_s = BLOCKED_AFTER_S if moment is None else 0  # at a moment, ``_fork_and_wait`` has waited already
-        with self._fork:
-            rival = self._rival_operation(self._fork, timeout_s)
         fault = RacingWithFork() if moment is None else ForkedDuringCall(moment.at)
-        event = FaultEvent(fault, self._operation, (rival,))
-        if rival.result in (INDETERMINATE, LOCKED):
+        event = FaultEvent(fault, operation, (rival,))
+        if problem:
             self._trial.record_unchecked(event)
-            raise self._trial.violation(ForkBlocked(gives_up=rival.result == LOCKED))
+            raise self._trial.violation(problem)
         self._trial.check(event)
         self._trial.check_recovery(clients=[FIRST_CLIENT])
 
-    def _make_call(self) -> None:
-        self._operation = self._trial.call(self._operation.call)
+    def _make_call(self, child: Child, moment: Moment | None) -> Operation:
+        with on_blocked(child.parent_waits):
+            if moment is not None:
+                operation = call_with_pause(self._trial, self._call, moment, child.start_from_another_thread)
+                child.await_start()
+                return operation
+            with self._session.progress.during(Remark("a forked child makes a call concurrently")):
+                child.start()
+                return self._trial.call(self._call)
 
-    def _fork_and_wait(self) -> None:
-        self._fork = self._session.fork(self._make_rival_call)
-        self._fork.pipe.poll(BLOCKED_AFTER_S)
-
-    def _make_rival_call(self, pipe: Connection) -> None:
+    def _make_rival_call(self, child: Child, pipe: Connection) -> None:
         """In the fork: make the call. After a lock error, which the parent's call may cause, wait for a retry."""
         while True:
             operation = self._trial.call(self._rival)
+            child.note_done()
             if not send_outcome(self._session, pipe, operation) or operation.result != LOCKED:
                 return
             pipe.recv()
 
-    def _rival_operation(self, fork: Fork, timeout_s: float) -> Operation:
+    def _rival_operation(self, child: Child, fork: Fork) -> Operation:
         """Return the operation of the fork, now that the parent's call is over. It has no result if it hangs."""
-        if not fork.pipe.poll(timeout_s):
-            return Operation(self._rival, INDETERMINATE)
-        operation = receive_operation(self._session, fork, self._rival)
+        operation = child.receive_operation(self._rival)
         if operation.result == LOCKED:
             fork.pipe.send(None)  # ask for a retry, now that no lock is held
-            operation = receive_operation(self._session, fork, self._rival)
+            operation = child.receive_operation(self._rival)
         return operation
+
+    @staticmethod
+    def _problem_of(rival: Operation, child: Child, fork: Fork) -> Problem | None:
+        if rival.result is INDETERMINATE and fork.has_exited:
+            return None if child.is_done else ProcessExited()  # if it is done, its result cannot leave the process
+        if rival.result in (INDETERMINATE, LOCKED):
+            return ForkBlocked(gives_up=rival.result == LOCKED, function=rival.call.function)
+        return None

@@ -11,13 +11,17 @@ from types import FrameType
 from typing import Any
 
 from fencepost.engine.session import Session
+from fencepost.engine.trial import Trial
+from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
+from fencepost.model.history import Operation
 from fencepost.program.effects import STUB_FILE
 from fencepost.program.moments import MomentMatcher, at_moment, nth_return
+from fencepost.program.threads import preempted
 from fencepost.reproducer.faults import FunctionReturn
 from fencepost.target.target import Target
 from fencepost.traces import Milestone
-from fencepost.tracing import record
+from fencepost.tracing import paused, record
 
 INSTRUMENTATION = {"fencepost", "time_machine"}
 """Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
@@ -43,7 +47,7 @@ class Moment:
 
     at: FunctionReturn
     location: CodeLocation | None
-    """Where the target's own code called the function. None if the function is a driver's call to the storage."""
+    """Where the target's own code called the function. None if the function accesses the storage for it."""
 
     def matcher(self, on_match: Callable[[], object] = _record_preemption) -> MomentMatcher:
         """Return a matcher for one call. It calls ``on_match`` at the moment, which adds that to the call's trace."""
@@ -58,10 +62,11 @@ class Moment:
         return matches
 
 
-def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
+def moments_of(session: Session, scenario: Scenario, *, with_file_opens: bool = False) -> list[Moment]:
     """Make the call of a scenario, and return its moments.
 
     Two kinds of return count: from a driver's call to the storage, and from a C function that the target's code called.
+    ``with_file_opens`` adds each opening of a file, for code that leaves that to ``pathlib`` or another library.
     """
     moments = []
     returns: Counter[str] = Counter()
@@ -72,7 +77,7 @@ def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
         if package not in INSTRUMENTATION:
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
-            if session.storage.is_driver_return(function):
+            if session.storage.is_driver_return(function) or (with_file_opens and function.__name__ == "open"):
                 moments.append(Moment(at, location=None))
             elif package in own_packages or caller.f_code.co_filename == STUB_FILE:
                 moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))
@@ -82,6 +87,18 @@ def moments_of(session: Session, scenario: Scenario) -> list[Moment]:
     session.clients.open_two()
     at_moment(lambda: session.invoker.call(scenario.call), note_return, action=lambda: None)
     return moments
+
+
+def call_with_pause(trial: Trial, call: Call, moment: Moment, action: Callable[[], object]) -> Operation:
+    """Make a call, and run the action at this moment of it. The operation is neither recorded nor checked."""
+    operations = []
+
+    def pause() -> None:
+        with preempted(), paused():
+            action()
+
+    at_moment(lambda: operations.append(trial.call(call)), moment.matcher(), pause)
+    return operations[0]
 
 
 def _package_of(frame: FrameType) -> str:

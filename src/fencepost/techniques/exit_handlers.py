@@ -1,0 +1,47 @@
+"""Keeps the ``atexit`` handlers of earlier trials from running in a fork that exits."""
+
+import atexit
+import sys
+from collections import Counter
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from types import CodeType
+
+from fencepost.patching import like_builtin, patched
+
+_Site = tuple[CodeType, int]
+
+
+class ExitHandlers:
+    """A check opens thousands of handles in one process, and each may register a handler that outlives it.
+
+    A line that has registered several handlers is taken to do so for each handle. Any other handler stays, because its
+    module will not register it again.
+    """
+
+    def __init__(self) -> None:
+        self._registrations: Counter[_Site] = Counter()
+        self._handlers: list[tuple[_Site, Callable[..., object]]] = []
+
+    def watching(self) -> AbstractContextManager[None]:
+        """Note the handlers that are registered within the context."""
+        real_register = atexit.register
+
+        def register(handler: Callable[..., object], /, *arguments: object, **keywords: object) -> object:
+            caller = sys._getframe(1)  # noqa: SLF001 - documented
+            site = (caller.f_code, caller.f_lasti)
+            self._registrations[site] += 1
+            self._handlers.append((site, handler))
+            return real_register(handler, *arguments, **keywords)
+
+        return patched(atexit, "register", like_builtin(register))
+
+    def drop_stale(self) -> None:
+        """Unregister the handlers of all handles so far. Call this while none is open."""
+        kept = []
+        for site, handler in self._handlers:
+            if self._registrations[site] > 1:
+                atexit.unregister(handler)
+            else:
+                kept.append((site, handler))
+        self._handlers = kept
