@@ -102,4 +102,4 @@ def test_time_hardly_passes_for_a_call_that_waits_for_a_live_holder(clock):
     with clock.skipping_sleeps(0), clock.holding_a_lock():
         for _ in range(50):
             time.sleep(10)
-    assert START + 10 < time.time() < START + 11  # only the first sleep on a line is not known to be a wait
+    assert START < time.time() < START + 1

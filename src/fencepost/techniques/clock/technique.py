@@ -81,7 +81,7 @@ def _operations_that_read_a_clock(context: CheckContext, runs: Runs) -> Collecti
 def _cases(context: CheckContext, readers: Collection[str]) -> list[Case]:
     """Return the cases in which calls read the clock, the shortest first. The operations take turns."""
     by_operation: dict[str, dict[Case, None]] = {}
-    for scenario in sorted(context.exploration.scenarios, key=lambda scenario: _rank(scenario, readers)):
+    for scenario in sorted(context.exploration.scenarios, key=_rank):
         calls = (*scenario.prefix, scenario.call)
         if context.part == STEP_BACK and any(call.function == WAIT for call in calls):
             continue  # whatever ends during a wait would merely end later
@@ -100,10 +100,11 @@ def _ending(target: Target, scenario: Scenario) -> Sequence[Call]:
     return probes_of(target, [scenario.after], held=tickets).calls
 
 
-def _rank(scenario: Scenario, readers: Collection[str]) -> tuple[int, bool]:
-    calls = [call for call in scenario.prefix if call.function != WAIT]
-    # Two equal calls cannot show that their order has changed.
-    return len(calls), scenario.call in calls or scenario.call.function not in readers
+def _rank(scenario: Scenario) -> tuple[int, bool, bool]:
+    """Prefer short scenarios that repeat an operation, with other arguments: only then can the order be seen."""
+    earlier = [call for call in scenario.prefix if call.function != WAIT]
+    is_first_use = all(call.function != scenario.call.function for call in earlier)
+    return len(earlier), is_first_use, scenario.call in earlier
 
 
 def _positions(calls: Sequence[Call], readers: Collection[str]) -> Iterator[int]:
