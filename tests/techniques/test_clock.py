@@ -129,6 +129,14 @@ def touch(db):
     return datetime.now().strftime("%H:%M:%S"), last is None
 """
 
+TIMES_LEFT = """
+def put(db):
+    db.execute("INSERT INTO t (at) VALUES (?)", (time.time() + 600,))
+
+def times_left(db):
+    return [round(at - time.time()) for (at,) in db.execute("SELECT at FROM t ORDER BY id")]
+"""
+
 SPINS_UNTIL_LATER = """
 def next_id(db):
     (last,) = db.execute("SELECT coalesce(max(at), 0) FROM t").fetchone()
@@ -157,6 +165,11 @@ BUGS = {
         STEP_BACK,
         "take() returns an incorrect result after the clock is set back",
     ),
+    "newest row up to now": (
+        DATABASE + LOG.format(order="at").replace("ORDER BY", "WHERE at <= unixepoch() + 1 ORDER BY"),
+        STEP_BACK,
+        "newest() returns an incorrect result after the clock is set back",
+    ),
     "newest file": (NEWEST_FILE, STEP_BACK, "newest() returns an incorrect result after the clock is set back"),
     "repeated id": (
         DATABASE + IDS_FROM_THE_TIME,
@@ -177,6 +190,7 @@ CORRECT = {
     "job that is due later": (DELAYED_JOBS, STEP_BACK),
     "daily quota": (QUOTA.format(period="date.today().isoformat()"), DAYLIGHT_SAVING),
     "quota for each minute": (QUOTA.format(period="time.time() // 60"), STEP_BACK),
+    "longer time left": (TIMES_LEFT, STEP_BACK),
     "earlier time": (SHOWS_THE_TIME, STEP_BACK),
     "local time": (SHOWS_THE_TIME, DAYLIGHT_SAVING),
     "loop until the clock has caught up": (SPINS_UNTIL_LATER, STEP_BACK),

@@ -28,6 +28,8 @@ class ClockPlan:
     zone: str = "UTC"
     pause_s: float = PAUSE_S
     set_back_s: float = 0
+    later_pause_s: float = 0
+    """How much time passes before the final state is read."""
     change: ClockChange | None = None
     """None for a steady clock."""
 
@@ -81,6 +83,8 @@ ZONES = (
 STEPS_BACK = (
     ClockPlan(instant=NOON, set_back_s=HOUR_S, change=ClockChange.SET_BACK),
     ClockPlan(instant=NOON, set_back_s=PAUSE_S + SAME_MILLISECOND_S, change=ClockChange.SET_BACK),
+    # Code that ignores rows from the future shows their incorrect order only when the clock has reached them again.
+    ClockPlan(instant=NOON, set_back_s=HOUR_S, later_pause_s=HOUR_S + 60, change=ClockChange.SET_BACK),
 )
 
 

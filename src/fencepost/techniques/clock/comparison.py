@@ -23,6 +23,7 @@ FLOAT_TOLERANCE = 0.01  # for durations, which suffer from rounding and from the
 _TIME_OF_DAY = re.compile(r"\d\d:\d\d|datetime")
 _ID_WORDS = frozenset({"id", "key", "token", "uid", "uuid", "serial", "number"})
 _TIME_UNITS = (1, 10**3, 10**6, 10**9)
+_OVER_A_MINUTE_S = 61
 _YEAR_S = 365 * 86_400
 
 Controls = tuple[Run, Run]
@@ -45,24 +46,25 @@ class Comparison:
     def __init__(self, context: CheckContext, runs: Runs) -> None:
         self._context = context
         self._runs = runs
-        self._recent_controls: dict[tuple[Case, float], Controls] = {}
+        self._recent_controls: dict[tuple[Case, float, float], Controls] = {}
 
     def deviation(self, case: Case, plan: ClockPlan) -> Deviation | None:
         """Make the calls with the change, and return what is incorrect."""
         run = self._runs.run(case, plan)
         # Most runs are correct, which the controls of an earlier plan show just as well.
-        recent = self._recent_controls.get((case, plan.pause_s))
+        key = (case, plan.pause_s, plan.later_pause_s)
+        recent = self._recent_controls.get(key)
         if recent and _first_deviation(case, run, recent) is None:
             return None
         first, second = (self._runs.run(case, control) for control in plan.controls)
-        controls = self._recent_controls[case, plan.pause_s] = (first, second)
+        controls = self._recent_controls[key] = (first, second)
         deviation = _first_deviation(case, run, controls)
         if deviation is None or self._is_excused(case, plan, deviation, controls):
             return None
         return deviation
 
     def _is_excused(self, case: Case, plan: ClockPlan, deviation: Deviation, controls: Controls) -> bool:
-        case = replace(case, calls=case.calls[: deviation.index + 1])
+        case = case.up_to(deviation.index)
         if self._model_allows(deviation):
             return True
         if deviation.repeats is not None:
@@ -103,16 +105,33 @@ class Comparison:
         """Return whether something only happens later, once the clock has caught up: a lease ends, or a job is due."""
         if self._is_new_error(case, deviation):
             return False
+        if plan.later_pause_s and deviation.index < case.ending:
+            return True  # the other plans have tried the calls before that pause
+        cause = case.ending if plan.later_pause_s else self._delayed_call(case, plan, deviation)
+        if cause is None:
+            return False
+        caught_up = self._runs.run(case, plan, catch_up_at=cause)
+        return _first_deviation(case, caught_up, controls) is None or self._shows_ages(case, plan, deviation)
+
+    def _delayed_call(self, case: Case, plan: ClockPlan, deviation: Deviation) -> int | None:
+        """Return the first call that the step back has affected, or None if that has done more than to hold back."""
         with_change = self._runs.run(case, plan, watch_writes=True).has_written
         steady = self._runs.run(case, plan.steady(shift_s=0), watch_writes=True).has_written
         differing = [index for index in range(case.position, len(case.calls)) if with_change[index] != steady[index]]
         cause = differing[0] if differing else deviation.index
         if with_change[cause] and (differing or deviation.run.results[cause] is True):
-            return False  # the call has acted where it should have refused
+            return None  # the call has acted where it should have refused
         if cause != deviation.index and case.calls[cause].arguments:
-            return False  # the call has dropped its data without saying so
-        caught_up = self._runs.run(case, plan, catch_up_at=cause)
-        return _first_deviation(case, caught_up, controls) is None
+            return None  # the call has dropped its data without saying so
+        return cause
+
+    def _shows_ages(self, case: Case, plan: ClockPlan, deviation: Deviation) -> bool:
+        """Return whether only those parts of the result differ that change by the minute, such as the time left."""
+        if not plan.later_pause_s:
+            case = replace(case, ending=deviation.index)
+        later = replace(plan.steady(shift_s=0), later_pause_s=plan.later_pause_s + _OVER_A_MINUTE_S)
+        expected = generalize(self._runs.run(case, later).results[-1], deviation.expected)
+        return _matches(deviation.run.results[deviation.index], expected)
 
     def _is_new_error(self, case: Case, deviation: Deviation) -> bool:
         """An error that also occurs with a steady clock is a result like any other, such as ``queue.Empty``."""

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 from types import FrameType
+from typing import Self
 
 from fencepost.engine.invoker import TIME_BETWEEN_CALLS_S
 from fencepost.engine.normalization import normalize
@@ -38,6 +39,17 @@ class Case:
 
     calls: tuple[Call, ...]
     position: int
+    ending: int
+    """The index from which the calls read the final state."""
+
+    def up_to(self, index: int) -> Self:
+        """Return the case without the calls after this one."""
+        return replace(self, calls=self.calls[: index + 1])
+
+    def without(self, index: int) -> Self:
+        """Return the case without this call, which must come after the change."""
+        ending = self.ending - 1 if index < self.ending else self.ending
+        return replace(self, calls=self.calls[:index] + self.calls[index + 1 :], ending=ending)
 
 
 @dataclass
@@ -89,6 +101,8 @@ class Runs:
                 self._clock.advance(-plan.set_back_s)
                 if plan.change:
                     run.steps.append(ClockChanged(plan.change))
+            if index == case.ending:
+                self._clock.advance(plan.later_pause_s)
             if index == catch_up_at:
                 self._clock.advance(plan.set_back_s)
             self._call(call, run, zone if index == 0 else "")

@@ -73,7 +73,7 @@ def _operations_that_read_a_clock(context: CheckContext, runs: Runs) -> Collecti
     readers: set[str] = set()
     for scenario in examples.values():
         calls = (*scenario.prefix, scenario.call)
-        run = runs.run(Case(calls, position=0), ClockPlan(instant=NOON))
+        run = runs.run(Case(calls, position=0, ending=len(calls)), ClockPlan(instant=NOON))
         readers.update(call.function for call, readings in zip(calls, run.readings, strict=True) if readings)
     return readers
 
@@ -87,7 +87,7 @@ def _cases(context: CheckContext, readers: Collection[str]) -> list[Case]:
             continue  # whatever ends during a wait would merely end later
         ending = _ending(context.target, scenario)
         for position in _positions(calls, readers):
-            by_operation.setdefault(scenario.call.function, {})[Case((*calls, *ending), position)] = None
+            by_operation.setdefault(scenario.call.function, {})[Case((*calls, *ending), position, len(calls))] = None
     turns = chain.from_iterable(zip_longest(*by_operation.values()))
     return [case for case in turns if case is not None]
 
@@ -131,12 +131,12 @@ def _trials(context: CheckContext, cases: Sequence[Case]) -> list[tuple[Case, Cl
 
 def _confirmed(comparison: Comparison, case: Case, plan: ClockPlan, deviation: Deviation) -> Violation | None:
     """Repeat the case up to its incorrect call, and without the calls that do not matter. It may have been chance."""
-    case = replace(case, calls=case.calls[: deviation.index + 1])
+    case = case.up_to(deviation.index)
     repeated = comparison.deviation(case, plan)
     if repeated is None or repeated.index != deviation.index:
         return None
     for index in reversed(range(case.position, deviation.index)):
-        shorter = replace(case, calls=case.calls[:index] + case.calls[index + 1 :])
+        shorter = case.without(index)
         found = comparison.deviation(shorter, plan)
         if found and found.index == len(shorter.calls) - 1:
             case = shorter
