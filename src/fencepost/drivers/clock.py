@@ -152,6 +152,10 @@ class VirtualClock(Interceptor):
             self._before_advance()
         self._traveller.shift(seconds)
 
+    def advance_monotonic(self, seconds: float) -> None:
+        """Let time pass on the monotonic clocks, in this process and its forks."""
+        self._monotonic.advance(seconds)
+
     def before_advance(self, callback: Callable[[], None]) -> AbstractContextManager[None]:
         """Call ``callback`` within the context each time that time is about to pass."""
         return patched(self, "_before_advance", callback)

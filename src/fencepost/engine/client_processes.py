@@ -105,6 +105,7 @@ class ClientProcesses:
             return Operation(call, None, call.client)
         if call.function == WAIT:
             self._session.invoker.call(call.plain)
+            self._session.clock.advance_monotonic(*call.arguments)
             self.clock.publish()
             return Operation(call, None, call.client)
         unfinished = Operation(call, INDETERMINATE, call.client)

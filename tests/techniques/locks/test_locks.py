@@ -19,6 +19,7 @@ def check(name):
     [
         ("LOCKF", ["interleave leave", "kill enter", "programs former holder"]),
         ("LOCK_FILE", ["kill leave"]),
+        ("PID_FILE", ["kill enter"]),
         ("SQLITE_TRANSACTION", ["interleave leave"]),
         ("ADVISORY_LOCK", ["kill leave"]),
         ("LEASE", ["interleave leave", "kill enter", "programs former holder"]),
@@ -39,6 +40,7 @@ def test_a_correct_lock_passes(system, names, tmp_path):
         ("LEASE_WITH_GET_THEN_DELETE", "interleave leave", "leave() checks the key 'lock' and then writes"),
         ("LEASE_THAT_DELETES_ANY_LOCK", "programs former holder", "leave() frees a lock that another client holds"),
         ("LEASE_WITH_SEPARATE_EXPIRY", "kill enter", "enter() leaves a lock that nobody can release if its process is"),
+        ("PID_FILE_THAT_STAYS_EMPTY", "kill enter", "enter() leaves a lock that nobody can release"),
         ("RELEASE_THAT_FORGETS_FIRST", "cancel leave", "leave() leaves a lock that nobody can release if its task is"),
         ("FLOCK_THAT_A_CHILD_UNLOCKS", "forks child closes", "a forked child that closes its inherited handle"),
     ],

@@ -21,6 +21,7 @@ from fencepost.model.base import CLOSE, Call, Raised
 from fencepost.model.clients import ClientCall, Script, kill_of
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import ProcessExited
+from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.tasks import cancelled
 from fencepost.program.turns import STATEMENT
@@ -33,15 +34,13 @@ from fencepost.techniques.cancel import Cancel
 from fencepost.techniques.cancellation import CANCELLATIONS, retry_with_patience
 from fencepost.techniques.forks import FORKS, Forks
 from fencepost.techniques.kill import KILLS, Kill
-from fencepost.techniques.locks.scripts import Start, calls_in, model_of, probes, starts, wait_of
+from fencepost.techniques.locks.scripts import Start, calls_in, model_of, outwaiting, probes, starts, wait_of
 from fencepost.techniques.locks.trials import LockTrial, scenarios, trial_after, with_fewest_probes
 from fencepost.techniques.with_cancellation import ENDS_OF_WAITS
 from fencepost.timeline import FaultEvent
 from fencepost.traces import CallTrace
 from fencepost.tracing import record_fault
 from fencepost.violations import Violation
-
-LONGEST_LEASE_S = 7 * 86_400
 
 Inject = Callable[[LockTrial], bool]
 """Makes a call with a fault, and records it. Returns False if the call ended before the fault."""
@@ -65,7 +64,7 @@ def _try_fault(context: CheckContext, start: Start, inject: Inject, after: Scrip
     except Violation as violation:
         if may_expire and start.holder != SECOND_CLIENT:  # the wait would also hide that a holder has lost its lock
             with contextlib.suppress(Violation):
-                return run((wait_of(LONGEST_LEASE_S), *after))
+                return run((*outwaiting(model_of(context.target)), *after))
         raise with_fewest_probes(run, after, violation) from None
 
 
@@ -130,6 +129,8 @@ def _die_at(call: ClientCall, number: int, client: Client) -> Operation:
     counts: Counter[str] = Counter()
 
     def reach(name: str) -> None:
+        if name == FileVerb.STAT.value:  # it changes nothing, and resolving a path takes one for each directory
+            return
         counts[name] += 1
         if counts.total() > number:
             record_fault(Trigger.KILL, "killed by SIGKILL")

@@ -14,6 +14,8 @@ OBSERVER = 2
 PREDECESSOR = 3
 """A client that used the lock before the trial."""
 
+LONGEST_LEASE_S = 7 * 86_400
+
 
 @dataclass(frozen=True)
 class Start:
@@ -83,6 +85,12 @@ def probes(model: LockModel, clients: Sequence[int]) -> Script:
     if others:  # twice, so that each reader follows each writer, and under the lock, which they may require
         calls += [ClientCall(acquire, OBSERVER), *others, *others]
     return tuple(calls)
+
+
+def outwaiting(model: LockModel) -> Script:
+    """Return the calls of a patient client. Some locks are broken only by one that has found them taken for a while."""
+    attempt = [ClientCall(call, OBSERVER, is_cleanup=True) for call in (model.lock.acquire, model.lock.release)]
+    return (*attempt, wait_of(LONGEST_LEASE_S), *attempt)
 
 
 def _other_calls(model: LockModel) -> list[Call]:
