@@ -66,6 +66,7 @@ def _for_lock(techniques: Iterable[Technique]) -> list[Technique]:
     """Replace each technique by its version for handles that hold a lock, or else by a note that it has none."""
     versions = [HolderAnswers(), FormerHolders(), InterleaveHolders(), CancelHolder(), KillHolder(), ForkHolder()]
     by_name: dict[str, Technique] = {version.name: version for version in versions}
+    by_name[Clock.name] = Clock()
     return [by_name.get(technique.name) or Untried(technique) for technique in techniques]
 
 

@@ -55,6 +55,28 @@ def stamp(db):
     return "sent"
 """
 
+LOCK_OF_A_HANDLE = """
+import sqlite3, uuid
+from datetime import datetime, timedelta
+
+def acquire(db):
+    now = datetime.now()
+    db.execute("DELETE FROM t WHERE at < ?", (str(now - timedelta(seconds=30)),))
+    return db.execute("INSERT OR IGNORE INTO t VALUES (1, ?, ?)", (db.owner, str(now))).rowcount == 1
+
+def release(db):
+    return db.execute("DELETE FROM t WHERE name = ?", (db.owner,)).rowcount == 1
+
+class Handle:
+    def __init__(self, db):
+        self.execute, self.close, self.owner = db.execute, db.close, uuid.uuid4().hex
+
+def open(path):
+    db = sqlite3.connect(path, isolation_level=None)
+    db.execute("CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, name, at)")
+    return Handle(db)
+"""
+
 IDS_FROM_THE_TIME = """
 def order(db):
     reference = f"order-{time.time_ns() // 10**6:x}"
@@ -154,6 +176,11 @@ BUGS = {
         DATABASE + LEASE.format(now="unixepoch('now', 'localtime')", is_held="? < at + 60"),
         DAYLIGHT_SAVING,
         "take() returns an incorrect result after daylight saving time begins",
+    ),
+    "lock of a handle": (
+        LOCK_OF_A_HANDLE,
+        DAYLIGHT_SAVING,
+        "acquire() returns an incorrect result after daylight saving time begins",
     ),
     "named zone": (
         DATABASE + NAMED_ZONE,

@@ -1,6 +1,5 @@
 """Explains what a change of the clock has broken. The times of the calls say more here than their accesses."""
 
-from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 
@@ -17,7 +16,7 @@ from fencepost.model.history import Operation
 from fencepost.problems import AfterClockChange, WrongResult
 from fencepost.target.target import Target
 from fencepost.text import shorten
-from fencepost.timeline import ClockChange, ClockChanged, ClockSet, TimelineStep
+from fencepost.timeline import ClockChange, ClockChanged, ClockSet
 
 _DAYLIGHT_SAVING_HELP = "store and compare times in UTC, and convert them to local time only for display"
 _STEP_BACK_HELP = "take order and ids from a counter, not from the time, and expect a stored time to lie in the future"
@@ -43,7 +42,7 @@ def diagnose_clock_change(
         message=f"{_symptom(problem)} after {change.value}",
         location=Locator(target.module.__file__, []).locate(problem.stack),
         actors=evidence.actors,
-        timeline=_timeline(steps),
+        timeline=_timeline(evidence),
         difference=difference,
         notes=notes,
         help=_STEP_BACK_HELP if change is ClockChange.SET_BACK else _DAYLIGHT_SAVING_HELP,
@@ -62,19 +61,21 @@ def _symptom(problem: AfterClockChange) -> str:
             return "the stored state is incorrect"
 
 
-def _timeline(steps: Sequence[TimelineStep]) -> list[Entry]:
+def _timeline(evidence: Evidence) -> list[Entry]:
     entries = []
     now = ""
-    for step in steps:
+    for step in evidence.violation.steps:
         match step:
             case ClockSet(time):
                 now = _time_text(time)
             case ClockChanged(change):
                 entries.append(Entry(Role.FAULT, change.value))
             case Operation(call, result):
-                entries.append(Entry(Role.CALL, f"{call} at {now}", actor=0))
+                traced = evidence.call_of(step)
+                actor = traced.actor if traced else 0
+                entries.append(Entry(Role.CALL, f"{call} at {now}", actor))
                 if result is not None:
-                    entries.append(Entry(Role.RESULT, shorten(" ".join(outcome(step)), TEXT_WIDTH), actor=0))
+                    entries.append(Entry(Role.RESULT, shorten(" ".join(outcome(step)), TEXT_WIDTH), actor))
     return entries
 
 

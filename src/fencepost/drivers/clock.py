@@ -104,7 +104,7 @@ class VirtualClock(Interceptor):
         @functools.wraps(self._real_sleep)
         def sleep(seconds: float) -> None:
             sleeper = self._thread.sleeper
-            if sleeper is None:
+            if sleeper is None or seconds < 0:  # the latter must raise its usual error
                 self._real_sleep(seconds)
             else:
                 self._sleep(self._plan_sleep(sleeper, seconds))
@@ -233,7 +233,7 @@ class VirtualClock(Interceptor):
         rivals = Peers.IDLE if self._has_outside_holder else self._calls.others()
         takes_turns = self._has_outside_holder or actor is not None
         company = Company(rivals=rivals, helpers=helpers(), takes_turns=takes_turns)
-        return sleeper.plan(max(0.0, seconds), call_stack(), company)
+        return sleeper.plan(seconds, call_stack(), company)
 
     def _sleep(self, sleep: Sleep) -> float:
         """Carry out a sleep, and return how far that has moved the monotonic clocks."""

@@ -1,4 +1,4 @@
-"""Makes a sequence of calls on one handle, while the clock follows a plan."""
+"""Makes a sequence of calls, while the clock follows a plan."""
 
 import os
 from dataclasses import dataclass, field, replace
@@ -13,6 +13,7 @@ from fencepost.engine.session import Session
 from fencepost.engine.snapshots import Snapshot
 from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, Raised
+from fencepost.model.clients import ClientCall
 from fencepost.model.history import Operation
 from fencepost.problems import ClockSource
 from fencepost.program.clocks import set_local_zone
@@ -158,10 +159,15 @@ class Runs:
             readings.append(Reading(ClockSource.PYTHON, recording.stack() if recording else ()))
 
         with self._clock.on_reading(note_reading):
-            operation = self._observe() if call == OBSERVE else self._session.invoker.call(call)
+            operation = self._observe() if call == OBSERVE else self._invoke(call)
         if operation.trace:
             readings += readings_in(operation.trace, has_server=self._session.storage.kind is not None)
         return operation
+
+    def _invoke(self, call: Call) -> Operation:
+        if isinstance(call, ClientCall):
+            return self._session.invoker.call(call.plain, call.client)
+        return self._session.invoker.call(call)
 
     def _observe(self) -> Operation:
         try:

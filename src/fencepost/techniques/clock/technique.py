@@ -9,10 +9,13 @@ from itertools import chain, zip_longest
 from pathlib import Path
 from zoneinfo import TZPATH
 
+from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.context import CheckContext
+from fencepost.engine.lock_model import Lock, LockModel
 from fencepost.engine.observer import probes_of
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.model.base import WAIT, Call, Raised
+from fencepost.model.clients import ClientCall
 from fencepost.model.explore import Scenario
 from fencepost.problems import AfterClockChange, ClockSource, UnreadableState, WrongResult, WrongState
 from fencepost.stats import Stat
@@ -53,11 +56,13 @@ class Clock(Technique):
 
 
 def _try_changes(context: CheckContext, runs: Runs) -> None:
-    readers = _operations_that_read_a_clock(context, runs)
-    if not readers:
-        raise Unsupported(NO_CLOCK)
+    model = context.target.model
+    if isinstance(model, LockModel):
+        cases = _cases_for_lock(context, runs, model.lock)
+    else:
+        cases = _cases(context, _operations_that_read_a_clock(context, runs))
     comparison = Comparison(context, runs)
-    for case, plan in context.tracked(_trials(context, _cases(context, readers)), "clock change"):
+    for case, plan in context.tracked(_trials(context, cases), "clock change"):
         deviation = comparison.deviation(case, plan)
         context.stats[CHANGES] += 1
         if deviation and (violation := _confirmed(Comparison(context, runs), case, plan, deviation)):
@@ -75,7 +80,22 @@ def _operations_that_read_a_clock(context: CheckContext, runs: Runs) -> Collecti
         calls = (*scenario.prefix, scenario.call)
         run = runs.run(Case(calls, position=0, ending=len(calls)), ClockPlan(instant=NOON))
         readers.update(call.function for call, readings in zip(calls, run.readings, strict=True) if readings)
+    if not readers:
+        raise Unsupported(NO_CLOCK)
     return readers
+
+
+def _cases_for_lock(context: CheckContext, runs: Runs, lock: Lock) -> list[Case]:
+    """One handle takes the lock. After the change, another one asks for it: at once, or when it has expired."""
+    held = (*lock.filling, ClientCall(lock.acquire, FIRST_CLIENT))
+    attempt = ClientCall(lock.acquire, SECOND_CLIENT)
+    sequels: list[tuple[Call, ...]] = [(attempt,), (ClientCall(lock.release, FIRST_CLIENT), attempt)]
+    if context.part == DAYLIGHT_SAVING and (wait_s := context.target.options.wait_s):
+        sequels.append((Call(WAIT, (wait_s,)), attempt))
+    cases = [Case((*held, *sequel), position=len(held), ending=len(held) + len(sequel)) for sequel in sequels]
+    if not any(runs.run(cases[0], ClockPlan(instant=NOON)).readings):
+        raise Unsupported(NO_CLOCK)
+    return cases
 
 
 def _cases(context: CheckContext, readers: Collection[str]) -> list[Case]:
