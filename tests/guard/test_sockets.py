@@ -152,7 +152,8 @@ with socket.create_server(("", 0)) as own:
 
 def test_effects_are_stubbed_in_the_checks_and_in_the_reproducer(tmp_path):
     with listener() as (port, received):
-        run = check(tmp_path, SHOP.format(port=port) + "EFFECTS = {charge: {'id': 1}}\n", "-k", "kill and buy")
+        effects = "import fencepost\nEFFECTS = {fencepost.unchecked(charge): {'id': 1}}\n"
+        run = check(tmp_path, SHOP.format(port=port) + effects, "-k", "kill and buy")
         reproducer = "\n".join(written(tmp_path)["failures"][0]["program"])
         printed = subprocess.check_output([sys.executable, "-I", "-c", reproducer], cwd=tmp_path, text=True)  # noqa: S603
     assert run.returncode == EXIT_INVALID

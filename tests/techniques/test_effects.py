@@ -100,7 +100,7 @@ def test_a_compensation_must_be_declared_and_the_finding_says_how(tmp_path):
     assert any(declaration in note for note in result.finding.diagnostic.notes)
 
     path = write_check_file(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [{declaration}, _undo]")
-    for result in run_checks(path, *FAULTS_AND_RACES[:3]):
+    for result in run_checks(path, Check("blocked", "join", effort=0.1), Check("kill", "join", effort=0.1)):
         assert_passed(result)
 
 

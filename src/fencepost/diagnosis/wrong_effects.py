@@ -35,10 +35,11 @@ def _message(problem: WrongEffects, culprit: TracedCall) -> str:
 
 
 def _stack(problem: WrongEffects, calls: list[TracedCall]) -> CallStack:
-    """Return where the effect is called. A call that is missing has no line, so any other call of it must do."""
+    """Return where the effect is called. A call that is missing has no line, so a fault or another call must do."""
     events = [event for call in calls for event, effect in call.effects if effect.name == problem.effect.name]
     same = [event for event in events if event.what is problem.effect]
-    return next((event.stack for event in (*same, *events)), ())
+    faults = [event for call in calls for event, _ in call.faults if event.stack]
+    return next((event.stack for event in (*same, *events, *faults)), ())
 
 
 def difference_in_effects(problem: WrongEffects) -> Difference:
