@@ -1,16 +1,21 @@
 """The calls of ``EFFECTS`` are part of the outcome. The examples of ``fencepost explain`` cover the basic cases."""
 
+from random import Random
+
 import pytest
 
+from fencepost import Call, Model
 from fencepost.errors import ConfigError
 from fencepost.kinds import Kind
+from fencepost.model.explore import Scenario
 from fencepost.results import Reproduction
 from fencepost.runner import Check
+from fencepost.techniques.interleave.races import Races
 from tests.check_files import run_checks, write_check_file
 from tests.techniques.support import assert_passed, check_source, difference, run_reproducer
 
 MEMBERS = """
-import sqlite3, threading, time, uuid, fencepost
+import os, sqlite3, threading, time, uuid, fencepost
 def _send(to, **details): raise SystemExit("the real function has run")
 def _undo(to): raise SystemExit("the real function has run")
 def open(path):
@@ -37,7 +42,7 @@ def join(con, name="ann"):
     with con:
         con.execute("BEGIN IMMEDIATE")
         if _insert(con, name):
-            _send(name, token=uuid.uuid4(), lock=threading.Lock())
+            _send(name, token=uuid.uuid4(), code=bytes(97 + byte % 26 for byte in os.urandom(12)))
 """
 
 COMPENSATING = """
@@ -156,16 +161,22 @@ def members(mailer): return mailer.path.exists()
     assert difference(result).startswith("_send(...) was called 2 times")
 
 
-def test_rivals_that_commute_are_raced_if_only_the_first_has_work_to_do(tmp_path):
-    source = """
-def join(con, name=("ann", "bob", "cat", "dan")):
-    is_new = (name,) not in members(con)
-    _insert(con, name)
-    if is_new:
-        _send(name)
-"""
-    result = check_source(tmp_path, MEMBERS + source, Check("interleave", "join", effort=0.1))
-    assert_found(result, Kind.DUPLICATE_EFFECT)
+class Names(Model):
+    empty = frozenset()
+
+    def actions(self, _state):
+        return [Call("join", (name,)) for name in ("ann", "bob")]
+
+    def join(self, state, name):
+        return state | {name}, None
+
+
+@pytest.mark.parametrize("has_effects", [False, True])
+def test_with_effects_a_call_races_with_itself_although_the_two_commute(has_effects):
+    call = Call("join", ("ann",))
+    scenario = Scenario((), frozenset(), call, frozenset({"ann"}), None)
+    pairs = Races(Names(), scenario, Random(0), has_effects=has_effects).pairs()
+    assert (((call,),) in [race.rivals for race in pairs]) is has_effects
 
 
 def test_an_effect_in_open_is_left_unchecked_with_a_warning(tmp_path, capfd):

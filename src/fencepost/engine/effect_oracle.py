@@ -133,6 +133,7 @@ class EffectOracle:
     def _usual_effects(self, outcome: Outcome, order: Order, repetitions: int) -> list[EffectCall]:
         """Return the effects that each call would have had if it had run alone, at the time when it began."""
         history = outcome.history
+        repetitions = max(repetitions, 1)  # or an effect with a random argument would seem to be an unusual one
         usual = []
         for position, operation in enumerate(history):
             if _effects_of([operation]):
