@@ -107,6 +107,7 @@ class ClientProcesses:
             self._session.invoker.call(call.plain)
             self._session.clock.advance_monotonic(*call.arguments)
             self.clock.publish()
+            self.settle()
             return Operation(call, None, call.client)
         unfinished = Operation(call, INDETERMINATE, call.client)
         with self._session.progress.during(unfinished):

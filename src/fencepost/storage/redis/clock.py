@@ -28,7 +28,7 @@ class ClockSync:
         self._python_clock = python_clock
         self._server_clock = server_clock
         self._offset_s = 0.0  # Python's time minus the real time, when this process last compared them
-        self._time = 0.0  # Python's time when this process last set the server's clock
+        self._frozen_at = 0.0  # Python's time when this process last froze the server's clock
 
     def sync(self) -> None:
         """Let the server's clock run from Python's time. Raise ``ConfigError`` if it must jump, but cannot."""
@@ -42,16 +42,19 @@ class ClockSync:
     def freeze(self) -> None:
         """Stop the server's clock at Python's time until the next ``sync``, if it can be set."""
         if self._server_clock is not None and self._python_clock.is_frozen:
-            self._set(functools.partial(_freeze, self._server_clock))
+            set_clock = functools.partial(_freeze, self._server_clock)
+            self._set(set_clock)
+            # A short wait can end a short lease. ``sync`` cannot afford this, since a call may poll for minutes.
+            if abs(self._python_clock.now() - self._frozen_at) > STEP_S:
+                self._wait_until_caught_up(set_clock, STEP_S + self._python_clock.storage_lag_s)
+            self._frozen_at = self._python_clock.now()
         else:
             self.sync()
 
     def _set(self, set_clock: Callable[[], None]) -> None:
         set_clock()
-        has_stepped = abs(self._python_clock.now() - self._time) > STEP_S  # a short wait can end a short lease
-        self._time = self._python_clock.now()
-        if self._detect_jump() or has_stepped:  # every process must wait, even if another one already set the clock
-            self._wait_until_caught_up(set_clock)
+        if self._detect_jump():  # every process must wait, even if another one already set the clock
+            self._wait_until_caught_up(set_clock, JUMP_S)
 
     def _detect_jump(self) -> bool:
         """Record the offset of Python's clock, and return whether it jumped since the last call in this process."""
@@ -70,13 +73,13 @@ class ClockSync:
                 " run without --database, and install 'fencepost[redis]' on x86-64 Linux to get libfaketime"
             )
 
-    def _wait_until_caught_up(self, set_clock: Callable[[], None]) -> None:
+    def _wait_until_caught_up(self, set_clock: Callable[[], None], tolerance_s: float) -> None:
         """Wait until the server has refreshed the time that it caches."""
         deadline = time.monotonic() + CATCH_UP_TIMEOUT_S
         with AdminConnection(self._url) as connection:
             while True:
                 seconds, microseconds = connection.execute("TIME")
-                if abs(int(seconds) + int(microseconds) / 1e6 - self._python_clock.now()) <= STEP_S:
+                if abs(int(seconds) + int(microseconds) / 1e6 - self._python_clock.now()) <= tolerance_s:
                     return
                 if time.monotonic() > deadline:
                     raise ConfigError(
