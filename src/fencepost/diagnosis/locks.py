@@ -9,6 +9,7 @@ from fencepost.diagnosis.races import explain_race
 from fencepost.diagnosis.symptoms import explain_generally
 from fencepost.diagnosis.traced_calls import TracedCall
 from fencepost.kinds import Kind, Trigger
+from fencepost.model.base import EXIT
 from fencepost.model.comparison import same_result
 from fencepost.traces import FileAction, FileOperation
 from fencepost.violations import LockHolders
@@ -34,7 +35,9 @@ def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: 
     if not _is_about_lock(evidence) or evidence.failing is None:
         return general
     if evidence.trigger is Trigger.FORK:
-        message = "a forked child that closes its inherited handle changes who holds the lock of its parent"
+        exits = any(call.operation.call.function == EXIT for call in evidence.calls)
+        ending = "exits" if exits else "closes its inherited handle"
+        message = f"a forked child that {ending} changes who holds the lock of its parent"
         return replace(general, message=message)
     if faulted := evidence.faulted:
         if not _is_refusal(evidence.failing, lock):

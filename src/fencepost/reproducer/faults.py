@@ -455,5 +455,5 @@ def _in_task(
     return [*_on_shared_handle(writer), *writer.comment(comment), f"await {invocation}"]
 
 
-IN_CHILD_PROCESSES = (Killed, Scheduled, CalledInFork, ForkedDuringCall, RacingWithFork)
+IN_CHILD_PROCESSES = (Killed, Scheduled, CalledInFork, ForkedDuringCall, ForkEndsDuringCall, RacingWithFork)
 """The faults whose calls do not all run in the main process of the program."""

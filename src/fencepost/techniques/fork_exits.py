@@ -39,8 +39,10 @@ _ONLY_LOOKS = (FileAction.STAT, FileAction.LIST, FileAction.READ)
 def give_up_handle(session: Session, ending: str) -> None:
     """In a fork: close the inherited handle, or else drop it and do what an interpreter does when it exits."""
     if ending == CLOSE:
-        session.clients.close()
-        gc.collect()
+        try:
+            session.clients.close()
+        finally:
+            gc.collect()  # run the finalizers, even if the library refuses to close an inherited handle
         return
     with session.activity.running(str(Call(EXIT))), session.clock.skipping_sleeps(0):
         session.clients.handles.abandon()

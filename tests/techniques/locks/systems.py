@@ -40,6 +40,9 @@ FLOCK_THAT_DELETES_ITS_FILE = FLOCK.replace(
 FLOCK_THAT_A_CHILD_UNLOCKS = "FORKS = True\n" + FLOCK.replace(
     "os.close(self.descriptor)", "fcntl.flock(self.descriptor, fcntl.LOCK_UN); os.close(self.descriptor)"
 )
+_LEAVES_ON_EXIT = ("self.path = path", "self.path = path; import atexit; atexit.register(self.leave)")
+FLOCK_THAT_AN_EXIT_UNLOCKS = FLOCK_THAT_A_CHILD_UNLOCKS.replace(*_LEAVES_ON_EXIT)
+FLOCK_THAT_AN_EXIT_CLOSES = "FORKS = True\n" + FLOCK.replace(*_LEAVES_ON_EXIT)
 
 LOCK_FILE = f"""
 import os

@@ -43,6 +43,7 @@ def test_a_correct_lock_passes(system, names, tmp_path):
         ("PID_FILE_THAT_STAYS_EMPTY", "kill enter", "enter() leaves a lock that nobody can release"),
         ("RELEASE_THAT_FORGETS_FIRST", "cancel leave", "leave() leaves a lock that nobody can release if its task is"),
         ("FLOCK_THAT_A_CHILD_UNLOCKS", "forks child closes", "a forked child that closes its inherited handle"),
+        ("FLOCK_THAT_AN_EXIT_UNLOCKS", "forks child exits", "a forked child that exits"),
     ],
 )
 def test_an_incorrect_lock_is_found_and_reproduced(system, name, message, tmp_path):
@@ -81,3 +82,9 @@ def test_other_state_in_a_handle_is_still_a_bug(system, name, tmp_path):
     result = run_check(write_check_file(tmp_path, getattr(systems, system)), check(name))
     assert result.status is Status.FAILED
     assert "begin_call()  # stay alive" not in "\n".join(result.reproducer)
+
+
+def test_a_child_that_only_closes_its_copy_of_a_flock_on_exit_passes(tmp_path):
+    result = run_check(write_check_file(tmp_path, systems.FLOCK_THAT_AN_EXIT_CLOSES), check("forks child exits"))
+    assert result.status.found_nothing
+    assert result.stats.tried_anything

@@ -1,7 +1,6 @@
 """``kill``, ``cancel`` and ``forks`` for a lock: a client suffers the fault, and then others ask for the lock."""
 
 import contextlib
-import gc
 import itertools
 import signal
 from collections import Counter
@@ -17,7 +16,7 @@ from fencepost.engine.exploration import SHORT, operation_parts
 from fencepost.engine.tasks import TaskOutcome, TaskPlan
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.kinds import Trigger
-from fencepost.model.base import CLOSE, Call, Raised
+from fencepost.model.base import CLOSE, EXIT, Call, Raised
 from fencepost.model.clients import ClientCall, Script, kill_of
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import ProcessExited
@@ -25,13 +24,14 @@ from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.tasks import cancelled
 from fencepost.program.turns import STATEMENT
-from fencepost.reproducer.faults import CalledInFork, TaskCancelled
+from fencepost.reproducer.faults import ForkEnds, TaskCancelled
 from fencepost.reproducer.holders import KilledAt
 from fencepost.target.async_libraries import uses_anyio
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
 from fencepost.techniques.cancel import Cancel
 from fencepost.techniques.cancellation import CANCELLATIONS, retry_with_patience
+from fencepost.techniques.fork_exits import give_up_handle
 from fencepost.techniques.forks import FORKS, Forks
 from fencepost.techniques.kill import KILLS, Kill
 from fencepost.techniques.locks.scripts import Start, calls_in, model_of, outwaiting, probes, starts, wait_of
@@ -197,40 +197,42 @@ def _run_task(call: ClientCall, plan: TaskPlan, fault: TaskCancelled, client: Cl
     return client.session.tasks.run(call.plain, plan, fault)
 
 
+_ENDINGS_BY_PART = {"child closes": CLOSE, "child exits": EXIT}
+
+
 class ForkHolder(Technique):
-    """A child that closes the handle which it has inherited must not release the lock of its parent."""
+    """A child that closes the handle which it has inherited, or exits, must not release the lock of its parent."""
 
     name = Forks.name
     summary = Forks.summary
     profile = Profile(needs_exploration=False, runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
-        return ["child closes"] if target.options.forks else []
+        return list(_ENDINGS_BY_PART) if target.options.forks else []
 
     def run(self, context: CheckContext) -> None:
         model = model_of(context.target)
         start = next(start for start in starts(context.target) if start.holder == FIRST_CLIENT)
+        fault = partial(_end_child, _ENDINGS_BY_PART[context.part])
         with context.session:
-            _try_fault(context, start, _close_in_child, probes(model, [FIRST_CLIENT]), may_expire=False)
+            _try_fault(context, start, fault, probes(model, [FIRST_CLIENT]), may_expire=False)
         context.count_fault(model.lock.acquire, FORKS, during_call=False)
-        context.coverage.gap = "the handle holds a lock, so a child only closes it, and makes no call"
+        context.coverage.gap = "the handle holds a lock, so a child only closes it or exits, and makes no call"
 
 
-def _close_in_child(trial: LockTrial) -> bool:
-    trial.processes.run(FIRST_CLIENT, _fork_and_close)
-    trial.record_unchecked(FaultEvent(CalledInFork(), Operation(Call(CLOSE), None)))
+def _end_child(ending: str, trial: LockTrial) -> bool:
+    trial.processes.run(FIRST_CLIENT, partial(_fork_and_end, ending))
+    trial.record_unchecked(FaultEvent(ForkEnds(), Operation(Call(ending), None)))
     return True
 
 
-def _fork_and_close(client: Client) -> bool:
-    """An order: let a child close the handle, and exit."""
+def _fork_and_end(ending: str, client: Client) -> bool:
+    """An order: let a child close the handle, or exit."""
 
-    def close(pipe: Connection) -> None:
+    def end(_pipe: Connection) -> None:
         with contextlib.suppress(Exception):  # a library may refuse to use an inherited handle
-            client.session.clients.close()
-        gc.collect()  # run the finalizers, as the exit of an interpreter does
-        pipe.send(None)
+            give_up_handle(client.session, ending)
 
-    with client.session.fork(close) as fork:
+    with client.session.fork(end) as fork:
         fork.receive()
     return True
