@@ -103,7 +103,8 @@ def _threads(pid: int, ignoring: int | None) -> set[int]:
 
 def _read(pid: int, thread: int, name: str) -> str:
     try:
-        with open(f"/proc/{pid}/task/{thread}/{name}", encoding="ascii", errors="replace") as file:
-            return file.read()
+        # Text mode would import a codec. If another thread forked just then, its child would inherit the import's lock.
+        with open(f"/proc/{pid}/task/{thread}/{name}", "rb") as file:
+            return file.read().decode("ascii", errors="replace")
     except OSError:  # the thread has exited, or this is not Linux
         return ""
