@@ -9,7 +9,7 @@ from fencepost.kinds import Kind
 from fencepost.results import Reproduction
 from fencepost.runner import Check, Runner, Status
 from fencepost.techniques.clock.changes import ZONES
-from fencepost.techniques.clock.technique import DAYLIGHT_SAVING, NO_CLOCK, STEP_BACK
+from fencepost.techniques.clock.technique import DAYLIGHT_SAVING, STEP_BACK, TIMELESS_CALLS
 from fencepost.timeline import ClockChange
 from tests.check_files import write_check_file
 from tests.techniques.inboxes import INBOX
@@ -250,10 +250,10 @@ def test_a_hidden_row_is_traced_to_the_line_that_reads_the_clock(tmp_path):
     assert "actual:   ('a', " in run_reproducer(tmp_path, result).stdout
 
 
-def test_code_that_reads_no_clock_is_skipped(tmp_path):
+def test_code_that_reads_no_clock_passes_without_a_clock_change(tmp_path):
     with Runner(write_check_file(tmp_path, INBOX)) as runner:
         result = runner.run(check(STEP_BACK))
-    assert (result.status, result.message) == (Status.SKIPPED, NO_CLOCK)
+    assert (result.status, list(result.stats)) == (Status.PASSED, [TIMELESS_CALLS])
 
 
 @pytest.mark.parametrize("zone", ZONES, ids=lambda zone: zone.name)

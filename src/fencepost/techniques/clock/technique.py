@@ -34,7 +34,8 @@ MAX_CASES_IN_OTHER_ZONES = 8
 MIN_CASES = 6  # whatever the effort is: the shortest sequences are cheap, and show the most
 
 CHANGES = Stat("clock changes", singular="clock change")
-NO_CLOCK = "the code does not read the time of day"
+TIMELESS_CALLS = Stat("calls that read no clock", singular="call that reads no clock")
+"""Counted if no call reads the time of day. Then there is nothing left to try, so the check is not skipped."""
 NO_ZONES = "the machine has no time zone database; install the system package tzdata"
 
 
@@ -59,8 +60,10 @@ def _try_changes(context: CheckContext, runs: Runs) -> None:
     model = context.target.model
     if isinstance(model, LockModel):
         cases = _cases_for_lock(context, runs, model.lock)
+    elif readers := _operations_that_read_a_clock(context, runs):
+        cases = _cases(context, readers)
     else:
-        cases = _cases(context, _operations_that_read_a_clock(context, runs))
+        return
     comparison = Comparison(context, runs)
     for case, plan in context.tracked(_trials(context, cases), "clock change"):
         deviation = comparison.deviation(case, plan)
@@ -81,7 +84,7 @@ def _operations_that_read_a_clock(context: CheckContext, runs: Runs) -> Collecti
         run = runs.run(Case(calls, position=0, ending=len(calls)), ClockPlan(instant=NOON))
         readers.update(call.function for call, readings in zip(calls, run.readings, strict=True) if readings)
     if not readers:
-        raise Unsupported(NO_CLOCK)
+        context.stats[TIMELESS_CALLS] += sum(len(scenario.prefix) + 1 for scenario in examples.values())
     return readers
 
 
@@ -94,7 +97,8 @@ def _cases_for_lock(context: CheckContext, runs: Runs, lock: Lock) -> list[Case]
         sequels.append((Call(WAIT, (wait_s,)), attempt))
     cases = [Case((*held, *sequel), position=len(held), ending=len(held) + len(sequel)) for sequel in sequels]
     if not any(runs.run(cases[0], ClockPlan(instant=NOON)).readings):
-        raise Unsupported(NO_CLOCK)
+        context.stats[TIMELESS_CALLS] += len(cases[0].calls)
+        return []
     return cases
 
 
