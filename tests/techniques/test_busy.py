@@ -142,3 +142,8 @@ def test_with_a_model_the_declaration_is_refused(tmp_path):
 def test_the_decorator_needs_results(arguments):
     with pytest.raises(TypeError, match=r"as in @fencepost.busy\(False\)"):
         fencepost.busy(*arguments)
+
+
+def test_an_error_that_only_names_a_lock_file_does_not_suggest_a_declaration(tmp_path):
+    source = replace_once(LIMITER, "    return False", "    raise FileNotFoundError(2, 'No such file', 'data.lock')")
+    assert "busy" not in notes(first_failure(write_check_file(tmp_path, source), "blocked"))

@@ -13,7 +13,8 @@ from fencepost.target.target import Target
 _BUSY_WORDS = re.compile(
     r"busy|lock|time.?out|timed out|conflict|contention|serializ|again|retry|in use", re.IGNORECASE
 )
-_CONTENTION = {Trigger.CONCURRENCY, Trigger.LOCK_TIMEOUT, Trigger.SERVER_FULL, Trigger.FORK}
+_QUOTED = re.compile(r"'.*")  # the path in an OSError may well be that of a lock file; its end may be cut off
+_CONTENTION = {Trigger.CONCURRENCY, Trigger.LOCK_TIMEOUT, Trigger.SERVER_FULL}
 _HALF_DONE = (Kind.PARTIAL_WRITE, Kind.INCONSISTENT_READ)
 
 
@@ -38,7 +39,7 @@ def _may_have_refused(call: TracedCall, evidence: Evidence) -> bool:
     if not evidence.is_contended(call):
         return False
     if isinstance(result, Raised):
-        return bool(_BUSY_WORDS.search(f"{result.error} {result.message}"))
+        return bool(_BUSY_WORDS.search(f"{result.error} {_QUOTED.sub('', result.message)}"))
     if isinstance(result, str) and _BUSY_WORDS.search(result):
         return True
     if result is False:

@@ -86,5 +86,5 @@ def test_other_state_in_a_handle_is_still_a_bug(system, name, tmp_path):
 
 def test_a_child_that_only_closes_its_copy_of_a_flock_on_exit_passes(tmp_path):
     result = run_check(write_check_file(tmp_path, systems.FLOCK_THAT_AN_EXIT_CLOSES), check("forks child exits"))
-    assert result.status.found_nothing
+    assert result.status is Status.PASSED
     assert result.stats.tried_anything

@@ -14,6 +14,7 @@ from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import SHORT, operation_parts
 from fencepost.engine.tasks import TaskOutcome, TaskPlan
+from fencepost.errors import Unsupported
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.kinds import Trigger
 from fencepost.model.base import CLOSE, EXIT, Call, Raised
@@ -198,6 +199,7 @@ def _run_task(call: ClientCall, plan: TaskPlan, fault: TaskCancelled, client: Cl
 
 
 _ENDINGS_BY_PART = {"child closes": CLOSE, "child exits": EXIT}
+_CHILD_CALLS = "child calls"
 
 
 class ForkHolder(Technique):
@@ -208,16 +210,17 @@ class ForkHolder(Technique):
     profile = Profile(needs_exploration=False, runs_in_chaos=True)
 
     def parts(self, target: Target) -> Sequence[str]:
-        return list(_ENDINGS_BY_PART) if target.options.forks else []
+        return [*_ENDINGS_BY_PART, _CHILD_CALLS] if target.options.forks else []
 
     def run(self, context: CheckContext) -> None:
+        if context.part == _CHILD_CALLS:
+            raise Unsupported("the handle holds a lock, so a child only closes it or exits")
         model = model_of(context.target)
         start = next(start for start in starts(context.target) if start.holder == FIRST_CLIENT)
         fault = partial(_end_child, _ENDINGS_BY_PART[context.part])
         with context.session:
             _try_fault(context, start, fault, probes(model, [FIRST_CLIENT]), may_expire=False)
         context.count_fault(model.lock.acquire, FORKS, during_call=False)
-        context.coverage.gap = "the handle holds a lock, so a child only closes it or exits, and makes no call"
 
 
 def _end_child(ending: str, trial: LockTrial) -> bool:
