@@ -29,8 +29,14 @@ def signal_process_tree(number: int, process: psutil.Process, others: Iterable[p
     The group includes processes whose parent has exited. The descendants include those that have left the group.
     """
     individually = [*others, *descendants_of(process)]  # list them first, because a killed process has no descendants
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, number)
+    if not _is_pid_reused(process):
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, number)
     for member in individually:
         with contextlib.suppress(psutil.NoSuchProcess):
             member.send_signal(number)
+
+
+def _is_pid_reused(process: psutil.Process) -> bool:
+    """Return whether another process has this pid now. That can happen only once the whole group has exited."""
+    return not process.is_running() and psutil.pid_exists(process.pid)
