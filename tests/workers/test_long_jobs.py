@@ -90,7 +90,14 @@ def run(job):
     signal.alarm(0)
 """
 
-SLOW = Check("slow", "the start of job a #1")
+# The checks run in the process that imports the check file, which ``monkeypatch`` cannot reach.
+NO_BUDGET = """
+import sys
+if slow := sys.modules.get("fencepost.workers.slow"):
+    slow.BUDGET_S = 0
+"""
+
+SLOW = Check("slow", "the start of job a #1", effort=10)  # so that even a busy machine gets to the end of the lease
 TOGETHER = Check("together", "1")
 
 
@@ -114,6 +121,12 @@ def test_a_slow_job_is_protected(job, tmp_path):
     result = result_of(tmp_path, SLOW, job)
     assert result.status is Status.PASSED, result.message
     assert result.stats.by_key()["seconds of a slow job"] > 55
+
+
+def test_a_job_that_has_not_reached_the_lease_is_no_pass(tmp_path):
+    result = result_of(tmp_path, SLOW, NO_BUDGET + NO_HEARTBEAT, lease_s=86_400)
+    assert result.status is Status.SKIPPED
+    assert "without a duplicate, but the lease is 86,400 s" in result.message
 
 
 def test_a_slow_job_without_a_heartbeat_runs_twice(tmp_path):
@@ -149,7 +162,7 @@ def test_a_job_that_sleeps_after_its_effect_is_waited_for(job_s, status, tmp_pat
 def test_concurrent_jobs_that_sleep_after_their_effect_are_waited_for(tmp_path):
     in_threads = """
 def finish(job):
-    time.sleep(70)
+    time.sleep(LEASE_S + 5)
     execute("DELETE FROM jobs WHERE name = ?", job)
 
 def run(job):
@@ -157,7 +170,7 @@ def run(job):
     threading.Thread(target=finish, args=[job]).start()
     raise TimeoutError  # so that the loop does not acknowledge the job
 """
-    assert result_of(tmp_path, TOGETHER, in_threads).finding.diagnostic.kind is Kind.JOB_DUPLICATED
+    assert result_of(tmp_path, TOGETHER, in_threads, lease_s=25).finding.diagnostic.kind is Kind.JOB_DUPLICATED
 
 
 @pytest.mark.parametrize(

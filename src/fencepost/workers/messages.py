@@ -39,6 +39,13 @@ MACHINE_TOO_BUSY = "the job started again, but the machine is so busy that a hea
 CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
 
 
+def lease_not_reached(held_s: float, lease_s: float) -> str:
+    return (
+        f"a job ran for {int(held_s):,} s without a duplicate, but the lease is {lease_s:,g} s;"
+        " set LEASE_S to the real lease, shorten that, or raise --effort"
+    )
+
+
 def producer_failed(check_file: Path, error: str | None) -> str:
     """Say that the jobs could not be enqueued. ``error`` is None if the producer is still running."""
     outcome = "did not return" if error is None else f"failed: {error}"

@@ -57,6 +57,9 @@ def _prolong_job(run: Run, worker: PausedWorker, budget_s: float) -> SlowOutcome
     if not has_restarted:
         if not run.clock.moves_storage:
             raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+        lease_s = run.target.config.lease_s
+        if now - started < lease_s:
+            raise Unsupported(messages.lease_not_reached(now - started, lease_s))
         return SlowOutcome(None, now - started)
 
     deployment.resume(worker.failpoint)
