@@ -168,6 +168,8 @@ class AfterPowerLoss:
     """Whether those had already reached the disk. Otherwise they had to survive because they had returned."""
     undoable: int = 0
     """How many of the last calls the power loss was allowed to undo."""
+    loses_only_names: bool = False
+    """Whether the files are complete, and only changes to directories are missing."""
     is_hidden_by_ext4: bool = False
     """Whether all crash states pass that ext4 can leave with its default options."""
 

@@ -1,6 +1,8 @@
 """The rule for a power loss, and the notes on what it was allowed to undo."""
 
+import linecache
 import re
+from pathlib import Path
 
 from fencepost.diagnosis.evidence import Conclusion, Evidence
 from fencepost.diagnosis.faults import conclude
@@ -53,9 +55,17 @@ def notes_on_power_loss(loss: AfterPowerLoss, target: Target) -> list[str]:
         notes.append(f"losing only the last {calls} before the power loss would not be a bug")
     if loss.is_hidden_by_ext4:
         notes.append(EXT4_NOTE)
-    if loss.erases_data and target.traits.may_have_mistakes:  # otherwise, the check file is Fencepost's own
+    if loss.erases_data and _may_be_cache(target):
         notes.append(CACHE_NOTE)
     return notes
+
+
+def _may_be_cache(target: Target) -> bool:
+    """Only a cache may lose old data, and only its names tell it from a queue or a ledger."""
+    if not target.traits.may_have_mistakes:  # the check file is Fencepost's own
+        return False
+    path = Path(target.module.__file__ or "")
+    return any("cache" in text.lower() for text in (path.name, *linecache.getlines(str(path))))
 
 
 def _lost_calls(loss: AfterPowerLoss) -> str:

@@ -108,6 +108,7 @@ def _for_sharing(evidence: Evidence, trigger: Trigger) -> str | None:
 def _for_crash(evidence: Evidence, conclusion: Conclusion, medium: _Medium | None) -> str | None:
     """Return the help for a bug that no exception handler can fix, because the process is gone."""
     blames_pragma = medium is _Medium.SQLITE and not set(evidence.opening.steps).isdisjoint(conclusion.steps)
+    loses_only_names = evidence.power_loss is not None and evidence.power_loss.loses_only_names
     match conclusion.kind, conclusion.trigger:
         case Kind.LOCK_NOT_RELEASED, Trigger.KILL:
             return "use a lock that is released when its process dies, such as flock(), or one that expires"
@@ -115,6 +116,10 @@ def _for_crash(evidence: Evidence, conclusion: Conclusion, medium: _Medium | Non
             return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
         case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS:
             return "fsync the file, and after a rename also its directory, before returning"
+        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if loses_only_names and medium is _Medium.FILES:
+            return (
+                "after creating, renaming or deleting a file, fsync its directory before any step that relies on that"
+            )
         case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if _blames(conclusion, FileAction.RENAME):
             return "fsync the new file before renaming it over the original"
         case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if _blames(conclusion, FileAction.APPEND):

@@ -106,6 +106,7 @@ class CrashChecker:
             lost=tuple(operations[held:required]),
             erases_data=held < required and not failure.is_about_durability,
             undoable=point.started - required,
+            loses_only_names=outage.loses_only_names,
             is_hidden_by_ext4=is_hidden_by_ext4,
         )
         violation.history = ()  # no history can say "any prefix of these calls", so any variant of the model may help

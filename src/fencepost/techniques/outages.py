@@ -15,7 +15,7 @@ from fencepost.model.linearizability import final_states
 from fencepost.problems import ProcessExited
 from fencepost.storage.directory import DirectorySnapshot
 from fencepost.techniques.disk.events import AllSynced, CallReturned, Recording, Sync
-from fencepost.techniques.disk.losses import describe_loss
+from fencepost.techniques.disk.losses import describe_loss, loses_only_names
 from fencepost.techniques.disk.recorder import record
 from fencepost.techniques.disk.simulator import SimulatedDisk
 from fencepost.techniques.disk.strace import Message, wait_for_detach, wait_for_strace
@@ -160,6 +160,7 @@ class Outage:
     content_hash: int
     loss: str
     """What was written but is missing, in words."""
+    loses_only_names: bool
 
 
 def outages_at(point: CrashPoint, disk: SimulatedDisk, states: Iterable[Cutoffs]) -> Iterator[Outage]:
@@ -170,7 +171,8 @@ def outages_at(point: CrashPoint, disk: SimulatedDisk, states: Iterable[Cutoffs]
         content_hash = _content_hash(files)
         if content_hash not in seen:
             seen.add(content_hash)
-            yield Outage(point, files, content_hash, describe_loss(disk, cutoffs, files))
+            loss = describe_loss(disk, cutoffs, files)
+            yield Outage(point, files, content_hash, loss, loses_only_names(disk, cutoffs, files))
 
 
 def _content_hash(files: DirectorySnapshot) -> int:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.diagnosis.power_loss import EXT4_NOTE
+from fencepost.diagnosis.power_loss import CACHE_NOTE, EXT4_NOTE
 from fencepost.diagnostics import Role
 from fencepost.kinds import Kind
 from fencepost.results import Reproduction
@@ -152,6 +152,36 @@ def test_erasing_data_that_was_on_the_disk_is_not_atomic(source, culprit, tmp_pa
     assert diagnostic.difference.actual == "0"
     assert diagnostic.help == "fsync the new file before renaming it over the original"
     assert EXT4_NOTE in diagnostic.notes
+    assert CACHE_NOTE not in diagnostic.notes
+
+
+def test_a_cache_is_told_how_to_permit_the_loss(tmp_path):
+    source = COUNTER.format(()).replace("file", "cache") + COUNTER_MODEL
+    assert CACHE_NOTE in check(tmp_path, source).finding.diagnostic.notes
+
+
+# Each file is synced, but the old version is deleted before the name of the new one is safe.
+DELETES_TOO_EARLY = """
+def open(path):
+    Path(path, "versions").mkdir(parents=True, exist_ok=True)
+    return Path(path)
+
+def value(root):
+    current = root / "current"
+    return int((root / "versions" / current.read_text()).read_text()) if current.exists() else 0
+
+def increment(root):
+    old = value(root)
+    _replace(root / "versions" / str(old + 1), str(old + 1), "sync first", "sync directory")
+    _replace(root / "current", str(old + 1), "sync first")
+    (root / "versions" / str(old)).unlink(missing_ok=True)
+    _sync(root)
+"""
+
+
+def test_a_lost_rename_needs_a_sync_of_the_directory(tmp_path):
+    diagnostic = check(tmp_path, DELETES_TOO_EARLY + COUNTER_MODEL).finding.diagnostic
+    assert "fsync its directory before any step that relies on that" in diagnostic.help
 
 
 # The states recur, and the disk lags behind: that it looks up to date does not mean that it is.

@@ -37,6 +37,15 @@ def describe_loss(disk: SimulatedDisk, cutoffs: Cutoffs, files: DirectorySnapsho
     return listed(parts) if parts else ""
 
 
+def loses_only_names(disk: SimulatedDisk, cutoffs: Cutoffs, files: DirectorySnapshot) -> bool:
+    """Return whether changes to directories are lost, while each file that has a name is complete."""
+    named_files = {entry.inode for entry in files.values()}
+    writes = [
+        write for write in disk.lost_writes(cutoffs) if isinstance(write, NameWrite) or write.unit.file in named_files
+    ]
+    return bool(writes) and all(isinstance(write, NameWrite) for write in writes)
+
+
 def _describe_names(disk: SimulatedDisk, write: NameWrite) -> str:
     added = [name for name, file in write.updates.items() if file is not None]
     removed = [name for name, file in write.updates.items() if file is None]
