@@ -21,7 +21,7 @@ def done(*effects, had_fault=False):
 
 
 def kinds(rules, attempts, expected, usual):
-    return [discrepancy.kind for discrepancy in rules.compare(attempts, expected, usual)]
+    return [discrepancy.kind for discrepancy in rules.compare(attempts, [expected], usual)]
 
 
 ANN = send("ann")

@@ -183,3 +183,13 @@ def test_an_effect_in_open_is_left_unchecked_with_a_warning(tmp_path, capfd):
     source = MEMBERS.replace("    return con", "    _send('hello')\n    return con") + IN_TRANSACTION
     assert_passed(check_source(tmp_path, source, Check("kill", "join")))
     assert "the calls of _send() are not checked" in capfd.readouterr().err
+
+
+def test_another_operation_may_call_the_compensation(tmp_path):
+    source = """
+def leave(con, name="ann"):
+    if con.execute("DELETE FROM members WHERE name = ?", (name,)).rowcount:
+        _undo(name)
+EFFECTS = [fencepost.compensated(_send, by=_undo), _undo]
+"""
+    assert_passed(check_source(tmp_path, MEMBERS + COMPENSATING + source, Check("interleave", "join", effort=0.2)))

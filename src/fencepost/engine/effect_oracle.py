@@ -5,7 +5,7 @@ those of one of these orders. If the orders are too many, or cannot all be repea
 """
 
 from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from itertools import islice
 from typing import Any
 
@@ -61,10 +61,14 @@ class _Run:
 
     operations: list[Operation]
     repetitions: int = 0
-    effects: list[EffectCall] = field(init=False)
 
-    def __post_init__(self) -> None:
-        self.effects = _effects_of(self.operations)
+    @property
+    def effects(self) -> list[EffectCall]:
+        return _effects_of(self.operations)
+
+    @property
+    def effects_by_call(self) -> list[list[EffectCall]]:
+        return [_effects_of([operation]) for operation in self.operations]
 
 
 class EffectOracle:
@@ -122,12 +126,12 @@ class EffectOracle:
             ]
             usual = self._usual_effects(outcome, order, repetitions)
             self._rules.deliveries.update(dict.fromkeys(self._effects.abandoned, Delivery.UNCHECKED))
-            discrepancies = self._rules.compare(attempts, run.effects, usual)
+            discrepancies = self._rules.compare(attempts, run.effects_by_call, usual)
             if not discrepancies:
                 return None
             worst = min(discrepancies, key=lambda each: _KIND_ORDER.index(each.kind))
             rank = (len(discrepancies), _KIND_ORDER.index(worst.kind), -len(order.positions))
-            closest.append((rank, self._problem(outcome, attempts, run.effects, usual, worst)))
+            closest.append((rank, self._problem(outcome, attempts, run, usual, worst)))
         return min(closest, key=lambda pair: pair[0])[1] if closest else None
 
     def _usual_effects(self, outcome: Outcome, order: Order, repetitions: int) -> list[EffectCall]:
@@ -173,14 +177,14 @@ class EffectOracle:
         self,
         outcome: Outcome,
         attempts: Sequence[Attempt],
-        expected: Sequence[EffectCall],
+        run: _Run,
         usual: Sequence[EffectCall],
         discrepancy: Discrepancy,
     ) -> WrongEffects:
         effect = discrepancy.effect
         earlier = _effects_of(outcome.prefix)
         actual_texts = [str(each) for each in (*earlier, *_effects_of(outcome.history))]
-        expected_texts = [str(each) for each in (*earlier, *expected)]
+        expected_texts = [str(each) for each in (*earlier, *run.effects)]
         pattern = f"{effect.name}({ANY})"
         surplus = count_matches(pattern, actual_texts) - count_matches(pattern, expected_texts)
         if surplus == 0 or (surplus < 0) != (discrepancy.kind is Kind.LOST_EFFECT):  # only the arguments show it
@@ -193,7 +197,7 @@ class EffectOracle:
             effect=effect,
             operation=None if discrepancy.attempt is None else outcome.history[discrepancy.attempt],
             has_failed=culprit is not None and culprit.had_fault and not culprit.took_effect,
-            is_repeatable=discrepancy not in relaxed.compare(attempts, expected, usual),
+            is_repeatable=discrepancy not in relaxed.compare(attempts, run.effects_by_call, usual),
             is_compensated=effect.name in self._rules.compensations,
             sequel=_unusual_sequel(effect, culprit.effects, usual) if culprit else "",
             pattern=pattern,

@@ -9,6 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 
 from fencepost.declarations import Delivery
 from fencepost.kinds import Kind
@@ -67,21 +68,21 @@ class EffectRules:
         return erratic
 
     def compare(
-        self, attempts: Sequence[Attempt], expected: Sequence[EffectCall], usual: Collection[EffectCall]
+        self, attempts: Sequence[Attempt], sequential: Sequence[Sequence[EffectCall]], usual: Collection[EffectCall]
     ) -> list[Discrepancy]:
-        """Return how the effects of the attempts differ from those that a sequential run has, the ``expected`` ones.
+        """Return how the effects of the attempts differ from those of each call of a ``sequential`` run.
 
         ``usual`` are the effects that each call has when nothing goes wrong. Any others handle an error, as an alert
         does. They have no counterpart in a run without errors, so they are not checked.
         """
-        usual = [*usual, *expected]
+        usual = [*usual, *chain.from_iterable(sequential)]
         made = [
             (index, effect)
             for index, attempt in enumerate(attempts)
             for effect in self._lasting(attempt.effects)
             if not self._handles_error(attempt, effect, usual)
         ]
-        expected = self._lasting(expected)
+        expected = [effect for effects in sequential for effect in self._lasting(effects)]
         had_fault = any(attempt.had_fault for attempt in attempts)
         discrepancies = [
             *self._surplus(attempts, made, expected, usual),
@@ -153,7 +154,7 @@ class EffectRules:
                 yield Discrepancy(Kind.DUPLICATE_EFFECT, effect, index)
 
     def _lasting(self, effects: Iterable[EffectCall]) -> list[EffectCall]:
-        """Return the effects that are checked, without those that a later one undoes."""
+        """Return the effects of one call that are checked, without those that a later one undoes."""
         lasting: list[EffectCall] = []
         for effect in effects:
             undone = [index for index, each in enumerate(lasting) if self.compensations.get(each.name) == effect.name]
