@@ -5,6 +5,7 @@ import pytest
 from fencepost.declarations import Delivery
 from fencepost.kinds import Kind
 from fencepost.model.effects import Attempt, EffectRules
+from fencepost.program.effect_log import describe_arguments
 from fencepost.traces import EffectCall
 
 
@@ -80,3 +81,13 @@ def test_an_effect_that_happens_at_random_is_not_checked():
     rules = EffectRules()
     assert rules.learn([ANN], []) == {"send"}
     assert kinds(rules, [done(ANN), done(ANN)], [ANN], []) == []
+
+
+def test_credentials_among_the_arguments_are_not_shown():
+    arguments = {"author": "ann", "auth": ("ann", "pw"), "api_key": "sk_1", "headers": {"Authorization": "Bearer 1"}}
+    assert dict(describe_arguments(arguments)) == {
+        "author": "'ann'",
+        "auth": "...",
+        "api_key": "...",
+        "headers": "{'Authorization': ...}",
+    }

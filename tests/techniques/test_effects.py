@@ -42,7 +42,7 @@ def join(con, name="ann"):
     with con:
         con.execute("BEGIN IMMEDIATE")
         if _insert(con, name):
-            _send(name, token=uuid.uuid4(), code=bytes(97 + byte % 26 for byte in os.urandom(12)))
+            _send(name, nonce=uuid.uuid4(), code=bytes(97 + byte % 26 for byte in os.urandom(12)))
 """
 
 COMPENSATING = """
@@ -70,7 +70,7 @@ def test_sending_after_the_commit_passes_whatever_the_arguments(tmp_path):
     source = """
 def join(con, name=("ann", "bob")):
     if _insert(con, name):
-        _send(name, token=uuid.uuid4(), sent=time.time(), lock=threading.Lock())
+        _send(name, nonce=uuid.uuid4(), sent=time.time(), lock=threading.Lock())
 """
     for result in run_checks(write_check_file(tmp_path, MEMBERS + source), *FAULTS_AND_RACES):
         assert_passed(result)
@@ -83,7 +83,7 @@ def test_a_mail_before_a_commit_that_fails_is_found_with_a_model(tmp_path):
     assert_found(interrupted, Kind.ORPHANED_EFFECT)
     diagnostic = blocked.finding.diagnostic
     assert diagnostic.location.source.startswith("_send(name")
-    assert any(entry.text.startswith("effect: _send(to='ann', token=UUID(") for entry in diagnostic.timeline)
+    assert any(entry.text.startswith("effect: _send(to='ann', nonce=UUID(") for entry in diagnostic.timeline)
     assert any("fencepost.at_least_once(_send)" in note for note in diagnostic.notes)
 
 

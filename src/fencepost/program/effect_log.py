@@ -18,6 +18,8 @@ ANY = "..."
 MAX_NESTING = 4  # a container may contain itself
 MAX_LENGTH = 2000  # of the text of an argument, which may be an attachment
 PLAIN_MODULES = ("datetime", "decimal", "fractions", "pathlib", "uuid")
+SECRET_NAME = re.compile(r"password|passwd|secret|token|credential|cookie|api.?key|authorization|^auth$", re.IGNORECASE)
+"""The value of a parameter or a dict key with such a name is never shown, because reports end up in the logs of CI."""
 
 
 def describe_value(value: Any, depth: int = MAX_NESTING) -> str:
@@ -27,13 +29,20 @@ def describe_value(value: Any, depth: int = MAX_NESTING) -> str:
     if value is None or is_plain or kind.__module__.split(".")[0] in PLAIN_MODULES:
         return repr(value)
     if depth and issubclass(kind, dict):
-        items = [f"{describe_value(key, depth - 1)}: {describe_value(item, depth - 1)}" for key, item in value.items()]
+        items = [
+            f"{describe_value(key, depth - 1)}: {_describe_named(key, item, depth - 1)}" for key, item in value.items()
+        ]
         return f"{{{', '.join(sorted(items))}}}"
     if depth and issubclass(kind, set | frozenset):
         return f"{{{', '.join(sorted(describe_value(item, depth - 1) for item in value))}}}"
     if depth and issubclass(kind, list | tuple):
         return f"[{', '.join(describe_value(item, depth - 1) for item in value)}]"
     return f"<{kind.__name__}>"
+
+
+def _describe_named(name: object, value: Any, depth: int = MAX_NESTING) -> str:
+    is_secret = type(name) is str and SECRET_NAME.search(name)
+    return ANY if is_secret else describe_value(value, depth)
 
 
 def describe_arguments(arguments: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -43,7 +52,7 @@ def describe_arguments(arguments: Mapping[str, Any]) -> list[tuple[str, str]]:
         if name == "*":
             described += [(str(position), describe_value(item)) for position, item in enumerate(value)]
         elif name not in ("self", "cls"):
-            described.append((name, describe_value(value)))
+            described.append((name, _describe_named(name, value)))
     return [(name, text if len(text) <= MAX_LENGTH else ANY) for name, text in described]
 
 
