@@ -5,13 +5,14 @@ from random import Random
 import pytest
 
 from fencepost import Call, Model
+from fencepost.engine.effect_oracle import UNCOMPARED
 from fencepost.errors import ConfigError
 from fencepost.kinds import Kind
 from fencepost.model.explore import Scenario
 from fencepost.results import Reproduction
 from fencepost.runner import Check
 from fencepost.techniques.interleave.races import Races
-from tests.check_files import run_checks, write_check_file
+from tests.check_files import run_check, run_checks, write_check_file
 from tests.techniques.support import assert_passed, check_source, difference, run_reproducer
 
 MEMBERS = """
@@ -53,6 +54,11 @@ def join(con, name="ann"):
     except sqlite3.Error:
         _undo(name)
         raise
+"""
+
+ONE_ORDER_AT_MOST = """
+import fencepost.engine.effect_oracle
+fencepost.engine.effect_oracle.MAX_DISTINCT_ORDERS = 1
 """
 
 FAULTS_AND_RACES = [
@@ -193,3 +199,19 @@ def leave(con, name="ann"):
 EFFECTS = [fencepost.compensated(_send, by=_undo), _undo]
 """
     assert_passed(check_source(tmp_path, MEMBERS + COMPENSATING + source, Check("interleave", "join", effort=0.2)))
+
+
+def test_trials_with_too_many_orders_are_counted(tmp_path):
+    source = """
+def join(con, name=("ann", "bob")):
+    if _insert(con, name):
+        _send(name)
+"""
+    path = write_check_file(tmp_path, MEMBERS + source)
+    with_few_orders = run_check(path, Check("kill", "join", effort=0.1))
+    assert UNCOMPARED not in with_few_orders.stats
+
+    path = write_check_file(tmp_path, f"{MEMBERS}{source}{ONE_ORDER_AT_MOST}")
+    result = run_check(path, Check("interleave", "join", effort=0.1))
+    assert_passed(result)
+    assert result.stats[UNCOMPARED]

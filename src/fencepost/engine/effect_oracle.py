@@ -1,7 +1,7 @@
 """Checks the effects of a trial, by making its calls again in sequence and without faults.
 
 The model says which orders of the calls explain their results and the final state. The effects of the trial must be
-those of one of these orders. If the orders are too many, or cannot all be repeated, nothing is concluded.
+those of one of these orders. If the orders are too many, or cannot all be repeated, the trial is only counted.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -24,6 +24,7 @@ from fencepost.model.orders import Order, orders_of
 from fencepost.problems import WrongEffects
 from fencepost.program.effect_log import ANY, count_matches
 from fencepost.program.idle import IDLE_POLL_S, poll_until_idle, real_sleep
+from fencepost.stats import Stat
 from fencepost.target.effects import Effects
 from fencepost.target.target import Target
 from fencepost.traces import EffectCall
@@ -33,11 +34,17 @@ MAX_DISTINCT_ORDERS = 30  # each costs a run; four calls that commute have 24
 CONFIRMING_RUNS = 8  # before a finding, so that an argument that is chosen at random shows that it is
 CLOCK_SHIFT_S = 0.0011  # for a repeated run, so that a time among the arguments shows that it is one
 
+UNCOMPARED = Stat("trials whose effects were not compared", is_trial=False)
+
 _ENDING_TRIGGERS = (Trigger.KILL, Trigger.CTRL_C, Trigger.SIGNAL, Trigger.CANCELLATION)
 _KIND_ORDER = (Kind.ORPHANED_EFFECT, Kind.DUPLICATE_EFFECT, Kind.LOST_EFFECT)
 
 _Calls = tuple[tuple[Call, int], ...]
 """Calls in sequence, each with its client."""
+
+
+class _NotComparableError(Exception):
+    """Not every order that explains a trial can be run."""
 
 
 @dataclass(frozen=True)
@@ -83,6 +90,8 @@ class EffectOracle:
         snapshots: Snapshots,
         progress: Progress,
     ) -> None:
+        self.uncompared_count = 0
+        """The number of trials in which an effect happened, but about which nothing could be concluded."""
         self._model = target.model
         self._clock = target.instruments.clock
         self._effects = effects
@@ -98,8 +107,16 @@ class EffectOracle:
         history = outcome.history
         if not any(operation.contended or _had_fault(operation) for operation in history):
             return None  # such a run defines what is correct
-        if any(operation.trace is None and operation.call.function != WAIT for operation in history):
-            return None  # a process has exited without telling what it did
+        try:
+            return self._confirmed_problem(outcome)
+        except _NotComparableError:
+            if _effects_of(history):
+                self.uncompared_count += 1
+            return None
+
+    def _confirmed_problem(self, outcome: Outcome) -> WrongEffects | None:
+        if any(operation.trace is None and operation.call.function != WAIT for operation in outcome.history):
+            raise _NotComparableError  # a process has exited without telling what it did
         orders = self._orders(outcome)
         for repetitions in (0, 1, CONFIRMING_RUNS):  # each may show that what differs is volatile
             if self._find_problem(outcome, orders, repetitions) is None:
@@ -109,18 +126,20 @@ class EffectOracle:
         return self._find_problem(outcome, orders, repetitions=CONFIRMING_RUNS)
 
     def _orders(self, outcome: Outcome) -> list[Order]:
-        """Return all orders that explain the outcome, or none if they cannot all be tried."""
+        """Return all orders that explain the outcome."""
         found = list(islice(orders_of(self._model, outcome.history, outcome.starts, outcome.ends), MAX_ORDERS))
         distinct = list(dict.fromkeys(found))
         is_complete = len(found) < MAX_ORDERS and len(distinct) <= MAX_DISTINCT_ORDERS
-        return distinct if is_complete and all(order.is_sequential for order in distinct) else []
+        if not distinct or not is_complete or not all(order.is_sequential for order in distinct):
+            raise _NotComparableError
+        return distinct
 
     def _find_problem(self, outcome: Outcome, orders: Sequence[Order], repetitions: int) -> WrongEffects | None:
         closest: list[tuple[tuple[int, ...], WrongEffects]] = []
         for order in orders:
             run = self._run(outcome, order.positions, repetitions)
             if order.state not in final_states(self._model, in_sequence(run.operations), outcome.starts):
-                return None  # the model leaves the code a choice, and this time it has made another one
+                raise _NotComparableError  # the model leaves the code a choice, and this time it has made another one
             attempts = [
                 _attempt(each, took_effect=index in order.positions) for index, each in enumerate(outcome.history)
             ]
@@ -132,7 +151,7 @@ class EffectOracle:
             worst = min(discrepancies, key=lambda each: _KIND_ORDER.index(each.kind))
             rank = (len(discrepancies), _KIND_ORDER.index(worst.kind), -len(order.positions))
             closest.append((rank, self._problem(outcome, attempts, run, usual, worst)))
-        return min(closest, key=lambda pair: pair[0])[1] if closest else None
+        return min(closest, key=lambda pair: pair[0])[1]
 
     def _usual_effects(self, outcome: Outcome, order: Order, repetitions: int) -> list[EffectCall]:
         """Return the effects that each call would have had if it had run alone, at the time when it began."""

@@ -10,6 +10,7 @@ from fencepost.diagnostics import Diagnostic
 from fencepost.engine.activity import Activity
 from fencepost.engine.context import CheckContext, Coverage
 from fencepost.engine.deadline import Deadline
+from fencepost.engine.effect_oracle import UNCOMPARED
 from fencepost.engine.exploration import Exploration
 from fencepost.errors import ConfigError, DeadlineExceeded, Unsupported, exception_chain
 from fencepost.notices import post_internal_error
@@ -77,6 +78,7 @@ class CheckJob(Job[Report]):
         except BaseException as raised:  # noqa: BLE001 - every exception becomes a result
             error = raised
         workspace.exit_if_stray_fork()
+        _count_uncompared_effects(context)
 
         report = Report(_result_of_return(context)) if error is None else self._report_error(context, error)
         coverage = context.coverage
@@ -161,6 +163,12 @@ class CheckJob(Job[Report]):
     def _draft(self, violation: Violation) -> Draft:
         target = self.exploration.target
         return write_reproducer(as_reported(violation, target), target, is_new_storage=self.check.part == FIRST_OPEN)
+
+
+def _count_uncompared_effects(context: CheckContext) -> None:
+    oracle = context.current_session.effect_oracle if context.current_session else None
+    if oracle and oracle.uncompared_count:
+        context.stats[UNCOMPARED] += oracle.uncompared_count
 
 
 def _result_of_return(context: CheckContext) -> Result:

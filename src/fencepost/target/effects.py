@@ -58,7 +58,7 @@ class Effects:
             return
         self._is_abandoned[self._positions[name]] = 1
         remedy = f"to accept that, list it in EFFECTS as fencepost.unchecked({name})"
-        post(Topic.WARNING, f"{self._location}: the calls of {name}() are not checked, because {reason}; {remedy}")
+        post(Topic.UNCHECKED, f"{self._location}: the calls of {name}() are not checked, because {reason}; {remedy}")
 
     def _record(self, name: str, arguments: Arguments) -> None:
         effect = EffectCall(name, tuple(describe_arguments(arguments)), _idempotency_key(arguments))
