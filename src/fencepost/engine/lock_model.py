@@ -131,6 +131,18 @@ def find_lock(target: Target, baseline: Baseline) -> Lock | None:
     return lock
 
 
+def reduced_coverage_warnings(target: Target, model: LockModel) -> Iterator[str]:
+    """Yield a warning for each thing that a file would get checked more thoroughly if it had no lock."""
+    acquire = model.lock.acquire.function
+    release = model.lock.release.function
+    cause = f"{target.function(acquire).line}: {acquire}() and {release}() hold a lock in the handle"
+    remedy = "in a second check file without these two"
+    if others := [f"{name}()" for name in model.operations if name not in (acquire, release)]:
+        yield f"{cause}, so most techniques skip {', '.join(others)}; also check the other operations {remedy}"
+    if target.effects:
+        yield f"{cause}, so the calls of EFFECTS are not checked; check them {remedy}"
+
+
 def _first_lock(target: Target, baseline: Baseline) -> Lock | None:
     calls = [examples[0] for examples in _example_calls(target).values() if examples]
     # A call may hang or exit merely because a second handle is open. That is for the ordinary techniques to report.

@@ -12,7 +12,7 @@ from fencepost.engine.baseline import Baseline
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
-from fencepost.engine.lock_model import LockModel, find_lock
+from fencepost.engine.lock_model import LockModel, find_lock, reduced_coverage_warnings
 from fencepost.engine.unobserved import unobserved_data_warnings
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import Exercise
@@ -112,8 +112,11 @@ class CallSuite(Suite):
 
     def _use_lock_model_if_needed(self, baseline: Baseline) -> None:
         if lock := find_lock(self._target, baseline):
-            self._target = replace(self._target, model=LockModel(self._target, baseline, lock))
+            model = LockModel(self._target, baseline, lock)
+            self._target = replace(self._target, model=model)
             self._explorations = {(): Exploration(self._target)}
+            for warning in reduced_coverage_warnings(self._target, model):
+                post(Topic.UNCHECKED, warning)
 
     # Variants of the model
 

@@ -88,3 +88,14 @@ def test_a_child_that_only_closes_its_copy_of_a_flock_on_exit_passes(tmp_path):
     result = run_check(write_check_file(tmp_path, systems.FLOCK_THAT_AN_EXIT_CLOSES), check("forks child exits"))
     assert result.status is Status.PASSED
     assert result.stats.tried_anything
+
+
+def test_the_user_is_warned_of_what_a_lock_leaves_unchecked(tmp_path, capfd):
+    run_checks(write_check_file(tmp_path, systems.FLOCK))
+    assert "hold a lock" not in capfd.readouterr().err
+
+    effects = "def _send(): pass\nEFFECTS = [_send]\n"
+    run_checks(write_check_file(tmp_path, systems.FLOCK + systems.RACY_COUNTER + effects))
+    warnings = capfd.readouterr().err
+    assert "enter() and leave() hold a lock in the handle, so most techniques skip" in warnings
+    assert "so the calls of EFFECTS are not checked" in warnings
