@@ -119,6 +119,18 @@ def open(path):
     return notes
 """
 
+NEEDS_DIRECTORIES_OF_THE_IMPORT = """
+import atexit, os, shutil, tempfile
+
+media = tempfile.TemporaryDirectory()
+templates = tempfile.mkdtemp()
+atexit.register(shutil.rmtree, templates)
+
+def add(counter):
+    assert os.path.isdir(media.name) and os.path.isdir(templates)
+    return counter.add()
+"""
+
 
 def check_notes(directory, notes_class, part, *, additions="", effort=0.3):
     (directory / "notes.py").write_text(LIBRARY)
@@ -199,6 +211,11 @@ def test_a_fork_that_waits_for_its_turn_and_releases_only_its_own_lock_passes(lo
             result = runner.run(Check("forks", part, seed=1, effort=0.2))
             assert_passed(result)
             assert result.stats[FORKS] > 0
+
+
+def test_a_fork_that_exits_keeps_the_temporary_directories_of_the_check_file(tmp_path):
+    source = locked_counter(FLOCK) + NEEDS_DIRECTORIES_OF_THE_IMPORT
+    assert_passed(check_source(tmp_path, source, Check("forks", "add", seed=1, effort=0.1)))
 
 
 def test_a_race_that_needs_no_fork_is_not_blamed_on_one(tmp_path):

@@ -1,7 +1,10 @@
-"""Keeps the ``atexit`` handlers of earlier trials from running in a fork that exits."""
+"""Keeps a fork that exits from running the ``atexit`` handlers of earlier trials, and of the check file's setup."""
 
 import atexit
+import shutil
 import sys
+import tempfile
+import weakref
 from collections import Counter
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -10,6 +13,18 @@ from types import CodeType
 from fencepost.patching import like_builtin, patched
 
 _Site = tuple[CodeType, int]
+
+
+def keep_temporary_directories() -> None:
+    """Keep forks from removing the directories that imports have created. Call this before any handle is opened.
+
+    They belong to the setup of the check file, and all later checks need them.
+    """
+    atexit.unregister(shutil.rmtree)
+    for finalizer in list(weakref.finalize._registry):  # type: ignore[attr-defined]  # noqa: SLF001 - no public list
+        owner, *_ = finalizer.peek() or (None,)
+        if isinstance(owner, tempfile.TemporaryDirectory):
+            finalizer.atexit = False
 
 
 class ExitHandlers:

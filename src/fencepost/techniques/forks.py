@@ -35,7 +35,7 @@ from fencepost.stats import Stat
 from fencepost.storage.base import ServerStorage
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
-from fencepost.techniques.exit_handlers import ExitHandlers
+from fencepost.techniques.exit_handlers import ExitHandlers, keep_temporary_directories
 from fencepost.techniques.fork_exits import end_forks_during_call, give_up_handle
 from fencepost.techniques.fork_waits import Child
 from fencepost.techniques.forked_calls import die_at, receive_operation, send_outcome
@@ -68,6 +68,7 @@ class Forks(Technique):
         return parts
 
     def run(self, context: CheckContext) -> None:
+        keep_temporary_directories()
         exit_handlers = ExitHandlers()
         with exit_handlers.watching(), context.session as session:
             if context.part == AT_THE_SAME_TIME:

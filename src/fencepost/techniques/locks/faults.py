@@ -32,6 +32,7 @@ from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
 from fencepost.techniques.cancel import Cancel
 from fencepost.techniques.cancellation import CANCELLATIONS, retry_with_patience
+from fencepost.techniques.exit_handlers import keep_temporary_directories
 from fencepost.techniques.fork_exits import give_up_handle
 from fencepost.techniques.forks import FORKS, Forks
 from fencepost.techniques.kill import KILLS, Kill
@@ -218,6 +219,7 @@ class ForkHolder(Technique):
         model = model_of(context.target)
         start = next(start for start in starts(context.target) if start.holder == FIRST_CLIENT)
         fault = partial(_end_child, _ENDINGS_BY_PART[context.part])
+        keep_temporary_directories()
         with context.session:
             _try_fault(context, start, fault, probes(model, [FIRST_CLIENT]), may_expire=False)
         context.count_fault(model.lock.acquire, FORKS, during_call=False)
