@@ -99,3 +99,19 @@ def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path
     result = run_check(path, Check("answers", "all"))
     assert result.status is Status.PASSED
     assert len(result.output) > len(earlier)
+
+
+def test_a_table_with_a_collation_of_the_code_does_not_prevent_the_other_warnings(tmp_path):
+    text = """
+import sqlite3
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.create_collation("reversed", lambda a, b: (a < b) - (a > b))
+    con.execute("CREATE TABLE IF NOT EXISTS users (k COLLATE reversed UNIQUE)")
+    con.execute("CREATE TABLE IF NOT EXISTS log (k)")
+    return con
+def add(con): con.executescript("REPLACE INTO users VALUES ('a'); INSERT INTO log VALUES ('a')")
+def users(con): return con.execute("SELECT k FROM users").fetchall()
+"""
+    (warning,) = warnings_for(write_check_file(tmp_path, text))
+    assert "add() changes the table 'log'," in warning

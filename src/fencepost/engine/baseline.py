@@ -78,7 +78,10 @@ class Baseline:
         return generalize(first, second)
 
     def observation_without_change(self, prefix: Prefix, probes: Probes, part: Part) -> object:
-        """Return the results of the probes in the first process, as if the last call had not changed this part."""
+        """Return the results of the probes in the first process, as if the last call had not changed this part.
+
+        Return None if the storage cannot undo that change.
+        """
         (results,) = self._ask(Query(prefix, probes, undone=part))
         return results
 

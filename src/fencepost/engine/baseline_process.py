@@ -21,6 +21,7 @@ from fencepost.engine.normalization import normalize
 from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import Prefix, Snapshot
+from fencepost.errors import Unsupported
 from fencepost.failpoints import on_blocked
 from fencepost.model.base import WAIT, Ticket
 from fencepost.model.clients import KILL, ClientCall, Script
@@ -139,7 +140,10 @@ class _Responder:
         content = snapshot.content
         if query.undone:
             before = session.snapshots.after(query.prefix[:-1])
-            content = session.storage.with_part_of(content, before.content, query.undone)
+            try:
+                content = session.storage.with_part_of(content, before.content, query.undone)
+            except Unsupported:
+                return None
         session.snapshots.restore(replace(snapshot, content=content, tickets=tickets))
         if session.target.observer:
             return normalize(session.observer.observe_final())

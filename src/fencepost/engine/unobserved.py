@@ -64,9 +64,8 @@ def _is_observed(target: Target, model: InferredModel, step: LearnedStep, part: 
     prefix = (*step.before, step.call)
     try:
         for variant in variants:
-            if model.baseline.observation_without_change(prefix, variant, part) != model.observation(
-                step.after, variant
-            ):
+            results = model.baseline.observation_without_change(prefix, variant, part)
+            if results is None or results != model.observation(step.after, variant):  # when in doubt, do not warn
                 return True
     except ConfigError:  # a probe hangs or fails without that part, so it does depend on it
         return True

@@ -119,7 +119,10 @@ class Storage(Protocol[SnapshotT]):
         """Return all that a snapshot stores, except for the times of files and the physical layout."""
 
     def with_part_of(self, snapshot: SnapshotT, other: SnapshotT, part: Part) -> SnapshotT:
-        """Return the snapshot with one part as it is in ``other``, where it may be missing. The part is no metadata."""
+        """Return the snapshot with one part as it is in ``other``, where it may be missing. The part is no metadata.
+
+        Raise ``Unsupported`` if only the code under test can change that part.
+        """
 
     def with_shifted_ids(self, snapshot: SnapshotT) -> SnapshotT:
         """Return a snapshot with the same data that generates different ids, if the storage is allowed to skip ids.

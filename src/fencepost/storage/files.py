@@ -15,6 +15,7 @@ from fencepost.backends.sqlite.backend import scheduled_sqlite
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.sqlite import connect_unwatched
+from fencepost.errors import Unsupported
 from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.schedules.actor import Backend
@@ -82,7 +83,10 @@ class FileStorage(Storage[DirectorySnapshot]):
         entries = dict(snapshot)
         if part.container and name in snapshot:
             other_data = other[name].content if name in other else b""
-            data = sqlite_content.with_part_of(snapshot[name].content, other_data, part)
+            try:
+                data = sqlite_content.with_part_of(snapshot[name].content, other_data, part)
+            except sqlite3.Error as error:  # the table may need a function or a collation of the code under test
+                raise Unsupported(f"cannot edit {part}: {error}") from error
             entries[name] = snapshot[name]._replace(content=data)
         elif name in other:
             for parent in reversed(Path(name).parents[:-1]):
