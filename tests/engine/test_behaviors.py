@@ -115,3 +115,8 @@ def users(con): return con.execute("SELECT k FROM users").fetchall()
 """
     (warning,) = warnings_for(write_check_file(tmp_path, text))
     assert "add() changes the table 'log'," in warning
+
+
+def test_a_table_that_is_called_journal_is_data(tmp_path):
+    (warning,) = warnings_for(write_check_file(tmp_path, (OPEN + AUDITED).replace("audit", "journal")))
+    assert "add() changes the table 'journal'," in warning

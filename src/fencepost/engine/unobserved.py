@@ -18,7 +18,7 @@ MAX_EXPERIMENTS_PER_STEP = 8
 MAX_NAMED_PARTS = 3
 
 _AUXILIARY_NAME = re.compile(
-    r"(?<![a-z])(locks?|lockfile|mutex|pid|tmp|temp|bak|backup|journal|wal|seq|sequences?|cache|migrations?)(?![a-z])",
+    r"(?<![a-z])(locks?|lockfile|mutex|pid|tmp|temp|bak|backup|wal|seq|sequences?|cache|migrations?)(?![a-z])",
     re.IGNORECASE,
 )
 """Data with such a name only serves the other data, so nobody expects an operation to return it."""
@@ -52,8 +52,10 @@ def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Pa
 
 
 def _is_auxiliary(part: Part, step: LearnedStep) -> bool:
-    is_stamp = part in step.stamps and part.kind is not PartKind.TABLE
-    return is_stamp or not step.writes or bool(_AUXILIARY_NAME.search(part.name))
+    # A file or key that is called "journal" serves recovery, but such a table holds the entries of a ledger.
+    if part.kind is not PartKind.TABLE and (part in step.stamps or "journal" in part.name.lower()):
+        return True
+    return not step.writes or bool(_AUXILIARY_NAME.search(part.name))
 
 
 def _is_observed(target: Target, model: InferredModel, step: LearnedStep, part: Part) -> bool:
