@@ -11,6 +11,7 @@ from fencepost.errors import ConfigError
 from fencepost.storage.base import MAX_STORAGE_BYTES, LockUnavailable, ServerStorage, is_busy_message
 from fencepost.storage.files import FileStorage
 from fencepost.storage.resources import Resources
+from fencepost.storage.sqlite_files import IntegrityChecker
 
 
 @pytest.fixture
@@ -114,6 +115,14 @@ def test_each_changed_part_can_be_undone_on_its_own(storage, connection, tmp_pat
     for part in changed:
         expected = {key: value for key, value in {**new, part: old.get(part)}.items() if value is not None}
         assert storage.logical_content(storage.with_part_of(after, before, part)) == expected
+
+
+@pytest.mark.parametrize("key", ["name COLLATE custom", "custom(name)"])
+def test_an_index_that_needs_the_code_under_test_is_no_corruption(key, storage, connection, tmp_path):
+    connection.create_collation("custom", lambda a, b: (a < b) - (a > b))
+    connection.create_function("custom", 1, str.lower, deterministic=True)
+    connection.executescript(f"CREATE INDEX by_name ON jobs ({key}); INSERT INTO jobs VALUES ('a')")
+    assert IntegrityChecker().find_error(storage.address(tmp_path)) is None
 
 
 def test_committed_rows_are_read_while_a_writer_holds_the_lock(storage, connection, tmp_path):

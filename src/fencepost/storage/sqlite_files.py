@@ -25,6 +25,8 @@ ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
 # A `struct flock` for a write lock. The zeros in the rest of its 32 bytes select the whole file.
 _WHOLE_FILE_WRITE_LOCK = struct.pack("hh28x", fcntl.F_WRLCK, os.SEEK_SET)
 _DUMPED_ROW = re.compile(r'^INSERT INTO "(.+?)" VALUES(.*)', re.MULTILINE)
+# SQLite cannot check a database whose schema needs something that only the connections of the code under test have.
+_NEEDS_EXTENSION = re.compile(r"(unknown|no such) (function|collation|module|tokenizer)")
 
 
 def is_database(path: str) -> bool:
@@ -115,7 +117,7 @@ class IntegrityChecker:
             try:
                 findings = connection.execute("PRAGMA integrity_check").fetchall()
             except sqlite3.DatabaseError as error:
-                return str(error)
+                return None if _NEEDS_EXTENSION.match(str(error)) else str(error)
         (first_finding,) = findings[0]
         if first_finding != "ok":
             return str(first_finding)
