@@ -1,10 +1,13 @@
 """The deadline interrupts a check, but never turns a hang into a timeout, or a timeout into a finding."""
 
+import signal
+import threading
+
 import pytest
 
 from fencepost.engine import deadline as deadline_module
 from fencepost.engine.activity import ActivityMonitor
-from fencepost.engine.deadline import GRACE_SIGNALS, Deadline
+from fencepost.engine.deadline import GRACE_SIGNALS, HANG_SIGNAL, Deadline, check_signals_delayed
 from fencepost.errors import DeadlineExceeded
 from fencepost.problems import ProcessExited
 from fencepost.violations import Violation
@@ -82,3 +85,20 @@ def test_a_wrong_result_of_a_call_that_has_swallowed_the_deadline_is_no_finding(
     result = check_counter(tmp_path, SWALLOWS_THE_DEADLINE, technique="power_cut")
     assert result.status.found_nothing
     assert result.stats.by_key()["disks after a power cut"] == 1
+
+
+def test_a_signal_that_another_thread_receives_is_delayed_too():
+    """Otherwise a timeout leaves half a message in the baseline's pipe, and the next check takes it for an exit."""
+    events = []
+    may_signal = threading.Event()
+    thread = threading.Thread(target=lambda: may_signal.wait() and signal.raise_signal(HANG_SIGNAL))
+    thread.start()
+    previous = signal.signal(HANG_SIGNAL, lambda *_: events.append("handled"))
+    try:
+        with check_signals_delayed():
+            may_signal.set()
+            thread.join()
+            events.append("exchanged")
+    finally:
+        signal.signal(HANG_SIGNAL, previous)
+    assert events == ["exchanged", "handled"]

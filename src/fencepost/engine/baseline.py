@@ -8,15 +8,14 @@ The processes serve all checks of a target. Each check is a fork of the runner, 
 
 import contextlib
 import os
-import signal
 import time
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, PrefixOutcome, Query, Reply, Request, serve
-from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
+from fencepost.engine.deadline import check_signals_delayed
 from fencepost.engine.fork import Fork
 from fencepost.engine.imprints import Imprint
 from fencepost.engine.normalization import generalize
@@ -132,7 +131,7 @@ class Baseline:
             self._start()
         request = Request(os.getpid(), query)
         processes = self._processes[:1] if query.undone else self._processes  # a part may have a random name
-        with _check_signals_blocked():
+        with check_signals_delayed():  # they could leave half a message in a pipe that all checks share
             if self._target.storage.kind is None:  # without a server, the two processes can work in parallel
                 for process in processes:
                     _send(process, request)
@@ -160,16 +159,6 @@ def _stamps(first: Imprint, second: Imprint) -> frozenset[Part]:
         for part, digest in first.changes.items()
         if digest and digest.is_short and second.changes.get(part, digest) != digest
     )
-
-
-@contextlib.contextmanager
-def _check_signals_blocked() -> Iterator[None]:
-    """Delay the signals that end a check, which could leave half a message in a pipe that all checks share."""
-    previous = signal.pthread_sigmask(signal.SIG_BLOCK, {DEADLINE_SIGNAL, HANG_SIGNAL})
-    try:
-        yield
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, previous)
 
 
 def _send(process: Fork, request: Request) -> None:

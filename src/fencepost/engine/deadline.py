@@ -3,6 +3,7 @@
 import contextlib
 import math
 import signal
+import threading
 import time
 from collections.abc import Iterator
 
@@ -60,3 +61,26 @@ class Deadline:
             return  # a hang is a finding, and must not end as a timeout: let the supervisor decide
         self._first_raised_at = min(self._first_raised_at, now)
         raise DeadlineExceeded
+
+
+@contextlib.contextmanager
+def check_signals_delayed() -> Iterator[None]:
+    """Handle the signals that end a check only after the context.
+
+    Blocking them is not enough: the kernel delivers them to another thread, and Python still runs the handler here.
+    """
+    if threading.current_thread() is not threading.main_thread():  # no handler runs in this thread
+        yield
+        return
+    received: set[int] = set()
+    handlers = {
+        number: signal.signal(number, lambda number, _frame: received.add(number))
+        for number in (DEADLINE_SIGNAL, HANG_SIGNAL)
+    }
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        for pending in sorted(received):
+            signal.raise_signal(pending)
