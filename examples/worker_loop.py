@@ -12,6 +12,7 @@ from fencepost import did
 from fencepost import worker as queue
 
 LEASE_S = 20
+PROMISE = {"slow": "at least once"}  # the lease is never renewed, so a job that takes longer can run twice
 
 
 def work(path: str, send: Callable[[Any], object], queue: Any = queue) -> None:

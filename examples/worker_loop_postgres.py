@@ -2,7 +2,7 @@
 
 import os
 
-from worker_loop import LEASE_S, now_ms, send_email, work  # noqa: F401 - Fencepost reads LEASE_S
+from worker_loop import LEASE_S, PROMISE, now_ms, send_email, work  # noqa: F401 - Fencepost reads the options
 
 from fencepost import worker_postgres as queue
 
