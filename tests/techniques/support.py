@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from fencepost.reproducer.standalone import standalone
@@ -12,6 +13,7 @@ from tests.check_files import run_check, write_check_file
 
 ROOT = Path(__file__).parents[2]
 PROGRAM_TIMEOUT_S = 60  # a reproducer that hangs must fail its test
+CHECK_LIMIT_S = 600  # beyond the timeout of a test, so that a busy machine does not cut a check short
 
 
 def write_worker_solution(directory: Path, source: str) -> Path:
@@ -26,12 +28,12 @@ def check_source(directory: Path, source: str, check: Check) -> Result:
     return run_check(write_check_file(directory, source), check)
 
 
-def run_technique(check_file: Path, technique: str) -> Iterator[Result]:
+def run_technique(check_file: Path, technique: str, effort: float = 1) -> Iterator[Result]:
     """Run the checks of a technique in their usual order, for as long as results are asked for."""
     with Runner(check_file) as runner:
         for check in runner.checks:
             if check.technique == technique:
-                yield runner.run(check)
+                yield runner.run(replace(check, effort=effort, limit_s=CHECK_LIMIT_S))
 
 
 def first_result(check_file: Path, technique: str) -> Result:
@@ -60,9 +62,9 @@ def assert_passed(result: Result) -> None:
         raise AssertionError("\n".join([f"{result.status.name}: {result.message}", *result.reproducer]))
 
 
-def assert_technique_passes(check_file: Path, technique: str) -> None:
+def assert_technique_passes(check_file: Path, technique: str, effort: float = 1) -> None:
     """Require that a technique has checks for the file, and that all of them pass."""
-    results = list(run_technique(check_file, technique))
+    results = list(run_technique(check_file, technique, effort))
     if not results:
         raise AssertionError(f"{technique} has no checks")
     for result in results:

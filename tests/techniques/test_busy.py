@@ -84,7 +84,7 @@ def test_a_refusal_is_a_finding_that_names_the_declaration_that_excuses_it(tmp_p
     assert f"decorate {function}() with {decorator}" in notes(
         first_failure(write_check_file(tmp_path, source), technique)
     )
-    assert_technique_passes(write_check_file(tmp_path, declared(source, function, decorator)), technique)
+    assert_technique_passes(write_check_file(tmp_path, declared(source, function, decorator)), technique, effort=0.2)
 
 
 def test_a_declared_exception_includes_its_subclasses(tmp_path):

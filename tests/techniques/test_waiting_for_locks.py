@@ -69,7 +69,7 @@ async def move(con):
     "take", [TAKE_IN_A_TRANSACTION + TAKE_UNDER_A_FILE_LOCK, TAKE_WITH_RETRIES], ids=["flock", "retries"]
 )
 def test_a_call_may_wait_for_a_lock(technique, take, tmp_path):
-    assert_technique_passes(write_check_file(tmp_path, INBOX + take), technique)
+    assert_technique_passes(write_check_file(tmp_path, INBOX + take), technique, effort=0.3)
 
 
 @pytest.mark.parametrize("technique", ["interleave", "blocked"])

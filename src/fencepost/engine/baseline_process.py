@@ -12,6 +12,7 @@ from multiprocessing.connection import Connection
 from typing import cast
 
 from fencepost.drivers.clock import START
+from fencepost.drivers.sleeps import MAX_EXACT_SLEEPS
 from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.client_processes import Client, ClientProcesses, make_call
 from fencepost.engine.clients import OpenErrors
@@ -34,6 +35,7 @@ CALL_TIMEOUT_S = 20
 FIRST_OPEN_TIMEOUT_S = 300  # it may run the migrations of a large project
 DIGEST_CACHE_SIZE = 16  # consecutive queries mostly start in the same state
 MAX_WAITS = 5000  # sleeps take no time here, so a call that waits for another client would spin until its timeout
+MAX_WAITS_IN_SCRIPT = MAX_EXACT_SLEEPS + 500  # a virtual day; here a wait is expected, and must not take long
 WARM_UP_OPENS = 2  # some libraries write their settings differently when they find an existing file
 
 
@@ -176,6 +178,7 @@ def _results_of_script(session: Session, script: Script) -> list[object]:
     results = []
     with ClientProcesses(session) as processes:
         for call in script:
+            signal.alarm(CALL_TIMEOUT_S)  # for each call, since several of them may wait
             if call.function in (KILL, WAIT):
                 results.append(processes.call(call).result)
                 continue
@@ -189,16 +192,16 @@ def _results_of_script(session: Session, script: Script) -> list[object]:
 
 
 def _call_or_give_up(call: ClientCall, client: Client) -> Operation:
-    with _giving_up_eventually(functools.partial(client.pipe.send, Blocked())):
+    with _giving_up_eventually(functools.partial(client.pipe.send, Blocked()), MAX_WAITS_IN_SCRIPT):
         return replace(make_call(call, client), trace=None)
 
 
-def _giving_up_eventually(report: Callable[[], object]) -> AbstractContextManager[None]:
+def _giving_up_eventually(report: Callable[[], object], max_waits: int = MAX_WAITS) -> AbstractContextManager[None]:
     """Return a context in which this process reports a call that keeps waiting, and then exits."""
     waits = itertools.count()
 
     def count_wait() -> None:
-        if next(waits) >= MAX_WAITS:
+        if next(waits) >= max_waits:
             report()
             os._exit(0)  # an exception could be swallowed by the very loop that waits
 

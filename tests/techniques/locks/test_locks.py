@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.errors import ConfigError
 from fencepost.results import Reproduction
-from fencepost.runner import Check, Runner, Status
+from fencepost.runner import Check, Status
 from tests.check_files import run_check, run_checks, write_check_file
 from tests.techniques.locks import systems
 
@@ -74,7 +74,7 @@ def test_the_report_shows_what_a_death_does_and_what_was_not_tried(tmp_path):
 
 def test_a_lock_that_waits_is_refused_with_a_remedy(tmp_path):
     with pytest.raises(ConfigError, match=r"enter\(\) waits while another handle holds the lock; .*blocking=False"):
-        Runner(write_check_file(tmp_path, systems.BLOCKING_FLOCK))
+        run_checks(write_check_file(tmp_path, systems.BLOCKING_FLOCK))
 
 
 @pytest.mark.parametrize(("system", "name"), [("STALE_CACHE", "interleave add"), ("FORGOTTEN_COMMIT", "kill add")])
