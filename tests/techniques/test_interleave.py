@@ -355,3 +355,19 @@ MODEL = Blog()
     result = check_source(tmp_path, PUBLISHES_IN_TWO_COMMITS + model, Check("interleave", "publish", seed=1))
     assert difference(result) == "read() returned 0; expected 1"
     assert not any("busy" in note for note in result.finding.diagnostic.notes)
+
+
+def test_a_coroutine_may_await_a_thread_that_takes_a_lock_of_the_process(tmp_path):
+    source = """
+import asyncio, contextlib, sqlite3, threading
+_lock = threading.Lock()
+def _run(path, statement):
+    with _lock, contextlib.closing(sqlite3.connect(path, isolation_level=None)) as con:
+        con.execute("CREATE TABLE IF NOT EXISTS t (n)")
+        return con.execute(statement).fetchall()
+SHARED = False
+async def open(path): return path
+async def add(path): await asyncio.to_thread(_run, path, "INSERT INTO t VALUES (1)")
+async def count(path): return await asyncio.to_thread(_run, path, "SELECT count(*) FROM t")
+"""
+    assert_passed(check_source(tmp_path, source, Check("interleave", "short", seed=1, effort=0.1, patience_s=5)))

@@ -56,6 +56,8 @@ class CheckContext:
     activity: ActivityMonitor
     deadline: Deadline
     may_reuse_handles: bool = True
+    may_use_threads: bool = True
+    """Whether the actors of a race may be threads of one process."""
     coverage: Coverage = field(default_factory=Coverage)
     output: list[str] = field(default_factory=list)
     """Lines for the user to read if the check passes."""

@@ -56,6 +56,7 @@ class CallSuite(Suite):
         self._explorations: dict[Variants, Exploration] = {(): Exploration(target)}
         self._replays: dict[Variants, Result] = {}
         self._may_reuse_handles = True
+        self._may_use_threads = True
         self._require_working_file(path)
         self._techniques = {technique.name: technique for technique in techniques_for(self._target)}
 
@@ -169,9 +170,7 @@ class CallSuite(Suite):
 
         started = time.monotonic()
         ending = self._supervise(function, profile, check, exploration)
-        if isinstance(ending, Hang) and ending.activity.on_reused_handle:
-            # Reusing a handle may have caused the hang, so try again, and use only new handles from now on.
-            self._may_reuse_handles = False
+        if isinstance(ending, Hang) and self._give_up_shortcuts(ending, profile):
             started = time.monotonic()
             ending = self._supervise(function, profile, check, exploration)
         report = self._report_of(ending, check)
@@ -179,6 +178,17 @@ class CallSuite(Suite):
         if profile.injects_faults and exploration.is_writer(check.part):
             result = replace(result, writer=check.part)
         return replace(report, result=result)
+
+    def _give_up_shortcuts(self, hang: Hang, profile: Profile) -> bool:
+        """Turn off, from now on, each shortcut that may have caused a hang. Return whether there was one."""
+        has_coroutines = any(map(self._target.is_coroutine, self._target.model.operations))
+        # A coroutine may await a thread that waits for a paused actor's lock in memory. The scheduler cannot see that.
+        suspects_threads = self._may_use_threads and profile.races_in_threads and has_coroutines
+        if suspects_threads:
+            self._may_use_threads = False
+        if hang.activity.on_reused_handle:
+            self._may_reuse_handles = False
+        return suspects_threads or hang.activity.on_reused_handle
 
     def _supervise(
         self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
@@ -195,6 +205,7 @@ class CallSuite(Suite):
             exploration=exploration,
             settings=self._settings,
             may_reuse_handles=self._may_reuse_handles,
+            may_use_threads=self._may_use_threads,
         )
         hard_s = check.limit_s * max(1, check.effort)
         soft_s = math.inf if self._target.traits.must_finish_checks else hard_s * SOFT_LIMIT_SHARE

@@ -49,6 +49,7 @@ class CheckJob(Job[Report]):
     exploration: Exploration
     settings: RunSettings
     may_reuse_handles: bool
+    may_use_threads: bool
 
     # A signal handler calls ``describe_hang`` in the middle of ``run``, so ``run`` keeps what it needs in these fields.
     _active_context: CheckContext | None = field(default=None, init=False)
@@ -68,6 +69,7 @@ class CheckJob(Job[Report]):
             activity=workspace.activity,
             deadline=workspace.deadline,
             may_reuse_handles=self.may_reuse_handles,
+            may_use_threads=self.may_use_threads,
         )
         self._active_context = context
         self._technique_stats = context.stats

@@ -26,6 +26,8 @@ class Profile:
     """The technique is fast and gives the simplest reproducers, so it goes first whenever the techniques take turns."""
     depends_on_timing: bool = False
     """A finding may not recur, so the runner tries to reproduce it with a fixed schedule."""
+    races_in_threads: bool = False
+    """The technique lets threads stand in for processes, if ``CheckContext.may_use_threads`` allows it."""
     runs_in_chaos: bool = False
     """``fencepost chaos`` runs the technique repeatedly."""
     only_warns: bool = False

@@ -54,7 +54,7 @@ class Explorer:
         """Those of the scenarios whose call uses separate data in separate steps, which a pair may not expose."""
         self._context = context
         self._session = context.session
-        self._needs_processes = False
+        self._needs_processes = not context.may_use_threads
         self._had_new_handles: set[Hashable] = set()
         self._surveyed: set[str] = set()
 

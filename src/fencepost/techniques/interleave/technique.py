@@ -13,7 +13,7 @@ from fencepost.engine.exploration import SHORT, operation_parts
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
 from fencepost.target.target import Target
-from fencepost.techniques.base import ScenarioTechnique
+from fencepost.techniques.base import Profile, ScenarioTechnique
 from fencepost.techniques.interleave.explorer import Explorer, Limits
 from fencepost.techniques.interleave.races import Race, Races, digest
 from fencepost.techniques.interleave.tasks import race_tasks
@@ -37,6 +37,7 @@ PREEMPTIONS_OF_TRIPLES = 2
 class Interleave(ScenarioTechnique):
     name = "interleave"
     summary = "Runs two or three calls concurrently, in every order of their storage accesses that can matter."
+    profile = Profile(races_in_threads=True)
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
