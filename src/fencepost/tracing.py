@@ -3,7 +3,6 @@
 Like ``program.call_sites``, this module avoids Python functions of the standard library while a call runs.
 """
 
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar, Token
@@ -12,7 +11,7 @@ from time import monotonic_ns
 from typing import Self
 
 from fencepost.kinds import Trigger
-from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, raising_stack
+from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, current_frames, raising_stack
 from fencepost.program.threads import PREEMPTED_THREADS
 from fencepost.traces import Access, CallTrace, EffectCall, Event, InjectedFault, Milestone
 
@@ -85,7 +84,7 @@ class Recording:
         """Return where the call is, while some other code runs: a driver's thread, or a signal handler."""
         if getattr(self.coroutine, "cr_await", None) is not None:
             return awaiting_stack(self.coroutine)
-        frame = sys._current_frames().get(self.thread)  # noqa: SLF001 - documented
+        frame = current_frames().get(self.thread)
         return call_stack(frame) if frame else ()
 
 

@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import FrameType
 
+from fencepost.program.call_sites import current_frames
+
 _START_DIRECTORY = os.getcwd()
 """File names are shown relative to this. It is saved now because checks change to scratch directories."""
 
@@ -51,7 +53,7 @@ def calling_package() -> str | None:
 
 def _waiting_elsewhere() -> Iterator[Position]:
     """Yield the positions of all threads and tasks: a pool connects in one while the user's code waits in another."""
-    for frame in sys._current_frames().values():  # noqa: SLF001 - documented
+    for frame in current_frames().values():
         yield from traceback.walk_stack(frame)
     asyncio = sys.modules.get("asyncio")
     if asyncio and asyncio._get_running_loop():  # noqa: SLF001 - the public function raises without a loop

@@ -5,11 +5,12 @@ function outside this module: the profiler would take that for a part of the cal
 """
 
 import gc
+import operator
 import os
 import sys
 from collections.abc import Iterable, Iterator
 from types import FrameType, TracebackType
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
 INSTALLED_PACKAGES = "-packages" + os.sep
@@ -119,3 +120,18 @@ def awaiting_frames(awaitable: object) -> Iterator[FrameType]:
                 break
         else:
             return
+
+
+def current_frames() -> dict[int, FrameType]:
+    """Return the innermost frame of each thread, as ``sys._current_frames`` does.
+
+    Python 3.11 can deadlock if the garbage collector runs within that function:
+    https://github.com/python/cpython/issues/106883
+    """
+    # One instruction makes all three calls, so that no other thread can enable the collector in between.
+    calls = (gc.isenabled, gc.disable, sys._current_frames)  # noqa: SLF001 - documented
+    results: Iterable[Any] = map(operator.call, calls)
+    was_enabled, _, frames = results
+    if was_enabled:
+        gc.enable()
+    return dict(frames)

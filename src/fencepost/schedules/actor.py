@@ -10,12 +10,11 @@ A backend intercepts a request, in whichever thread, and asks ``current_actor`` 
 """
 
 import contextlib
-import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Protocol
 
-from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack
+from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, current_frames
 from fencepost.schedules.executions import Outcome, Request, Response
 from fencepost.schedules.footprints import Access
 from fencepost.schedules.messages import Command, Finished, InServer, Link, LockBusy, Paused, Stop, Woken, Work
@@ -148,7 +147,7 @@ class Actor:
         if threading.get_ident() == self.thread and own:
             return own
         # Look at the thread first: a coroutine that is still running may suspend meanwhile, but not the reverse.
-        frame = sys._current_frames().get(self.thread or 0)  # noqa: SLF001 - documented
+        frame = current_frames().get(self.thread or 0)
         running = call_stack(frame) if frame else ()
         if getattr(self.coroutine, "cr_await", None) is not None:
             return own + awaiting_stack(self.coroutine)

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
 
-from fencepost.program.call_sites import CallSite, call_stack, is_under_test
+from fencepost.program.call_sites import CallSite, call_stack, current_frames, is_under_test
 from fencepost.schedules.actor import Actor
 from fencepost.schedules.executions import HiddenWait
 
@@ -36,7 +36,7 @@ class MemoryLocks:
 
     def hold_back(self, actor: Actor, has_woken: Callable[[], bool]) -> None:
         """Make a sleeping actor pause as soon as it wakes. Raise ``HiddenWait`` if its line is a new one."""
-        frame = sys._current_frames()[actor.thread or 0]  # noqa: SLF001 - documented
+        frame = current_frames()[actor.thread or 0]
         site = next(iter(call_stack(frame)), None)
         if site not in self._sites:
             raise HiddenWait(actor.number, site)

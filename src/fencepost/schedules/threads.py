@@ -3,12 +3,11 @@
 import inspect
 import os
 import queue
-import sys
 import threading
 from collections.abc import Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any
 
-from fencepost.program.call_sites import CallSite
+from fencepost.program.call_sites import CallSite, current_frames
 from fencepost.schedules import sleeping
 from fencepost.schedules.actor import Actor, Backend
 from fencepost.schedules.executions import ACTOR_NAMES, Inconclusive
@@ -132,7 +131,7 @@ class ThreadHost(Host):
         if not sleeping.all_asleep(pid, ignoring=threading.get_native_id()) or self._is_active():
             return None
         sleep = sleeping.lock_sleep(pid, self._native_id)
-        frame = sys._current_frames().get(self._actor.thread or 0)  # noqa: SLF001 - documented
+        frame = current_frames().get(self._actor.thread or 0)
         is_plain_lock = frame is not None and frame.f_globals is not vars(threading)
         return Sleep.FOR_SIGNAL if sleep is Sleep.FOREVER and not is_plain_lock else sleep
 

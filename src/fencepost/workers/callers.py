@@ -6,14 +6,13 @@ is for diagnostics, and for choosing the default checks. No verdict and no name 
 
 import asyncio
 import re
-import sys
 import threading
 import traceback
 from collections.abc import Iterator
 from types import FrameType
 from typing import Any, NamedTuple
 
-from fencepost.program.call_sites import awaiting_frames, stack_of_frames
+from fencepost.program.call_sites import awaiting_frames, current_frames, stack_of_frames
 from fencepost.program.inside import StatementCaller
 from fencepost.program.postgres_exchange import Exchange
 from fencepost.program.postgres_proxy import PROXY_THREAD_NAME
@@ -51,7 +50,7 @@ def _find_stack(backend_pid: int) -> Stack | None:
 
 
 def _thread_stacks() -> Iterator[Stack]:
-    innermost_frames = sys._current_frames()  # noqa: SLF001 - documented
+    innermost_frames = current_frames()
     for thread in threading.enumerate():
         innermost = innermost_frames.get(thread.ident or 0)
         if innermost and thread.native_id and thread.name != PROXY_THREAD_NAME:
