@@ -130,8 +130,9 @@ def current_frames() -> dict[int, FrameType]:
     """
     # One instruction makes all three calls, so that no other thread can enable the collector in between.
     calls = (gc.isenabled, gc.disable, sys._current_frames)  # noqa: SLF001 - documented
-    results: Iterable[Any] = map(operator.call, calls)
-    was_enabled, _, frames = results
+    results: list[Any] = list(map(operator.call, calls))
+    was_enabled = results[0]
     if was_enabled:
         gc.enable()
-    return dict(frames)
+    # The frames include this one. In a variable, they would form a cycle that keeps the cursors of all callers alive.
+    return results.pop()  # type: ignore[no-any-return]
