@@ -33,6 +33,7 @@ from fencepost.techniques.base import Profile
 from fencepost.techniques.replay import Replay, repeat_baseline
 
 SOFT_LIMIT_SHARE = 0.55  # of the hard limit; the remaining time is needed to tell a slow call from a hang
+THREADED_LIMIT_FACTOR = 4  # the stopwatch discounts only the main thread's waits for a CPU
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
 MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
 MAX_HINTS = 5  # each hint costs a replay
@@ -208,7 +209,11 @@ class CallSuite(Suite):
             may_use_threads=self._may_use_threads,
         )
         hard_s = check.limit_s * max(1, check.effort)
-        soft_s = math.inf if self._target.traits.must_finish_checks else hard_s * SOFT_LIMIT_SHARE
+        soft_s = hard_s * SOFT_LIMIT_SHARE
+        if self._target.traits.must_finish_checks:
+            soft_s = math.inf
+            if profile.races_in_threads:
+                hard_s *= THREADED_LIMIT_FACTOR
         try:
             return self._supervisor.run(job, Limits(soft_s=soft_s, hard_s=hard_s, call_s=check.patience_s))
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
