@@ -9,7 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from fencepost.races.postgres import _embedded_server
+from fencepost.races.servers import _embedded_server
 
 PROJECT = Path(__file__).with_name("django_project")
 USER = "django_user"

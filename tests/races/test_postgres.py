@@ -17,7 +17,7 @@ import fencepost
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
 from fencepost.guard.rules import guard
-from fencepost.races.postgres import SERVER_VARIABLE, _embedded_server
+from fencepost.races.servers import SERVER_VARIABLE, _embedded_server
 
 INVALID_URL = "postgresql://ann:hunter2@localhost:port"
 # The server is started by a thread that ends before the database is used.
@@ -93,7 +93,7 @@ def test_on_a_named_server_only_a_new_database_is_used(by_variable, monkeypatch)
         query(existing, "CREATE TABLE precious AS SELECT 1")
         named = replace(_embedded_server(), database=ServerURL.parse(existing).database).text
         before = databases()
-        monkeypatch.setattr("fencepost.races.postgres._embedded_server", lambda: pytest.fail("it is not needed"))
+        monkeypatch.setattr("fencepost.races.servers._embedded_server", lambda: pytest.fail("it is not needed"))
         if by_variable:
             monkeypatch.setenv(SERVER_VARIABLE, named)
         with fencepost.postgres(None if by_variable else named.replace("postgresql", "postgresql+psycopg2")) as url:

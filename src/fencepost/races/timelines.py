@@ -70,7 +70,7 @@ class Timeline:
             else:
                 entries.append(Entry(Role.NOTE, f"{count} more statements", actor))
             if last_of[actor] in run:
-                entries.append(self._result(actor))
+                entries.append(self.result_of(actor))
         return entries
 
     def _choose(self, evidence: Collection[int]) -> set[int]:
@@ -116,7 +116,8 @@ class Timeline:
         actor = self._actions[index].actor
         return next(action.wait for action in reversed(self._actions[:index]) if action.actor == actor)
 
-    def _result(self, actor: int) -> Entry:
+    def result_of(self, actor: int) -> Entry:
+        """Return the last entry in the column of an actor."""
         outcome = self._observation.execution.outcomes[actor]
         text = describe_cells([(leaf.path, leaf.text) for leaf in self._observation.results[actor]])
         if outcome.error is not None:

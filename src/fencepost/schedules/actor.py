@@ -63,6 +63,8 @@ class Actor:
         """The thread that runs the actor's function."""
         self.coroutine: object = None
         """The coroutine that this thread awaits, if any. Whoever starts it sets this, so that its lines are known."""
+        self.remote_stack: CallStack | None = None
+        """Where the code is, if the actor's function only relays what another process does."""
         self.is_in_step = False
         self.step_count = 0
         self._link = link
@@ -143,6 +145,8 @@ class Actor:
 
     def stack(self) -> CallStack:
         """Return the lines of the code under test at which the actor is, even if another thread asks."""
+        if self.remote_stack is not None:
+            return self.remote_stack
         own = call_stack()
         if threading.get_ident() == self.thread and own:
             return own

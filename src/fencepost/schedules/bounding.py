@@ -30,10 +30,19 @@ class _State:
 
 
 class PreemptionBounding:
-    """Iterates over executions, those with fewer preemptions first. Raises ``Diverged`` like ``Dpor``."""
+    """Iterates over executions, those with fewer preemptions first. Raises ``Diverged`` like ``Dpor``.
+
+    If the actors are ``symmetric``, it does not matter which one begins, so the first one always does.
+    """
 
     def __init__(
-        self, run: Run, independence: Independence, max_preemptions: int | None = None, *, min_preemptions: int = 0
+        self,
+        run: Run,
+        independence: Independence,
+        max_preemptions: int | None = None,
+        *,
+        min_preemptions: int = 0,
+        symmetric: bool = False,
     ) -> None:
         self.completed_bound: int | None = None
         """All schedules with up to this many preemptions have been explored, or equivalent ones."""
@@ -43,6 +52,7 @@ class PreemptionBounding:
         self._independence = independence
         self._min_preemptions = min_preemptions
         self._max_preemptions = max_preemptions
+        self._symmetric = symmetric
         self._was_cut_short = False
 
     def __iter__(self) -> Iterator[Execution]:
@@ -66,6 +76,8 @@ class PreemptionBounding:
             require_branch(prefix, expected, execution)
 
             _extend(path, execution.steps)
+            if self._symmetric and path:
+                path[0].untried.clear()
             self._mark_contention(path, execution.steps)
             if not self._backtrack(path, bound):
                 return

@@ -40,6 +40,10 @@ class Search:
     independence: Independence
     budget: int = field(kw_only=True)
     max_preemptions: int | None = field(default=None, kw_only=True)
+    required_preemptions: int | None = field(default=None, kw_only=True)
+    """The schedules with up to this many preemptions are explored even if that exceeds the budget."""
+    symmetric: bool = field(default=False, kw_only=True)
+    """Whether all actors do the same."""
     coverage: Coverage = field(default_factory=Coverage, init=False)
 
     def __iter__(self) -> Iterator[Execution]:
@@ -56,24 +60,32 @@ class Search:
 
     def _explore(self) -> Iterator[Execution]:
         run = learning(self.run, self.independence)
-        if (yield from self._take(Dpor(run, self.independence), limit=(self.budget + 1) // 2)):
+        half = (self.budget + 1) // 2
+        if (yield from self._take(Dpor(run, self.independence), lambda: self.coverage.schedules >= half)):
             self.coverage.complete = True
             return
 
-        bounding = PreemptionBounding(run, self.independence, self.max_preemptions)
+        bounding = PreemptionBounding(run, self.independence, self.max_preemptions, symmetric=self.symmetric)
         try:
-            yield from self._take(bounding, limit=self.budget)
+            yield from self._take(bounding, lambda: self._may_end(bounding))
         finally:  # the caller may stop early
             self.coverage.complete = bounding.is_complete
             self.coverage.preemption_bound = None if bounding.is_complete else bounding.completed_bound
 
-    def _take(self, executions: Iterable[Execution], limit: int) -> Generator[Execution, None, bool]:
-        """Yield executions until ``limit`` have been counted in all. Return whether none is left."""
+    def _may_end(self, bounding: PreemptionBounding) -> bool:
+        if self.coverage.schedules < self.budget:
+            return False
+        if self.required_preemptions is None:
+            return True
+        return bounding.completed_bound is not None and bounding.completed_bound >= self.required_preemptions
+
+    def _take(self, executions: Iterable[Execution], is_enough: Callable[[], bool]) -> Generator[Execution, None, bool]:
+        """Yield executions until there have been enough. Return whether none is left."""
         for execution in executions:
             self.coverage.schedules += 1
             self.coverage.polled = self.coverage.polled or execution.polled
             yield execution
-            if self.coverage.schedules >= limit:
+            if is_enough():
                 return False
         return True
 
