@@ -1,12 +1,42 @@
-"""The pytest plugin that provides the fixture ``fencepost_postgres``.
+"""The pytest plugin that provides the option ``--fencepost`` and the fixture ``fencepost_postgres``.
 
-pytest loads it in every project that has Fencepost installed. So it has no hooks or options, and it is outside of the
-package, which is imported only when a test uses the fixture.
+pytest loads it in every project that has Fencepost installed. So it is outside of the package, which is imported only
+if the option is given or a test uses the fixture.
 """
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("fencepost", "race conditions and crash bugs in web applications")
+    group.addoption(
+        "--fencepost",
+        action="store_true",
+        help="replay the writing requests of the tests on a copy of the database, concurrently and with crashes",
+    )
+    group.addoption(
+        "--fencepost-setting",
+        action="append",
+        default=[],
+        dest="fencepost_settings",
+        metavar="NAME=VALUE",
+        help="replay with this production setting, such as ATOMIC_REQUESTS=True; can be repeated",
+    )
+    group.addoption(
+        "--fencepost-budget", type=int, metavar="N", help="explore up to N schedules of each race (default: 40)"
+    )
+    group.addoption("--fencepost-results", type=Path, metavar="DIR", help="write the reports to this directory")
+    parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("fencepost") and not (config.getoption("collectonly") or config.getoption("help")):
+        from fencepost.web.plugin import register  # noqa: PLC0415 - see above
+
+        register(config)
 
 
 @pytest.fixture

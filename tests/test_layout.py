@@ -15,7 +15,7 @@ LAYERS = [
     {"__init__", "__main__"},
     {"cli", "chaos"},
     {"runner"},
-    {"registry"},
+    {"registry", "web"},
     {"exercises", "workers", "races"},
     {"techniques"},
     {"report"},

@@ -1,0 +1,88 @@
+"""Pickled messages between the processes of one run. A message can carry other channels along."""
+
+import _socket
+import array
+import pickle
+import struct
+from collections.abc import Sequence
+from typing import Any, Self
+
+MAX_ATTACHMENTS = 64
+
+_HEADER = struct.Struct("!Q")
+_DESCRIPTOR_TYPE = "i"
+
+
+class Channel:
+    """One end of a connection. ``receive`` raises ``EOFError`` once the other end is closed.
+
+    This uses ``_socket`` because tests replace or forbid ``socket``, and no timeout because they freeze the clock.
+    """
+
+    def __init__(self, descriptor: int) -> None:
+        self._socket = _socket.socket(fileno=descriptor)
+        self._socket.settimeout(None)
+
+    @classmethod
+    def pair(cls) -> tuple[Self, Self]:
+        one, other = _socket.socketpair()
+        return cls(one.detach()), cls(other.detach())
+
+    @classmethod
+    def connect(cls, path: str) -> Self:
+        channel = cls(_socket.socket(_socket.AF_UNIX).detach())
+        try:
+            channel._socket.connect(path)
+        except OSError:
+            channel.close()
+            raise
+        return channel
+
+    def fileno(self) -> int:
+        return self._socket.fileno()
+
+    def send(self, message: object, attachments: Sequence["Channel"] = ()) -> None:
+        """Send a message. The attached channels stay open here, too."""
+        payload = pickle.dumps(message)
+        header = _HEADER.pack(len(payload))
+        if not attachments:
+            self._socket.sendall(header + payload)
+            return
+        descriptors = array.array(_DESCRIPTOR_TYPE, [channel.fileno() for channel in attachments])
+        self._socket.sendmsg([header], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, descriptors)])
+        self._socket.sendall(payload)
+
+    def receive(self) -> Any:
+        message, _ = self.receive_with_attachments()
+        return message
+
+    def receive_with_attachments(self) -> tuple[Any, list["Channel"]]:
+        descriptors = array.array(_DESCRIPTOR_TYPE)
+        room = _socket.CMSG_SPACE(MAX_ATTACHMENTS * descriptors.itemsize)
+        try:
+            header, ancillary, _, _ = self._socket.recvmsg(_HEADER.size, room)
+            for _, _, data in ancillary:
+                descriptors.frombytes(data)
+            (size,) = _HEADER.unpack(header + self._read(_HEADER.size - len(header)))
+            payload = self._read(size)
+        except ConnectionResetError:  # the other end was closed before it had read everything
+            raise EOFError from None
+        message = pickle.loads(payload)  # noqa: S301 - only the processes of this run can reach a channel
+        return message, [Channel(descriptor) for descriptor in descriptors]
+
+    def ask(self, message: object, attachments: Sequence["Channel"] = ()) -> Any:
+        self.send(message, attachments)
+        return self.receive()
+
+    def close(self) -> None:
+        self._socket.close()
+
+    def _read(self, size: int) -> bytes:
+        chunks = []
+        while size:
+            chunk = self._socket.recv(size)
+            if not chunk:
+                raise EOFError
+            chunks.append(chunk)
+            size -= len(chunk)
+        return b"".join(chunks)

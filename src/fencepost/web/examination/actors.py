@@ -1,0 +1,145 @@
+"""Lets a replay take part in a schedule. Its statements become steps in the proxy, and everything else does here."""
+
+import time
+from dataclasses import dataclass, field
+from typing import assert_never
+
+from fencepost.program.call_sites import CallStack
+from fencepost.schedules.actor import Actor, current_actor
+from fencepost.schedules.executions import Response as StepResponse
+from fencepost.schedules.footprints import Access, Region, Space
+from fencepost.web.examination.replayer import Replayer, receive
+from fencepost.web.records import Response
+from fencepost.web.replay.messages import (
+    CacheAccess,
+    CacheChange,
+    CacheEntry,
+    Crash,
+    Effect,
+    EffectKind,
+    Executing,
+    Responded,
+    Sleeping,
+)
+
+CRASHED = "crashed"
+
+_CACHE = "(cache)"
+
+
+@dataclass(frozen=True)
+class Part:
+    """What one actor does."""
+
+    replayer: Replayer
+    crashes_after: int | None = None
+    """The number of steps after which its process dies."""
+    delay_s: float = 0
+    """How much later than in the test it happens."""
+
+
+@dataclass(frozen=True)
+class Served:
+    """The result of an actor. The oracle compares what the client and the outside world can tell apart."""
+
+    outline: str
+    effect_names: tuple[str, ...]
+    effects: tuple[Effect, ...] = field(compare=False)
+    """Without the logins."""
+    logins: int = field(compare=False)
+    response: Response | None = field(compare=False)
+    """None after a crash."""
+
+    @property
+    def is_server_error(self) -> bool:
+        return self.response is not None and self.response.is_server_error
+
+
+@dataclass
+class SharedState:
+    """What the replays of one execution share, apart from the database."""
+
+    started: float = field(default_factory=time.monotonic)
+    cache: dict[str, CacheEntry] = field(default_factory=dict)
+    """The entries that have changed."""
+
+
+class Relay:
+    """Runs one replay for the current actor."""
+
+    def __init__(self, part: Part, shared: SharedState) -> None:
+        actor = current_actor()
+        assert actor is not None  # noqa: S101 - a host creates the relay
+        self._actor: Actor = actor
+        self._part = part
+        self._shared = shared
+        self._effects: list[Effect] = []
+        self._cache_keys: set[str] = set()
+
+    def run(self) -> Served:
+        response = self._relay()
+        effects = tuple(effect for effect in self._effects if effect.kind is not EffectKind.LOGIN)
+        return Served(
+            outline=response.outline if response else CRASHED,
+            effect_names=tuple(effect.call.name for effect in self._effects),
+            effects=effects,
+            logins=len(self._effects) - len(effects),
+            response=response,
+        )
+
+    def _relay(self) -> Response | None:
+        part = self._part
+        elapsed_s = time.monotonic() - self._shared.started + part.delay_s
+        with part.replayer.replay(elapsed_s) as channel:
+            while True:
+                message = receive(channel)
+                if isinstance(message, Responded):
+                    part.replayer.note_loaded(message.loaded)
+                    return message.response
+                if isinstance(message, Crash):
+                    self._expire_cache_entries()
+                    return None
+                channel.send(Crash() if self._is_time_to_crash(message) else self._handle(message))
+
+    def _is_time_to_crash(self, message: object) -> bool:
+        limit = self._part.crashes_after
+        return limit is not None and self._actor.step_count >= limit and not isinstance(message, CacheChange)
+
+    def _handle(self, message: Executing | Effect | CacheAccess | CacheChange | Sleeping) -> object:
+        """Return the reply."""
+        actor = self._actor
+        match message:
+            case Executing():
+                actor.remote_stack = message.stack
+            case Effect():
+                self._take_step(str(message.call), message.stack, details=message)
+                self._effects.append(message)
+            case CacheAccess():
+                self._take_step(f"cache.{message.operation}({message.key!r})", message.stack)
+                actor.touch([_cache_access(message.key, writes=False)])
+                return self._shared.cache.get(message.key)
+            case CacheChange():
+                actor.touch([_cache_access(message.key, writes=True)])
+                self._shared.cache[message.key] = message.entry
+                self._cache_keys.add(message.key)
+            case Sleeping():
+                actor.note_sleep()
+            case _:
+                assert_never(message)
+        return None
+
+    def _take_step(self, text: str, stack: CallStack, details: object = None) -> None:
+        self._actor.remote_stack = stack
+        with self._actor.step(text):
+            self._actor.respond(StepResponse(details=details))
+
+    def _expire_cache_entries(self) -> None:
+        """A lock with a timeout outlasts its holder only for a while, so let the retry come after that."""
+        for key in self._cache_keys:
+            if self._shared.cache[key].expires_at is not None:
+                self._shared.cache[key] = CacheEntry(None)
+
+
+def _cache_access(key: str, *, writes: bool) -> Access:
+    # In the space of data, a write to anything but a table would make the executor read all tables.
+    return Access(Space.LOCK, Region.of(_CACHE, key=key), writes)

@@ -1,0 +1,205 @@
+"""Puts a harmful race or crash into words."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.diagnostics import Diagnostic, Difference, Entry, Location, Role
+from fencepost.kinds import Kind, Trigger
+from fencepost.races.anomalies import Anomaly, conclude
+from fencepost.races.oracle import Problem, Verdict
+from fencepost.races.timelines import TEXT_WIDTH, Timeline
+from fencepost.schedules.executions import ACTOR_NAMES
+from fencepost.text import counted, shorten
+from fencepost.web.examination.changes import Verb, inserted_tables
+from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.harm import Harm
+from fencepost.web.examination.races import HarmfulRace
+from fencepost.web.examination.remedies import remedy_for
+from fencepost.web.examination.stage import Run
+from fencepost.web.records import Recording
+from fencepost.web.results import Finding, Scenario, Symptom
+
+_RACES = {
+    Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
+    Scenario.TWO_USERS: "if two users send {0} at once",
+    Scenario.PAIR: "if {0} and {1} run at once",
+}
+_RACE_SYMPTOMS = {
+    Symptom.BROKEN: "the endpoint is broken from then on",
+    Symptom.ACCEPTED_TWICE: "both requests are accepted where only one should be",
+    Symptom.EFFECT_TWICE: "`{subject}` happens too often",
+    Symptom.LOST_UPDATE: "an update of {subject} is lost",
+    Symptom.APPLIED_TWICE: "a change to {subject} is applied twice",
+    Symptom.HALF_DONE: "one request fails, but still changes {subject}",
+    Symptom.NOT_SERIALIZABLE: "{subject} ends up as in no serial order",
+    Symptom.MAIL_TWICE: "a mail is sent twice",
+    Symptom.DUPLICATE_ROWS: "{subject} gets a duplicate row",
+    Symptom.LEFTOVERS: "the request that fails leaves rows in {subject}",
+    Symptom.SERVER_ERROR: "one request fails with a server error, but the data stays intact",
+}
+_CRASH_SYMPTOMS = {
+    Symptom.BROKEN: "the endpoint is broken from then on",
+    Symptom.EFFECT_TWICE: "the retry repeats `{subject}`",
+    Symptom.APPLIED_TWICE: "the retry applies a change to {subject} again",
+    Symptom.HALF_DONE: "its write to {subject} is missing, even after a retry",
+    Symptom.EFFECT_BEFORE_COMMIT: "`{subject}` has happened for a transaction that never commits",
+    Symptom.EFFECT_LOST: "`{subject}` never happens, even after a retry",
+    Symptom.MAIL_TWICE: "the retry sends a mail again",
+    Symptom.LEFTOVERS: "it leaves rows in {subject} that the retry does not reuse",
+}
+_EFFECT_KINDS = {
+    Symptom.EFFECT_TWICE: Kind.DUPLICATE_EFFECT,
+    Symptom.MAIL_TWICE: Kind.DUPLICATE_EFFECT,
+    Symptom.EFFECT_BEFORE_COMMIT: Kind.ORPHANED_EFFECT,
+    Symptom.EFFECT_LOST: Kind.LOST_EFFECT,
+}
+
+
+def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Recording]) -> Finding:
+    harm, run = race.harm, race.run
+    endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
+    conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE))
+    evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
+    if scenario is Scenario.PAIR:
+        actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
+    else:
+        actors = [f"{'user' if scenario is Scenario.TWO_USERS else 'request'} {name}" for name in ACTOR_NAMES[:2]]
+    symptom = _RACE_SYMPTOMS[harm.symptom].format(subject=harm.subject)
+    diagnostic = Diagnostic(
+        kind=_kind_of_race(harm, conclusion.anomaly),
+        trigger=Trigger.CONCURRENCY,
+        message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
+        location=_locate(harm, [*race.baseline.alone, run]),
+        actors=[*actors, "a later request"][: len(run.results)],
+        timeline=_RequestTimeline(run).entries(evidence | _about(harm, run)),
+        difference=_difference(harm, run, race.baseline.nearest(run.changes), "a serial order"),
+        notes=[] if conclusion.anomaly is Anomaly.UNKNOWN else [conclusion.sentence],
+        help=remedy_for(harm.symptom, conclusion.anomaly, recordings[0].orm),
+    )
+    # Two different requests have many outcomes that no serial order has, and their users rarely make both at once.
+    is_likely = scenario is not Scenario.PAIR or harm.symptom in (Symptom.LOST_UPDATE, Symptom.BROKEN)
+    return _finding(harm, scenario, recordings, diagnostic, run, is_harmful=harm.symptom.is_harmful and is_likely)
+
+
+def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
+    harm, run = crash.harm, crash.run
+    symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
+    last_step = max(index for index, action in enumerate(run.execution.actions) if action.actor == 0)
+    diagnostic = Diagnostic(
+        kind=_EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE),
+        trigger=Trigger.KILL,
+        message=f"if the server crashes during {recording.endpoint}, {symptom}",
+        location=_locate(harm, [crash.once, run]),
+        actors=["request", "retry"],
+        timeline=_RequestTimeline(run).entries({last_step} | _about(harm, run)),
+        difference=_difference(
+            harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "without a crash, it"
+        ),
+        help=remedy_for(harm.symptom, None, recording.orm),
+    )
+    return _finding(harm, Scenario.CRASH, [recording], diagnostic, run, is_harmful=harm.symptom.is_harmful)
+
+
+def _finding(
+    harm: Harm,
+    scenario: Scenario,
+    recordings: Sequence[Recording],
+    diagnostic: Diagnostic,
+    run: Run,
+    *,
+    is_harmful: bool,
+) -> Finding:
+    return Finding(
+        symptom=harm.symptom,
+        scenario=scenario,
+        subject=harm.subject,
+        is_harmful=is_harmful,
+        endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
+        test=recordings[0].test,
+        diagnostic=diagnostic.printable(),
+        schedule=run.execution.schedule,
+    )
+
+
+class _RequestTimeline(Timeline):
+    def __init__(self, run: Run) -> None:
+        super().__init__(run.observation)
+        self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
+
+    def result_of(self, actor: int) -> Entry:
+        response = self._results[actor].response
+        if response is None:
+            return Entry(Role.FAULT, "the process dies", actor)
+        entry = Entry(Role.RESULT, f"responds {response.outline}", actor)
+        if not response.error:
+            return entry
+        text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)
+        return replace(entry, text=text, location=self.locate(response.error_stack))
+
+
+def _kind_of_race(harm: Harm, anomaly: Anomaly) -> Kind:
+    if harm.symptom is Symptom.LOST_UPDATE:
+        return Kind.LOST_UPDATE
+    if harm.symptom in (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE):
+        return Kind.CHECK_THEN_ACT
+    return _EFFECT_KINDS.get(harm.symptom, anomaly.kind)
+
+
+def _about(harm: Harm, run: Run) -> set[int]:
+    """Return the indexes of the actions that make the effect, or else of each actor's first write of the table."""
+    if harm.effect is not None:
+        actions = enumerate(run.execution.actions)
+        return {index for index, action in actions if action.request and action.request.stack == harm.effect.stack}
+    writes = [each for each in run.statements if harm.subject in {region.name for region in each.effects.writes}]
+    return set({statement.actor: statement.began for statement in reversed(writes)}.values())
+
+
+def _locate(harm: Harm, runs: Sequence[Run]) -> Location | None:
+    for run in runs:
+        if indexes := _about(harm, run):
+            request = run.execution.actions[min(indexes)].request
+            return Timeline(run.observation).locate(request.stack) if request else None
+    return None
+
+
+def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:
+    """Name the one thing that shows the harm best."""
+    if harm.symptom is Symptom.BROKEN:
+        return Difference("the last request gets", run.outlines[-1], f"{without} gets", (reference.outlines[-1],))
+    if harm.effect is not None:
+        actual, expected = (
+            counted(sum(result.effect_names.count(harm.subject) for result in each.results), "time")
+            for each in (run, reference)
+        )
+        return Difference(f"`{harm.subject}` happens", actual, f"{without} has it", (expected,))
+    if harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
+        return Difference(
+            "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
+        )
+    return _difference_in_rows(harm, run, reference, without)
+
+
+def _difference_in_rows(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:
+    changes = [change for change in harm.extra + harm.missing if change.table == harm.subject]
+    for change in sorted(changes, key=lambda each: (not each.is_numeric, each.is_timestamp, each)):
+        if change.verb is Verb.UPDATE:
+            actual, expected = (
+                next((each.after for each in side if each.cell == change.cell), change.before)
+                for side in (harm.extra, harm.missing)
+            )
+            subject = f"{change.table}.{change.column} of the row with {change.row} is"
+            return Difference(subject, actual, f"{without} leaves", (expected,))
+        if change.verb is Verb.DELETE:
+            actual, expected = ("deleted", "in place") if change in harm.extra else ("in place", "deleted")
+            return Difference(
+                f"the row of {change.table} with {change.row} is", actual, f"{without} leaves it", (expected,)
+            )
+        counts = [inserted_tables(each.changes)[change.table] for each in (run, reference)]
+        if counts[0] != counts[1]:
+            return Difference(
+                f"{change.table} gets", counted(counts[0], "new row"), f"{without} adds", (str(counts[1]),)
+            )
+    rows = [[change.after for change in side if change.table == harm.subject] for side in (harm.extra, harm.missing)]
+    if all(rows):
+        return Difference(f"{harm.subject} gets the row", f"({rows[0][0]})", f"{without} adds", (f"({rows[1][0]})",))
+    return None

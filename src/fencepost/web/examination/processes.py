@@ -1,0 +1,27 @@
+"""Starts a module of Fencepost in a new interpreter, which has none of the mocks and patches of the tests."""
+
+import contextlib
+import os
+import subprocess
+import sys
+
+from fencepost.host import IMPORT_ROOT
+from fencepost.web.channel import Channel
+
+
+def start_module(name: str, *, shared: tuple[int, ...] = ()) -> tuple[subprocess.Popen[bytes], Channel]:
+    """Return the process, and a channel whose descriptor is its first argument. The ``shared`` descriptors follow."""
+    ours, theirs = Channel.pair()
+    # The path gets Fencepost even if it is not installed, but last: the rest of that directory must not hide anything.
+    code = f"import sys; sys.path.append({str(IMPORT_ROOT)!r}); import {name}; {name}.main()"
+    descriptors = (theirs.fileno(), *shared)
+    with contextlib.closing(theirs):
+        process = subprocess.Popen(  # noqa: S603 - our own command
+            [sys.executable, "-P", "-c", code, *map(str, descriptors)],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            pass_fds=descriptors,
+            env={name: value for name, value in os.environ.items() if not name.startswith(("COV_CORE_", "COVERAGE_"))},
+            start_new_session=True,  # Ctrl-C goes to pytest, which then stops this process in an orderly way
+        )
+    return process, ours

@@ -1,0 +1,58 @@
+"""The usual fix for each finding, in the terms of the application's ORM."""
+
+from dataclasses import asdict, dataclass
+
+from fencepost.races.anomalies import Anomaly
+from fencepost.web.records import OrmName
+from fencepost.web.results import Symptom
+
+
+@dataclass(frozen=True)
+class _Terms:
+    lock: str
+    relative_update: str
+    transaction: str
+    after_commit: str
+
+
+_TERMS = {
+    OrmName.DJANGO: _Terms(
+        lock="select_for_update() inside transaction.atomic()",
+        relative_update="an F() expression, and save(update_fields=...) for the other columns",
+        transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
+        after_commit="transaction.on_commit()",
+    ),
+    OrmName.SQLALCHEMY: _Terms(
+        lock="with_for_update()",
+        relative_update="a SQL expression such as Model.column + 1",
+        transaction="one transaction, with flush() in place of all but the last commit()",
+        after_commit="a call after session.commit()",
+    ),
+}
+
+_LOCK_OR_CONDITION = "read the row with {lock}, or make the write conditional and check how many rows it changed"
+_UNIQUE_OR_LOCK = "add a unique constraint and handle its error, or first lock a parent row with {lock}"
+_FOR_RACES = {
+    Symptom.LOST_UPDATE: "read the row with {lock}, or update it with {relative_update}",
+    Symptom.HALF_DONE: "make all writes in {transaction}; and {lock} keeps the second request waiting",
+    Symptom.LEFTOVERS: "make all writes in {transaction}",
+    Symptom.DUPLICATE_ROWS: _UNIQUE_OR_LOCK,
+    Symptom.SERVER_ERROR: "catch the error, and respond as to a request that comes second",
+}
+_FOR_CRASHES = {
+    Symptom.EFFECT_TWICE: "pass an idempotency key that is the same in the retry",
+    Symptom.EFFECT_BEFORE_COMMIT: "send it from {after_commit}",
+    Symptom.EFFECT_LOST: "store it in the same transaction, and let a worker send it (an outbox)",
+    Symptom.MAIL_TWICE: "send it from {after_commit}",
+}
+
+
+def remedy_for(symptom: Symptom, anomaly: Anomaly | None, orm: OrmName) -> str:
+    """``anomaly`` is None for a crash."""
+    if anomaly is None:
+        text = _FOR_CRASHES.get(symptom, "make all writes in {transaction}")
+    else:
+        text = _FOR_RACES.get(
+            symptom, _UNIQUE_OR_LOCK if anomaly is Anomaly.PREDICATE_WRITE_SKEW else _LOCK_OR_CONDITION
+        )
+    return text.format_map(asdict(_TERMS[orm]))

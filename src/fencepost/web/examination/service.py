@@ -1,0 +1,177 @@
+"""The process that owns the PostgreSQL server and the examiners, and hands each job to one of them.
+
+It ends, and leaves nothing behind, when the channel to the pytest process that has started it is closed.
+"""
+
+import contextlib
+import os
+import queue
+import socket
+import subprocess
+import sys
+import threading
+from collections import Counter
+from collections.abc import Hashable, Iterator
+from pathlib import Path
+
+from fencepost.backends.postgres.client import QueryFailed
+from fencepost.errors import ConfigError
+from fencepost.races.servers import Server, choose_server
+from fencepost.storage.postgres.databases import Databases
+from fencepost.web.channel import Channel
+from fencepost.web.examination.processes import start_module
+from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job, Progress
+from fencepost.web.options import Options
+from fencepost.web.records import NotExamined, UnsupportedStack
+from fencepost.web.replay.checkpoint import NICENESS
+from fencepost.web.results import Results
+
+MAX_WAITING_JOBS = 8
+"""Each has a fork of the test process, so the tests wait when there are this many."""
+MAX_ATTEMPTS = 3
+"""How often a request that cannot be examined is replaced by a similar one of another test."""
+
+
+class Ledger:
+    """What has been claimed, submitted and found. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._results = Results()
+        self._claimed: set[Hashable] = set()
+        self._failures: Counter[Hashable] = Counter()
+        self._done = 0
+        self._total = 0
+
+    def claim(self, features: frozenset[Hashable]) -> bool:
+        with self._changed:
+            is_new = not features <= self._claimed
+            self._claimed |= features
+            return is_new
+
+    def begin_job(self) -> None:
+        with self._changed:
+            self._total += 1
+
+    def end_job(self, done: Done) -> None:
+        with self._changed:
+            self._results.add(done.results)
+            for task in done.failed:
+                self._failures.update(task.features)
+                self._claimed -= {feature for feature in task.features if self._failures[feature] < MAX_ATTEMPTS}
+            self._done += 1
+            self._changed.notify_all()
+
+    def add(self, results: Results) -> None:
+        with self._changed:
+            self._results.add(results)
+
+    def await_progress(self, done: int) -> Progress:
+        with self._changed:
+            self._changed.wait_for(lambda: self._done != done or self._done == self._total)
+            return Progress(self._done, self._total)
+
+    def results(self) -> Results:
+        with self._changed:
+            results = Results(unfinished=self._total - self._done)
+            results.add(self._results)
+            return results
+
+
+class Service:
+    def __init__(self, directory: Path, options: Options) -> None:
+        self._directory = directory
+        self._options = options
+        self._ledger = Ledger()
+        self._jobs: queue.Queue[tuple[Job, list[Channel]]] = queue.Queue(MAX_WAITING_JOBS)
+        self._examiners: list[subprocess.Popen[bytes]] = []
+        self._server: Server | None = None
+        self._is_stopping = False
+        self._lock = threading.Lock()
+
+    @contextlib.contextmanager
+    def running(self, listener: socket.socket) -> Iterator[None]:
+        for _ in range(self._options.processes):
+            threading.Thread(target=self._feed_examiner, daemon=True).start()
+        threading.Thread(target=self._accept_clients, args=(listener,), daemon=True).start()
+        try:
+            yield
+        finally:
+            self._stop()
+
+    def _serve_client(self, channel: Channel) -> None:
+        with contextlib.closing(channel), contextlib.suppress(EOFError, ConnectionError):
+            while True:
+                channel.send(self._reply(*channel.receive_with_attachments()))
+
+    def _accept_clients(self, listener: socket.socket) -> None:
+        while True:
+            connection, _ = listener.accept()
+            threading.Thread(target=self._serve_client, args=(Channel(connection.detach()),), daemon=True).start()
+
+    def _reply(self, message: object, checkpoints: list[Channel]) -> object:
+        match message:
+            case Claim():
+                return self._ledger.claim(message.features)
+            case Job():
+                self._ledger.begin_job()
+                self._jobs.put((message, checkpoints))
+            case Results():
+                self._ledger.add(message)
+            case AwaitProgress():
+                return self._ledger.await_progress(message.done)
+            case Collect():
+                return self._ledger.results()
+        return None
+
+    def _feed_examiner(self) -> None:
+        examiner = None
+        while True:
+            job, checkpoints = self._jobs.get()
+            try:
+                examiner = examiner or self._start_examiner()
+                done = examiner.ask(job, checkpoints)
+            except ConfigError as error:
+                done = _failure(job, UnsupportedStack(f"has no server for its copy ({error})"))
+            except (EOFError, OSError):
+                examiner = None
+                done = _failure(job, NotExamined("was being examined by a process that has died"))
+            for checkpoint in checkpoints:
+                checkpoint.close()
+            self._ledger.end_job(done)
+
+    def _start_examiner(self) -> Channel:
+        """The server and the examiners start only when they are needed."""
+        with self._lock:
+            if self._is_stopping:
+                raise EOFError
+            process, channel = start_module("fencepost.web.examination.examiner")
+            self._examiners.append(process)
+            self._server = self._server or choose_server(None)
+        channel.send((self._server, self._directory, self._options))
+        return channel
+
+    def _stop(self) -> None:
+        with self._lock:
+            self._is_stopping = True
+        for process in self._examiners:
+            process.kill()
+            process.wait()
+        if self._server is not None:
+            with contextlib.suppress(QueryFailed):  # then no database could be created, either
+                Databases(self._server).drop_all()
+
+
+def _failure(job: Job, obstacle: NotExamined) -> Done:
+    done = Done(Results(), [])
+    for task in job.tasks:
+        done.fail(job, task, obstacle)
+    return done
+
+
+def main() -> None:
+    os.nice(NICENESS)
+    owner, listener = Channel(int(sys.argv[1])), socket.socket(fileno=int(sys.argv[2]))
+    service = Service(*owner.receive())
+    with service.running(listener), contextlib.suppress(EOFError):
+        owner.receive()

@@ -1,0 +1,42 @@
+"""The interface between the hook for a web framework and the recorder."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager
+from typing import Any, Protocol, TypeVar
+
+from fencepost.program.call_sites import raising_stack
+from fencepost.races.values import error_text
+from fencepost.web.records import Response
+
+ResultT = TypeVar("ResultT")
+
+
+class Request(Protocol):
+    """A request that the application is about to serve."""
+
+    status: int | None
+    """The hook sets this once the application has responded to the test."""
+
+    @property
+    def endpoint(self) -> str:
+        """The method and the route. It is known once the request has been served."""
+
+    def replay(self) -> Response:
+        """Serve the request. This is called in a fork that was made before the application saw it."""
+
+
+Record = Callable[[Request], AbstractContextManager[None]]
+"""A hook lets the application serve each request within this context."""
+
+
+def server_error(error: BaseException) -> Response:
+    """Return what a server responds if the application raises this exception."""
+    return Response(500, error=error_text(error), error_stack=raising_stack(error))
+
+
+def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT]) -> ResultT:
+    """Run a coroutine in a fork. It needs a new thread: the forking one may be in the middle of another event loop."""
+    with ThreadPoolExecutor(max_workers=1) as thread:
+        return thread.submit(asyncio.run, coroutine).result()

@@ -1,0 +1,79 @@
+"""Django. Its test clients, those of Django REST framework and WebTest all pass through ``BaseHandler``."""
+
+import contextlib
+import functools
+import importlib
+import re
+import sys
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from fencepost.patching import patched
+from fencepost.web.frameworks.base import Record, run_in_new_loop, server_error
+from fencepost.web.records import Response
+
+MODULE = "django.core.handlers.base"
+
+_NAMED_GROUP = re.compile(r"\(\?P(<\w+>)(?:[^()]|\([^()]*\))*\)")
+_REGEX_SYNTAX = re.compile(r"\\Z|[$^\\]|(?<=/)\?")
+
+
+@contextlib.contextmanager
+def hook(record: Record, module: Any) -> Iterator[None]:
+    get_response = module.BaseHandler.get_response
+    get_response_async = module.BaseHandler.get_response_async
+
+    @functools.wraps(get_response)
+    def recording(handler: Any, request: Any) -> Any:
+        recorded = _Request(request, functools.partial(get_response, handler, request))
+        with record(recorded):
+            response = get_response(handler, request)
+            recorded.status = response.status_code
+        return response
+
+    @functools.wraps(get_response_async)
+    async def recording_async(handler: Any, request: Any) -> Any:
+        async def serve() -> Any:
+            async with importlib.import_module("asgiref.sync").ThreadSensitiveContext():  # as under ASGI
+                return await get_response_async(handler, request)
+
+        recorded = _Request(request, lambda: run_in_new_loop(serve()))
+        with record(recorded):
+            response = await get_response_async(handler, request)
+            recorded.status = response.status_code
+        return response
+
+    with (
+        patched(module.BaseHandler, "get_response", recording),
+        patched(module.BaseHandler, "get_response_async", recording_async),
+    ):
+        yield
+
+
+@dataclass
+class _Request:
+    request: Any
+    serve: Callable[[], Any]
+    status: int | None = None
+
+    @property
+    def endpoint(self) -> str:
+        match = self.request.resolver_match
+        if match is None:
+            return f"{self.request.method} (no route)"
+        route = _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
+        return f"{self.request.method} /{route}"
+
+    def replay(self) -> Response:
+        errors = []
+
+        def note_error(**_: object) -> None:
+            if error := sys.exception():
+                errors.append(server_error(error))
+
+        importlib.import_module("django.core.signals").got_request_exception.connect(note_error)
+        response = self.serve()
+        if errors:
+            return errors[0]
+        return Response.of(response.status_code, response.headers, b"" if response.streaming else response.content)

@@ -1,0 +1,62 @@
+"""The messages to the service that examines requests. It replies to each."""
+
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass
+
+from fencepost.web.records import NotExamined, Recording
+from fencepost.web.results import Results
+
+
+@dataclass(frozen=True)
+class Claim:
+    """Asks whether any of these features is new. If so, they no longer are, for any process that runs tests."""
+
+    features: frozenset[Hashable]
+
+
+@dataclass(frozen=True)
+class Task:
+    requests: tuple[int, ...]
+    """The keys in ``Job.recordings`` of a request to examine by itself, or of two that are to race."""
+    features: frozenset[Hashable]
+
+
+@dataclass(frozen=True)
+class Job:
+    """What there is to examine in one test. The channel to the checkpoint of each recording is attached."""
+
+    recordings: Mapping[int, Recording]
+    tasks: Sequence[Task]
+
+
+@dataclass(frozen=True)
+class AwaitProgress:
+    """Asks for the ``Progress``, once the number of jobs that are done differs from this one, or none is left."""
+
+    done: int
+
+
+@dataclass(frozen=True)
+class Progress:
+    done: int
+    total: int
+
+
+@dataclass(frozen=True)
+class Collect:
+    """Asks for the ``Results`` so far."""
+
+
+@dataclass(frozen=True)
+class Done:
+    """An examiner's reply to a job."""
+
+    results: Results
+    failed: list[Task]
+
+    def fail(self, job: Job, task: Task, obstacle: NotExamined) -> None:
+        first, *others = [job.recordings[key].endpoint for key in task.requests]
+        if others:
+            obstacle = NotExamined(f"together with {others[0]}, {obstacle}")
+        self.results.endpoint(first).add_obstacle(obstacle)
+        self.failed.append(task)

@@ -1,0 +1,1 @@
+"""Hooks that see the statements of an ORM, and can point it at the copy of the database in a fork."""

@@ -1,0 +1,1 @@
+"""Runs in the process of the tests. Nothing here may change what a test sees."""

@@ -1,0 +1,119 @@
+"""Watches the requests of the tests, and keeps a checkpoint of each one that writes until its test has ended."""
+
+import contextlib
+import functools
+import os
+from collections.abc import Hashable, Iterator
+from dataclasses import dataclass
+
+from fencepost.program.imports import when_imported
+from fencepost.races.values import error_text
+from fencepost.web.frameworks import django as django_requests
+from fencepost.web.frameworks import flask, starlette
+from fencepost.web.frameworks.base import Request
+from fencepost.web.orms import django as django_orm
+from fencepost.web.orms import sqlalchemy
+from fencepost.web.orms.base import Statement
+from fencepost.web.recording.traces import RequestTrace
+from fencepost.web.records import NotExamined, Recording
+from fencepost.web.replay.checkpoint import Checkpoint
+from fencepost.web.results import Results
+
+MAX_KEPT = 20
+"""For one test. Each checkpoint is a process."""
+WRITING_METHODS = ("POST ", "PUT ", "PATCH ", "DELETE ")
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A request that can be examined."""
+
+    recording: Recording
+    features: frozenset[Hashable]
+    """It is worth examining if no earlier request had one of these."""
+    updated_tables: set[str]
+    checkpoint: Checkpoint
+
+
+class Recorder:
+    def __init__(self) -> None:
+        self.results = Results()
+        self.test = ""
+        """The node id of the test that is running."""
+        self._pid = os.getpid()
+        self._trace: RequestTrace | None = None
+        self._candidates: list[Candidate] = []
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """Hook into the frameworks and the ORMs, whenever they are imported."""
+        with contextlib.ExitStack() as stack:
+            for framework in (django_requests, flask, starlette):
+                stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
+            for orm in (django_orm, sqlalchemy):
+                stack.enter_context(when_imported(orm.MODULE, functools.partial(orm.hook, self.trace)))
+            yield
+
+    def take_candidates(self) -> list[Candidate]:
+        """Return those since the last call. The caller must close their checkpoints."""
+        candidates, self._candidates = self._candidates, []
+        return candidates
+
+    def trace(self, statement: Statement) -> None:
+        if self._trace is not None and os.getpid() == self._pid:
+            self._trace.add(statement)
+
+    @contextlib.contextmanager
+    def record(self, request: Request) -> Iterator[None]:
+        """A request that begins during another one, as in a mounted application, counts as a part of that."""
+        if self._trace is not None or os.getpid() != self._pid:
+            yield
+            return
+        trace = self._trace = RequestTrace()
+        self.results.requests += 1
+        checkpoint = None
+        try:
+            checkpoint = Checkpoint(request)
+        except OSError as error:
+            trace.obstacle = NotExamined(f"cannot be forked ({error_text(error)})")
+        try:
+            yield
+        finally:
+            self._trace = None
+            if not self._keep(request, trace, checkpoint) and checkpoint is not None:
+                checkpoint.close()
+
+    def _keep(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
+        endpoint = request.endpoint
+        if not trace.writes:
+            if endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405):
+                self.results.endpoint(endpoint)
+            return False
+        result = self.results.endpoint(endpoint)
+        result.writing_requests += 1
+        try:
+            candidate = self._candidate(request, trace, checkpoint)
+            if any(kept.features == candidate.features for kept in self._candidates):
+                return False
+            if len(self._candidates) == MAX_KEPT:
+                raise NotExamined(f"comes after {MAX_KEPT} other writing requests of its test")  # noqa: TRY301
+            candidate.checkpoint.wait_until_detached()
+        except NotExamined as obstacle:
+            result.add_obstacle(obstacle)
+            return False
+        self._candidates.append(candidate)
+        return True
+
+    def _candidate(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
+        if trace.obstacle is not None:
+            raise trace.obstacle
+        assert trace.orm and trace.snapshot and checkpoint  # noqa: S101, PT018 - or there would be an obstacle
+        if request.status is None or request.status >= 500:
+            raise NotExamined("fails with a server error in its test")
+        recording = Recording(
+            endpoint=request.endpoint, test=self.test, status=request.status, orm=trace.orm, snapshot=trace.snapshot
+        )
+        features: set[Hashable] = set(trace.relevant_uses)
+        if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint
+            features.add(recording.endpoint)
+        return Candidate(recording, frozenset(features), trace.updated_tables, checkpoint)

@@ -1,0 +1,87 @@
+"""What is recorded about a request of a test, and what a replay of it returns. All of it can be pickled."""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import NamedTuple, Self
+from urllib.parse import urlsplit
+
+from fencepost.program.call_sites import CallStack
+
+SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
+"""Almost any request may write these, and the last one to do so wins by design."""
+
+_VARIABLE_SEGMENT = re.compile(r"[^/]*\d[^/]*|[^/]{20,}")
+
+Value = str | bytes | int | float | None
+
+
+class OrmName(StrEnum):
+    DJANGO = "Django"
+    SQLALCHEMY = "SQLAlchemy"
+
+
+class TableRows(NamedTuple):
+    columns: tuple[str, ...]
+    rows: Sequence[tuple[Value, ...]]
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """The test's database as a request has found it, including what the test has not committed."""
+
+    tables: Mapping[str, TableRows]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Recording:
+    """A request that a test has made, and that has written to the database."""
+
+    endpoint: str
+    """The method and the route, such as ``POST /orders/<id>/pay``."""
+    test: str
+    """The node id of the test."""
+    status: int
+    orm: OrmName
+    snapshot: Snapshot
+
+    @property
+    def is_get(self) -> bool:
+        return self.endpoint.startswith("GET ")
+
+
+@dataclass(frozen=True)
+class Response:
+    status: int
+    location: str = ""
+    json_body: str = ""
+    """Empty unless the response is JSON."""
+    error: str = ""
+    """The exception that the application did not handle, if any."""
+    error_stack: CallStack = ()
+
+    @classmethod
+    def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
+        """``headers`` must ignore case, or have its names in lower case."""
+        is_json = "json" in headers.get("content-type", "")
+        return cls(status, headers.get("location", ""), body.decode(errors="replace") if is_json else "")
+
+    @property
+    def is_server_error(self) -> bool:
+        return self.status >= 500
+
+    @property
+    def outline(self) -> str:
+        """What tells an accepted request from a refused one: the status, and where a redirect leads."""
+        if not self.location:
+            return str(self.status)
+        return f"{self.status} to {_VARIABLE_SEGMENT.sub('*', urlsplit(self.location).path)}"
+
+
+class NotExamined(Exception):
+    """A request cannot be examined. The message continues the sentence "This endpoint ..."."""
+
+
+class UnsupportedStack(NotExamined):
+    """Fencepost cannot examine any request of this kind, so the run must not pass."""

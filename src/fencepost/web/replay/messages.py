@@ -1,0 +1,112 @@
+"""The messages between an examiner and a checkpoint, or one of its forks."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from fencepost.program.call_sites import CallStack
+from fencepost.traces import EffectCall
+from fencepost.web.orms.base import Address
+from fencepost.web.records import OrmName, Response, Snapshot
+from fencepost.web.replay.warmup import Loadable
+
+# To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the attached channel.
+
+
+@dataclass(frozen=True)
+class Target:
+    orm: OrmName
+    address: Address
+    settings: Mapping[str, object]
+    scratch: str
+    """A directory for temporary files."""
+
+
+@dataclass(frozen=True)
+class CreateTables:
+    """The reply is the list of caveats."""
+
+    target: Target
+    snapshot: Snapshot
+
+
+@dataclass(frozen=True)
+class Prepare:
+    """Must come once, before the first ``Replay``. The reply is None."""
+
+    target: Target
+
+
+@dataclass(frozen=True)
+class Replay:
+    elapsed_s: float
+    """The clock of the replay starts this long after the time of the test's request."""
+    warm_up: Sequence[Loadable] = ()
+    """What an earlier replay had to load."""
+
+
+# From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.
+
+
+@dataclass(frozen=True)
+class Executing:
+    """The next statement comes from here."""
+
+    stack: CallStack
+
+
+class EffectKind(Enum):
+    MAIL = auto()
+    TASK = auto()
+    CALL = auto()
+    """A call of another service, such as a payment provider."""
+    LOGIN = auto()
+
+
+@dataclass(frozen=True)
+class Effect:
+    """Something that no rollback undoes."""
+
+    kind: EffectKind
+    call: EffectCall
+    stack: CallStack
+
+
+@dataclass(frozen=True)
+class CacheEntry:
+    value: bytes | None
+    """None if the key is missing."""
+    expires_at: float | None = None
+
+
+@dataclass(frozen=True)
+class CacheAccess:
+    """The reply is the entry if a replay has changed it, or else None."""
+
+    operation: str
+    key: str
+    stack: CallStack
+
+
+@dataclass(frozen=True)
+class CacheChange:
+    """The last access has changed its entry."""
+
+    key: str
+    entry: CacheEntry
+
+
+@dataclass(frozen=True)
+class Sleeping:
+    """The application would sleep now."""
+
+
+@dataclass(frozen=True)
+class Responded:
+    response: Response
+    loaded: Sequence[Loadable]
+
+
+@dataclass(frozen=True)
+class Crash:
+    """As a reply: end at once, without running any handler of the application."""

@@ -1,0 +1,146 @@
+"""A checkpoint that is being examined. It prepares itself once, and then forks a process for each replay."""
+
+import contextlib
+import functools
+import gc
+import logging
+import os
+import signal
+import sys
+import time
+from collections.abc import Callable
+from posix import _exit, fork  # tests may replace those of `os`
+from typing import NoReturn
+
+from fencepost.races.values import error_text
+from fencepost.web.channel import Channel
+from fencepost.web.frameworks.base import Request, server_error
+from fencepost.web.orms.base import Redirect, Redirection
+from fencepost.web.orms.django import DjangoRedirection
+from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
+from fencepost.web.records import NotExamined, OrmName, Response
+from fencepost.web.replay import warmup
+from fencepost.web.replay.caches import share_caches
+from fencepost.web.replay.clock import start_clock
+from fencepost.web.replay.descriptors import detach_descriptors
+from fencepost.web.replay.effects import report_effects
+from fencepost.web.replay.link import Link
+from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Responded, Sleeping, Target
+from fencepost.web.replay.sandbox import Sandbox
+from fencepost.web.stacks import request_stack
+
+_REDIRECTS: dict[OrmName, Redirect] = {OrmName.DJANGO: DjangoRedirection, OrmName.SQLALCHEMY: SqlAlchemyRedirection}
+
+
+class ForkServer:
+    _orm: Redirection
+
+    def __init__(self, request: Request, request_time: float, channel: Channel) -> None:
+        self._request = request
+        self._request_time = request_time
+        self._channel = channel
+        self._link = Link()
+        self._sandbox: Sandbox | None = None
+        self._loaded: set[warmup.Loadable] = set()
+
+    def serve(self) -> NoReturn:
+        """Raise ``EOFError`` when the examiner is done."""
+        _isolate()
+        while True:
+            message, attachments = self._channel.receive_with_attachments()
+            match message:
+                case Prepare():
+                    self._channel.send(_attempt("cannot be pointed at the copy", self._prepare, message.target))
+                case CreateTables():
+                    self._in_fork(attachments[0], functools.partial(self._create_tables, message))
+                case Replay():
+                    self._warm_up(message)
+                    self._in_fork(attachments[0], functools.partial(self._replay, message))
+
+    def _in_fork(self, channel: Channel, function: Callable[[], object]) -> None:
+        """Run a function in a new process, and send its result through the channel."""
+        _reap_children()
+        self._allow_forks(allowed=True)
+        pid = fork()
+        self._allow_forks(allowed=False)
+        if pid != 0:
+            channel.close()
+            return
+        try:
+            detach_descriptors(keep={channel.fileno()})
+            self._link.connect(channel)
+            self._link.end(function())
+        finally:
+            _exit(1)
+
+    def _allow_forks(self, *, allowed: bool) -> None:
+        if self._sandbox is not None:
+            self._sandbox.allows_forks = allowed
+
+    def _redirect(self, target: Target, before_statement: Callable[[], None]) -> None:
+        for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
+            del os.environ[name]
+        self._sandbox = Sandbox(target.address, target.scratch, self._link.give_up)
+        self._orm = _REDIRECTS[target.orm](target.address, target.settings, before_statement)
+
+    def _create_tables(self, message: CreateTables) -> object:
+        def create(target: Target) -> list[str]:
+            self._redirect(target, lambda: None)
+            return self._orm.create_tables(message.snapshot)
+
+        gc.freeze()
+        gc.enable()  # migrations leave a lot of garbage
+        return _attempt("has tables that cannot be created in PostgreSQL", create, message.target)
+
+    def _prepare(self, target: Target) -> None:
+        link = self._link
+        self._redirect(target, lambda: link.ask(Executing(request_stack())))
+        report_effects(link)
+        share_caches(link)
+        time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
+        self._loaded = set(warmup.loaded())
+
+    def _warm_up(self, message: Replay) -> None:
+        warmup.load(message.warm_up)
+        self._loaded.update(message.warm_up)
+
+    def _replay(self, message: Replay) -> Responded | NotExamined:
+        start_clock(self._request_time, message.elapsed_s)
+        try:
+            response = self._serve_request()
+        except NotExamined as obstacle:
+            return obstacle
+        except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
+            response = server_error(error)
+        return Responded(response, [each for each in warmup.loaded() if each not in self._loaded])
+
+    def _serve_request(self) -> Response:
+        self._orm.begin_request()
+        response = self._request.replay()
+        self._orm.end_request(has_succeeded=response.status < 400)
+        return response
+
+
+def _isolate() -> None:
+    """Undo what the test process has set up for itself."""
+    sys.settrace(None)  # a coverage tool
+    sys.stdout = sys.stderr = open(1, "w", errors="replace", closefd=False)  # noqa: SIM115 - it leads nowhere by now
+    logging.disable(logging.CRITICAL)  # a handler may write a file, or send a mail
+    signal.set_wakeup_fd(-1)
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+
+
+def _reap_children() -> None:
+    with contextlib.suppress(ChildProcessError):
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+
+
+def _attempt(complaint: str, function: Callable[[Target], object], target: Target) -> object:
+    """Return the result of a function, or else the reason why the request is not examined."""
+    try:
+        return function(target)
+    except NotExamined as obstacle:
+        return obstacle
+    except Exception as error:  # noqa: BLE001 - it runs the code of the project
+        return NotExamined(f"{complaint} ({error_text(error)})")

@@ -1,0 +1,1 @@
+"""Turns the results into the summary, the files and the exit status."""

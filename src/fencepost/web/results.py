@@ -1,0 +1,133 @@
+"""The findings of a run, and what it has and has not examined."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from enum import Enum, StrEnum, auto
+
+from fencepost.diagnostics import Diagnostic
+from fencepost.schedules.executions import Schedule
+from fencepost.web.records import NotExamined
+
+
+class Scenario(Enum):
+    """What happens to a request."""
+
+    DOUBLE_SUBMIT = auto()
+    """The same request is made twice at once."""
+    TWO_USERS = auto()
+    """Two users make it at once."""
+    PAIR = auto()
+    """It is made at the same time as another request of its test."""
+    CRASH = auto()
+    """The server process dies in the middle of it, and the client tries again."""
+
+
+class Symptom(StrEnum):
+    """The harm that was demonstrated, from the worst to the least. The values are public."""
+
+    BROKEN = "broken-from-then-on"
+    """Afterwards, the endpoint responds in a way that it never does in a serial run."""
+    ACCEPTED_TWICE = "accepted-twice"
+    """Both requests succeed, although the second one fails or does nothing in a serial run."""
+    EFFECT_TWICE = "effect-twice"
+    """A task is queued, or an outgoing call is made, more often than in a serial run."""
+    LOST_UPDATE = "lost-update"
+    APPLIED_TWICE = "applied-twice"
+    """A number changes further than in a serial run."""
+    HALF_DONE = "half-done"
+    """One request fails or crashes, but some of its changes stay."""
+    EFFECT_BEFORE_COMMIT = "effect-before-commit"
+    """A mail or a task is sent from a transaction that can still be rolled back."""
+    NOT_SERIALIZABLE = "not-serializable"
+    """The rows differ from those of every serial order in some other way."""
+
+    # These are real, but no lasting harm was demonstrated.
+    EFFECT_LOST = "effect-lost"
+    MAIL_TWICE = "mail-twice"
+    DUPLICATE_ROWS = "duplicate-rows"
+    LEFTOVERS = "leftovers"
+    SERVER_ERROR = "server-error"
+
+    @property
+    def rank(self) -> int:
+        """A sort key that puts the worst first."""
+        return list(Symptom).index(self)
+
+    @property
+    def is_harmful(self) -> bool:
+        return self.rank < Symptom.EFFECT_LOST.rank
+
+
+@dataclass(frozen=True, kw_only=True)
+class Finding:
+    symptom: Symptom
+    scenario: Scenario
+    subject: str
+    """The table or the effect that is wrong."""
+    is_harmful: bool
+    """Whether it is shown by default, and fails the run. Otherwise it is a note."""
+    endpoints: Sequence[str]
+    """That of the request, and for ``Scenario.PAIR`` also that of the other one."""
+    test: str
+    diagnostic: Diagnostic
+    """Its location is the request's first write of the subject, so it does not depend on the schedule."""
+    schedule: Schedule
+
+
+@dataclass(frozen=True)
+class Exploration:
+    """How far one scenario was explored."""
+
+    scenario: Scenario
+    runs: int
+    """The number of schedules, or of crashes."""
+    is_complete: bool = True
+    preemption_bound: int | None = None
+    """If it is not complete: all schedules with up to this many preemptions were explored."""
+
+
+@dataclass
+class EndpointResult:
+    """An endpoint that has written to the database, or whose method suggests that it does."""
+
+    writing_requests: int = 0
+    examined_requests: int = 0
+    explorations: list[Exploration] = field(default_factory=list)
+    obstacles: list[NotExamined] = field(default_factory=list)
+    """Why some or all of its requests were not examined, or not in every scenario."""
+
+    def add(self, other: "EndpointResult") -> None:
+        self.writing_requests += other.writing_requests
+        self.examined_requests += other.examined_requests
+        self.explorations += other.explorations
+        for obstacle in other.obstacles:
+            self.add_obstacle(obstacle)
+
+    def add_obstacle(self, obstacle: NotExamined) -> None:
+        if str(obstacle) not in map(str, self.obstacles):
+            self.obstacles.append(obstacle.with_traceback(None))
+
+
+@dataclass
+class Results:
+    """Those of one process, of one test, or of the whole run."""
+
+    requests: int = 0
+    endpoints: dict[str, EndpointResult] = field(default_factory=dict)
+    findings: list[Finding] = field(default_factory=list)
+    """Several may have the same cause."""
+    caveats: set[str] = field(default_factory=set)
+    """Sentences about the run as a whole, such as how the copy may differ from the production database."""
+    unfinished: int = 0
+    """How many tests still had requests to examine when the run was interrupted."""
+
+    def endpoint(self, name: str) -> EndpointResult:
+        return self.endpoints.setdefault(name, EndpointResult())
+
+    def add(self, other: "Results") -> None:
+        self.requests += other.requests
+        for name, result in other.endpoints.items():
+            self.endpoint(name).add(result)
+        self.findings += other.findings
+        self.caveats |= other.caveats
+        self.unfinished += other.unfinished

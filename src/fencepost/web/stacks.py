@@ -1,0 +1,44 @@
+"""Finds the lines of the application that lead to a statement or an effect, without those of the test."""
+
+import sys
+from collections.abc import Iterator
+from types import FrameType
+
+from fencepost.program.call_sites import CallSite, CallStack, is_under_test
+
+_ENTRY_POINTS = "fencepost.web.frameworks."
+_VIEW_CALLERS = frozenset(
+    {
+        ("django.core.handlers.base", "_get_response"),
+        ("django.core.handlers.base", "_get_response_async"),
+        ("fastapi.routing", "run_endpoint_function"),
+        ("flask.app", "dispatch_request"),
+    }
+)
+"""Further out, there is only middleware that has passed the request on."""
+_FRAMEWORKS = frozenset({"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"})
+
+
+def request_stack() -> CallStack:
+    """Return the call sites between the start of the current request and the caller."""
+    sites = []
+    for frame in _frames():
+        module = str(frame.f_globals.get("__name__"))
+        if module.startswith(_ENTRY_POINTS) or (module, frame.f_code.co_name) in _VIEW_CALLERS:
+            break
+        if is_under_test(frame) and module.partition(".")[0] not in _FRAMEWORKS:
+            sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
+    return tuple(sites)
+
+
+def _frames() -> Iterator[FrameType]:
+    """SQLAlchemy runs the statements of a coroutine in a greenlet, whose frames do not lead to that coroutine."""
+    greenlets = sys.modules.get("greenlet")
+    greenlet = greenlets.getcurrent() if greenlets else None
+    frame: FrameType | None = sys._getframe(1)  # noqa: SLF001 - documented
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
+        if frame is None and greenlet is not None and greenlet.parent is not None:
+            greenlet = greenlet.parent
+            frame = greenlet.gr_frame

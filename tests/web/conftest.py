@@ -1,0 +1,70 @@
+"""Runs ``pytest --fencepost`` on the projects in ``projects/``."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from fencepost.races.servers import SERVER_VARIABLE, choose_server
+
+PROJECTS = Path(__file__).with_name("projects")
+
+
+@dataclass(frozen=True)
+class Outcome:
+    directory: Path
+    exit_status: int
+    output: str
+    report: dict[str, Any]
+
+    def symptoms(self, *, harmful: bool = True) -> dict[str, set[str]]:
+        """Return the symptoms of the findings, or of the notes, by their first endpoint."""
+        found: dict[str, set[str]] = {}
+        for finding in self.report["findings"]:
+            if finding["harmful"] == harmful:
+                found.setdefault(finding["endpoints"][0], set()).add(finding["symptom"])
+        return found
+
+    @property
+    def examined(self) -> set[str]:
+        return {name for name, endpoint in self.report["endpoints"].items() if endpoint["examined_requests"]}
+
+    def obstacles(self, endpoint: str) -> list[str]:
+        return self.report["endpoints"][endpoint]["obstacles"]
+
+
+@dataclass(frozen=True)
+class Project:
+    """A private copy of one of the projects."""
+
+    directory: Path
+
+    def run(self, *arguments: str) -> Outcome:
+        report = self.directory / "results" / "web.json"
+        report.unlink(missing_ok=True)
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+        environment[SERVER_VARIABLE] = choose_server(None).url.text  # one server for all runs
+        process = subprocess.run(  # noqa: S603 - our own command
+            [sys.executable, "-m", "pytest", "--fencepost", f"--fencepost-results={report.parent}", *arguments],
+            cwd=self.directory,
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+        print(process.stdout)  # pytest shows it if the test fails
+        content = json.loads(report.read_text()) if report.exists() else {}
+        return Outcome(self.directory, process.returncode, process.stdout, content)
+
+
+@pytest.fixture
+def project(tmp_path: Path):  # noqa: ANN201
+    """Return a function that copies a project, by its name."""
+    return lambda name: Project(shutil.copytree(PROJECTS / name, tmp_path / name))
