@@ -85,3 +85,7 @@ class NotExamined(Exception):
 
 class UnsupportedStack(NotExamined):
     """Fencepost cannot examine any request of this kind, so the run must not pass."""
+
+
+class InternalFailure(NotExamined):
+    """Fencepost itself has failed, so the run must not pass."""

@@ -18,7 +18,7 @@ from fencepost.web.examination.scenarios import Examination
 from fencepost.web.jobs import Done, Job, Task
 from fencepost.web.options import Options
 from fencepost.web.orms.base import Address
-from fencepost.web.records import NotExamined
+from fencepost.web.records import InternalFailure, NotExamined
 from fencepost.web.replay.messages import Target
 from fencepost.web.results import Results
 
@@ -78,7 +78,7 @@ def _as_obstacle(error: Exception) -> NotExamined:
         case Inconclusive() | ConfigError():
             return NotExamined(f"cannot be explored ({error})")
         case _:
-            return NotExamined(f"has hit a bug in Fencepost ({error_text(error)})")
+            return InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})")
 
 
 def main() -> None:

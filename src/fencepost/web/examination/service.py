@@ -22,7 +22,7 @@ from fencepost.web.channel import Channel
 from fencepost.web.examination.processes import start_module
 from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job, Progress
 from fencepost.web.options import Options
-from fencepost.web.records import NotExamined, UnsupportedStack
+from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.replay.checkpoint import NICENESS
 from fencepost.web.results import Results
 
@@ -135,7 +135,7 @@ class Service:
                 done = _failure(job, UnsupportedStack(f"has no server for its copy ({error})"))
             except (EOFError, OSError):
                 examiner = None
-                done = _failure(job, NotExamined("was being examined by a process that has died"))
+                done = _failure(job, InternalFailure("was being examined by a process that has died"))
             for checkpoint in checkpoints:
                 checkpoint.close()
             self._ledger.end_job(done)
