@@ -42,6 +42,8 @@ class Recording:
     """The method and the route, such as ``POST /orders/<id>/pay``."""
     test: str
     """The node id of the test."""
+    ordinal: int = 1
+    """Its number among the requests of that test to the same endpoint."""
     status: int
     orm: OrmName
     snapshot: Snapshot

@@ -8,6 +8,7 @@ import os
 import pickle
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
+from typing import Any
 
 from fencepost.backends.postgres.client import Client, QueryFailed, identifier, literal
 from fencepost.backends.postgres.database import PostgresDatabase
@@ -112,6 +113,10 @@ class Copy:
         except QueryFailed as error:
             raise NotExamined(f"is tested with rows that PostgreSQL does not accept ({error})") from None
         self._loaded |= changed
+
+    def query(self, sql: str) -> list[tuple[Any, ...]]:
+        """Read what is committed, outside of any schedule."""
+        return self._client.query(sql)
 
     def _replacement(self, name: str, table: TableRows) -> Iterator[str]:
         yield f"DELETE FROM {identifier(name)}"

@@ -8,6 +8,7 @@ from typing import cast
 
 from fencepost.backends.database import Seed
 from fencepost.model.effects import EffectRules
+from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import Observation
@@ -30,9 +31,9 @@ class Stage:
         self.effect_rules = EffectRules()
 
     @contextlib.contextmanager
-    def executor(self, parts: Sequence[Part]) -> Iterator[Executor]:
+    def executor(self, parts: Sequence[Part], invariant: Invariant | None = None) -> Iterator[Executor]:
         """Its methods raise ``NotExamined`` if a replay gives up."""
-        executor = _ReplayExecutor(self.seed, parts)
+        executor = _ReplayExecutor(self.seed, parts, invariant)
         try:
             yield executor
         finally:
@@ -88,10 +89,10 @@ class Run:
 
 
 class _ReplayExecutor(Executor):
-    def __init__(self, seed: Seed, parts: Sequence[Part]) -> None:
+    def __init__(self, seed: Seed, parts: Sequence[Part], invariant: Invariant | None) -> None:
         self._shared = SharedState()
         self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
-        super().__init__(seed, self._thread_hosts, Independence())
+        super().__init__(seed, self._thread_hosts, Independence(), invariant=invariant)
 
     def close(self) -> None:
         for host in self._thread_hosts:

@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import os
+from collections import Counter
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
 
@@ -43,6 +44,7 @@ class Recorder:
         self._pid = os.getpid()
         self._trace: RequestTrace | None = None
         self._candidates: list[Candidate] = []
+        self._ordinals: Counter[str] = Counter()
 
     @contextlib.contextmanager
     def installed(self) -> Iterator[None]:
@@ -57,6 +59,7 @@ class Recorder:
     def take_candidates(self) -> list[Candidate]:
         """Return those since the last call. The caller must close their checkpoints."""
         candidates, self._candidates = self._candidates, []
+        self._ordinals.clear()
         return candidates
 
     def trace(self, statement: Statement) -> None:
@@ -85,6 +88,7 @@ class Recorder:
 
     def _keep(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
+        self._ordinals[endpoint] += 1
         if not trace.writes:
             if endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405):
                 self.results.endpoint(endpoint)
@@ -111,7 +115,12 @@ class Recorder:
         if request.status is None or request.status >= 500:
             raise NotExamined("fails with a server error in its test")
         recording = Recording(
-            endpoint=request.endpoint, test=self.test, status=request.status, orm=trace.orm, snapshot=trace.snapshot
+            endpoint=request.endpoint,
+            test=self.test,
+            ordinal=self._ordinals[request.endpoint],
+            status=request.status,
+            orm=trace.orm,
+            snapshot=trace.snapshot,
         )
         features: set[Hashable] = set(trace.relevant_uses)
         if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint

@@ -1,0 +1,53 @@
+"""Loads the rows on which a request is examined, and makes sure that it does there what it did in its test."""
+
+import contextlib
+from collections.abc import Iterator, Mapping
+
+from fencepost.web.examination.actors import Part
+from fencepost.web.examination.copies import Copy
+from fencepost.web.examination.first_use import does_the_same, first_use_rows
+from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.records import NotExamined, TableRows
+
+Rows = Mapping[str, TableRows]
+
+
+@contextlib.contextmanager
+def stage_with(copy: Copy, rows: Rows) -> Iterator[Stage]:
+    copy.load(rows)
+    with copy.database.seed() as seed:
+        yield Stage(seed)
+
+
+@contextlib.contextmanager
+def usual_stage(copy: Copy, part: Part) -> Iterator[tuple[Stage, Run]]:
+    """Yield a stage with the rows of the test and those that are created on first use, and a run of the request."""
+    rows = part.replayer.recording.snapshot.tables
+    with stage_with(copy, rows) as stage:
+        once = stage.run(part)
+        if obstacle := obstacle_of(once, part):
+            raise obstacle
+        singletons = first_use_rows(once)
+        if not singletons:
+            yield stage, once
+            return
+    with stage_with(copy, {**rows, **singletons}) as stage:
+        with_singletons = stage.run(part)
+        if does_the_same(once, with_singletons, singletons):
+            yield stage, with_singletons
+            return
+    with stage_with(copy, rows) as stage:
+        yield stage, stage.run(part)
+
+
+def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
+    """A replay that misses its purpose would pass every scenario, so it must do what it did in the test."""
+    response = alone.results[0].response
+    status = part.replayer.recording.status
+    if response is not None and response.error:
+        return NotExamined(f"fails on the copy ({response.error})")
+    if response is not None and response.status != status:
+        return NotExamined(f"responds {status} in its test, but {response.status} on the copy")
+    if not alone.observation.changed_tables:
+        return NotExamined("changes no rows on the copy")
+    return None
