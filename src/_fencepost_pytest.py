@@ -28,15 +28,43 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--fencepost-budget", type=int, metavar="N", help="explore up to N schedules of each race (default: 40)"
     )
-    group.addoption("--fencepost-results", type=Path, metavar="DIR", help="write the reports to this directory")
+    group.addoption(
+        "--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)"
+    )
+    group.addoption("--fencepost-strict", action="store_true", help="fail for notes, too")
+    group.addoption(
+        "--fencepost-accept",
+        action="store_true",
+        help="add the new findings to the file of accepted findings, and remove its stale entries",
+    )
+    group.addoption(
+        "--fencepost-results",
+        type=Path,
+        metavar="DIR",
+        help="write the reports to this directory (default: fencepost-results)",
+    )
+    parser.addini(
+        "fencepost_accepted",
+        "the file of accepted findings, relative to the rootdir (default: fencepost-accepted.toml)",
+        default="fencepost-accepted.toml",
+    )
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    if config.getoption("fencepost") and not (config.getoption("collectonly") or config.getoption("help")):
+    if not config.getoption("fencepost"):
+        _reject_other_options(config)
+    elif not (config.getoption("collectonly") or config.getoption("help")):
         from fencepost.web.plugin import register  # noqa: PLC0415 - see above
 
         register(config)
+
+
+def _reject_other_options(config: pytest.Config) -> None:
+    """Those in ``addopts`` are allowed: they configure the runs that do have the flag."""
+    for argument in map(str, config.invocation_params.args):
+        if argument.startswith("--fencepost-"):
+            raise pytest.UsageError(f"{argument.partition('=')[0]} has no effect without --fencepost; add that flag")
 
 
 @pytest.fixture

@@ -25,9 +25,9 @@ from fencepost.explain.catalog import StorageName
 from fencepost.host import usable_cpus
 from fencepost.kinds import Kind
 from fencepost.report import messages
+from fencepost.report.paths import DEFAULT_RESULTS
 from fencepost.text import one_line
 
-DEFAULT_RESULTS = "fencepost-results"
 USAGE_ERROR = 2  # the exit status of argparse
 TYPO_SIMILARITY = 0.8  # the default of difflib, 0.6, would take valid options of pytest for typos of ours
 

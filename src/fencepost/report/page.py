@@ -1,8 +1,9 @@
 """Renders ``report.html`` from the template of that name."""
 
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from jinja2 import Environment, FileSystemLoader, StrictUndefined, Template
 
 from fencepost.report.columns import timeline_cells, timeline_headings
 from fencepost.report.differences import compare, compare_values
@@ -14,31 +15,25 @@ from fencepost.report.table import caveats
 
 FILE_NAME = "report.html"
 
-# The template lays out the same pieces as the text reports, and gets them from the same functions.
-_TEMPLATE_FUNCTIONS = (
-    caveats,
-    compare,
-    compare_values,
-    count_groups,
-    describe_location,
-    finding_remarks,
-    group_notes,
-    level_of,
-    reproduction_caveat,
-    timeline_cells,
-    timeline_headings,
-)
+# The templates lay out the same pieces as the text reports, and get them from the same functions.
+_MACRO_FUNCTIONS = (compare_values, describe_location, timeline_cells, timeline_headings)
+_TEMPLATE_FUNCTIONS = (caveats, compare, count_groups, finding_remarks, group_notes, level_of, reproduction_caveat)
 
 
 def render(run: Run) -> str:
     """Return the page, which needs no other file."""
+    summaries = {outcome.check.technique: outcome.technique_summary for outcome in run.outcomes}
+    return load_template(Path(__file__).with_name(FILE_NAME), _TEMPLATE_FUNCTIONS).render(run=run, summaries=summaries)
+
+
+def load_template(path: Path, functions: Iterable[Callable[..., object]]) -> Template:
+    """Return a template that can extend ``base.html``, import from ``macros.html``, and call these functions."""
     environment = Environment(
-        loader=FileSystemLoader(Path(__file__).parent),
+        loader=FileSystemLoader([path.parent, Path(__file__).parent]),
         autoescape=True,
         trim_blocks=True,
         lstrip_blocks=True,
         undefined=StrictUndefined,
     )
-    functions = {function.__name__: function for function in _TEMPLATE_FUNCTIONS}
-    summaries = {outcome.check.technique: outcome.technique_summary for outcome in run.outcomes}
-    return environment.get_template(FILE_NAME, globals=functions).render(run=run, summaries=summaries)
+    environment.globals.update({function.__name__: function for function in (*_MACRO_FUNCTIONS, *functions)})
+    return environment.get_template(path.name)

@@ -3,6 +3,7 @@
 import os
 from pathlib import Path
 
+DEFAULT_RESULTS = "fencepost-results"
 PACKAGE_DIRECTORIES = frozenset({"site-packages", "dist-packages"})
 
 

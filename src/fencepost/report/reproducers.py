@@ -7,9 +7,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from fencepost.diagnostics import Diagnostic
 from fencepost.report.grouping import Group
-from fencepost.report.outcomes import Outcome
 
 PREFIX = "reproduce_"  # also keeps pytest from collecting the reproducer of a check file named test_*.py
 
@@ -27,17 +25,22 @@ def reproducer_files(groups: Iterable[Group], directory: Path) -> dict[Group, Re
         code = group.best.standalone_reproducer
         if not group.finding or not code:
             continue
-        diagnostic = group.finding.diagnostic
-        taken = {file.path.name for file in files.values()}
-        paths = (directory / name for name in _candidate_names(group.best, diagnostic) if name not in taken)
-        path = next(path for path in paths if not os.path.lexists(path) or _is_ours(path))
+        subject = group.best.path.stem.removeprefix("check_")
+        path = free_path(directory, f"{PREFIX}{subject}_{group.finding.diagnostic.kind}", files.values())
         files[group] = ReproducerFile(path, code)
     return files
 
 
-def replace_reproducers(directory: Path, files: Iterable[ReproducerFile]) -> None:
+def free_path(directory: Path, name: str, others: Iterable[ReproducerFile]) -> Path:
+    """Return the path of a module with about this name, which neither the others nor a file of the user's have."""
+    taken = {file.path.name for file in others}
+    paths = (directory / candidate for candidate in _candidate_names(name) if candidate not in taken)
+    return next(path for path in paths if not os.path.lexists(path) or _is_ours(path))
+
+
+def replace_reproducers(directory: Path, files: Iterable[ReproducerFile], prefix: str = PREFIX) -> None:
     """Delete the reproducers of earlier runs, and write these."""
-    for path in directory.glob(f"{PREFIX}*.py"):
+    for path in directory.glob(f"{prefix}*.py"):
         if _is_ours(path):
             path.unlink()
     for file in files:
@@ -56,9 +59,8 @@ def _marker(path: Path) -> str:
     return f"# Fencepost wrote {path.name}. The next run deletes it, unless you rename it."
 
 
-def _candidate_names(outcome: Outcome, diagnostic: Diagnostic) -> Iterator[str]:
-    subject = outcome.path.stem.removeprefix("check_")
-    stem = PREFIX + re.sub(r"\W+", "_", f"{subject}_{diagnostic.kind}")
+def _candidate_names(name: str) -> Iterator[str]:
+    stem = re.sub(r"\W+", "_", name)
     yield f"{stem}.py"
     for number in itertools.count(2):
         yield f"{stem}_{number}.py"

@@ -6,7 +6,7 @@ from enum import Enum, StrEnum, auto
 
 from fencepost.diagnostics import Diagnostic
 from fencepost.schedules.executions import Schedule
-from fencepost.web.records import NotExamined
+from fencepost.web.records import NotExamined, UnsupportedStack
 
 
 class Scenario(Enum):
@@ -98,6 +98,15 @@ class EndpointResult:
     obstacles: list[NotExamined] = field(default_factory=list)
     """Why some or all of its requests were not examined, or not in every scenario."""
 
+    @property
+    def is_examined(self) -> bool:
+        """It may be only partly, if it has obstacles."""
+        return bool(self.examined_requests or self.explorations)
+
+    @property
+    def is_unsupported(self) -> bool:
+        return any(isinstance(obstacle, UnsupportedStack) for obstacle in self.obstacles)
+
     def add(self, other: "EndpointResult") -> None:
         self.writing_requests += other.writing_requests
         self.examined_requests += other.examined_requests
@@ -122,6 +131,9 @@ class Results:
     """Sentences about the run as a whole, such as how the copy may differ from the production database."""
     unfinished: int = 0
     """How many tests still had requests to examine when the run was interrupted."""
+    failures: list[str] = field(default_factory=list)
+    """Failures of Fencepost itself that concern no single endpoint."""
+    has_deselected_tests: bool = False
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
@@ -133,3 +145,5 @@ class Results:
         self.findings += other.findings
         self.caveats |= other.caveats
         self.unfinished += other.unfinished
+        self.failures += other.failures
+        self.has_deselected_tests |= other.has_deselected_tests

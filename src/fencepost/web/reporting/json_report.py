@@ -1,30 +1,115 @@
-"""The results as JSON. Its keys are public."""
+"""Renders ``web.json``. Its keys and values are public, so they are all spelled out here."""
 
+import json
 from typing import Any
 
-from fencepost.web.results import EndpointResult, Finding, Results
+from fencepost.diagnostics import Diagnostic, Location
+from fencepost.report.paths import relative_path
+from fencepost.text import one_line
+from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
+from fencepost.web.reporting.causes import Cause
+from fencepost.web.reporting.coverage import EndpointsByReason
+from fencepost.web.reporting.keys import Key, key_of
+from fencepost.web.reporting.report import Report
+from fencepost.web.results import EndpointResult, Exploration, Finding
+
+FILE_NAME = "web.json"
 
 
-def as_json(results: Results) -> dict[str, Any]:
-    return {
+def render(report: Report) -> str:
+    results = report.results
+    document = {
+        "status": report.status.value,
+        "complete": report.is_complete,
+        "errors": [one_line(problem) for problem in report.problems],
+        "strict": report.options.strict,
+        "settings": dict(report.options.settings),
         "requests": results.requests,
-        "findings": [_finding(finding) for finding in results.findings],
-        "endpoints": {name: _endpoint(endpoint) for name, endpoint in sorted(results.endpoints.items())},
-        "caveats": sorted(results.caveats),
+        "findings": [
+            _finding(report, finding, cause) | {"cause": number}
+            for number, cause in enumerate(report.causes, start=1)
+            for finding in cause.findings
+        ],
+        "stale": [_entry(entry) for entry in report.acceptance.stale_entries()],
+        "endpoints": {one_line(name): _endpoint(endpoint) for name, endpoint in sorted(results.endpoints.items())},
+        "not_examined": _reasons(report.coverage.not_examined),
+        "partly_examined": _reasons(report.coverage.partly_examined),
+        "caveats": sorted(map(one_line, results.caveats)),
     }
+    return json.dumps(document, indent=1) + "\n"
 
 
-def _finding(finding: Finding) -> dict[str, Any]:
+def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
+    file = report.regression_files.get(cause)
     return {
         "symptom": finding.symptom.value,
         "scenario": finding.scenario.name.lower(),
-        "subject": finding.subject,
+        "subject": one_line(finding.subject),
         "harmful": finding.is_harmful,
-        "endpoints": list(finding.endpoints),
-        "test": finding.test,
-        "message": finding.diagnostic.message,
+        "accepted": report.acceptance.accepts(finding),
+        "key": _key(key_of(finding, report.scope.root)),
+        "endpoints": [one_line(name) for name in finding.endpoints],
+        "test": one_line(finding.test),
+        **_diagnostic(finding.diagnostic.printable()),
+        "reproduce": one_line(report.rerun_command(finding)),
+        "regression_test": relative_path(file.path) if file else None,
+    }
+
+
+def _diagnostic(diagnostic: Diagnostic) -> dict[str, Any]:
+    return {
+        "kind": diagnostic.kind.value,
+        "message": diagnostic.message,
+        "location": _location(diagnostic.location),
+        "actors": [one_line(actor) for actor in diagnostic.actors],
+        "timeline": [
+            {"actor": entry.actor, "text": entry.text, "location": _location(entry.location)}
+            for entry in diagnostic.timeline
+        ],
+        "difference": str(diagnostic.difference) if diagnostic.difference else None,
+        "notes": list(diagnostic.notes),
+        "help": diagnostic.help,
+    }
+
+
+def _location(location: Location | None) -> dict[str, Any] | None:
+    if location is None:
+        return None
+    return {"file": relative_path(location.path), "line": location.line, "function": location.function}
+
+
+def _key(key: Key) -> dict[str, str]:
+    return {"place": key.place, "subject": key.subject, "hazard": key.hazard.value}
+
+
+def _entry(entry: Accepted) -> dict[str, Any]:
+    if isinstance(entry, AcceptedEndpoint):
+        return {"key": None, "symptom": None, "endpoints": [entry.endpoint], "reason": entry.reason}
+    return {
+        "key": _key(entry.key),
+        "symptom": entry.symptom.value,
+        "endpoints": list(entry.endpoints),
+        "reason": entry.reason,
     }
 
 
 def _endpoint(endpoint: EndpointResult) -> dict[str, Any]:
-    return {"examined_requests": endpoint.examined_requests, "obstacles": list(map(str, endpoint.obstacles))}
+    return {
+        "writing_requests": endpoint.writing_requests,
+        "examined_requests": endpoint.examined_requests,
+        "explorations": [_exploration(each) for each in endpoint.explorations],
+        "obstacles": [one_line(str(obstacle)) for obstacle in endpoint.obstacles],
+    }
+
+
+def _exploration(exploration: Exploration) -> dict[str, Any]:
+    return {
+        "scenario": exploration.scenario.name.lower(),
+        "runs": exploration.runs,
+        "complete": exploration.is_complete,
+        "preemption_bound": exploration.preemption_bound,
+    }
+
+
+def _reasons(reasons: EndpointsByReason) -> dict[str, list[str]]:
+    return {one_line(reason): [one_line(name) for name in names] for reason, names in reasons.items()}

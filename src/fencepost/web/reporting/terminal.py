@@ -1,27 +1,139 @@
 """The section at the end of pytest's output."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
-from fencepost.report import layout, styles
-from fencepost.text import counted
-from fencepost.web.results import Results
+from rich.cells import cell_len, set_cell_size
+from rich.text import Text
+
+from fencepost.report import styles
+from fencepost.report.layout import INDENT, Level, Remark, diagnostic_lines, error_lines, heading_lines
+from fencepost.report.paths import relative_path
+from fencepost.text import counted, one_line
+from fencepost.web.reporting import page
+from fencepost.web.reporting.causes import Cause, Group, fold
+from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
+from fencepost.web.reporting.presentation import (
+    describe_entry,
+    describe_found,
+    describe_settings,
+    diagnostic_of,
+    place_of,
+    remarks_of,
+)
+from fencepost.web.reporting.report import Report, abridged
+
+MAX_REASONS = 8
+LABEL_WIDTH = len("examined: ")
 
 
-def summary_lines(results: Results, *, verbose: bool) -> Iterator[str]:
-    for finding in sorted(results.findings, key=lambda each: each.symptom.rank):
-        if finding.is_harmful or verbose:
-            diagnostic = finding.diagnostic
-            remarks = [layout.Remark("note", note) for note in (*diagnostic.notes, f"made by {finding.test}")]
-            level = layout.Level.ERROR if finding.is_harmful else layout.Level.WARNING
-            remarks.append(layout.Remark("help", diagnostic.help))
-            yield styles.plain(layout.diagnostic_lines(diagnostic, level, remarks=remarks))
-            yield ""
-    for name, endpoint in sorted(results.endpoints.items()):
-        if not endpoint.examined_requests:
-            yield f"not examined: {name} {'; '.join(map(str, endpoint.obstacles)) or 'writes nothing of its own'}"
-        elif verbose:
-            runs = ", ".join(f"{each.scenario.name} {each.runs}" for each in endpoint.explorations)
-            yield f"examined: {name} ({runs}) {'; '.join(map(str, endpoint.obstacles))}"
-    yield from sorted(results.caveats)
-    examined = sum(bool(endpoint.examined_requests) for endpoint in results.endpoints.values())
-    yield f"examined {examined} of {counted(len(results.endpoints), 'endpoint')}"
+def summary_lines(report: Report, width: int | None = None) -> list[Text]:
+    """Return the findings, and then the summary, which is what remains on the screen."""
+    lines: list[Text] = []
+    for paragraph in _paragraphs(report, width):
+        if paragraph:
+            lines += [Text(), *paragraph]
+    return lines[1:]
+
+
+def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
+    verbose = report.options.verbose
+    coverage = report.coverage
+    for group in report.groups:
+        yield _group_lines(report, group, Level.ERROR, width)
+    if verbose:
+        for group in fold(report.notes):
+            yield _group_lines(report, group, Level.WARNING, width)
+        for cause in report.accepted:
+            yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width)
+        yield _examined_lines(report, width)
+    yield [
+        *_reason_lines("not examined:", coverage.not_examined, width, verbose=verbose),
+        *_reason_lines("only partly examined:", coverage.partly_examined, width, verbose=verbose),
+    ]
+    yield _stale_lines(report, width)
+    yield _labeled(Text("caveat: ", styles.CAUTION), sorted(report.results.caveats), width)
+    yield _closing_lines(report, width)
+    yield [line for problem in report.problems for line in error_lines(problem, width)]
+
+
+def _group_lines(report: Report, group: Group, level: Level, width: int | None) -> list[Text]:
+    remarks = remarks_of(report, group, verbose=report.options.verbose)
+    lines = diagnostic_lines(diagnostic_of(group), level, width=width, remarks=remarks)
+    lines += _reproduction_lines(report, group.causes[0])
+    if group.is_folded:
+        lines += [Text(), Text(f"{INDENT}the same fix applies to:", styles.STRONG)]
+        lines += _member_lines(report, group.causes[1:])
+    return lines
+
+
+def _reproduction_lines(report: Report, cause: Cause) -> list[Text]:
+    """These lines are never wrapped, so that they can be copied."""
+    lines = []
+    if file := report.regression_files.get(cause):
+        lines += Remark("regression test", relative_path(file.path)).lines()
+    return lines + Remark("reproduce", report.rerun_command(cause.worst)).lines()
+
+
+def _member_lines(report: Report, causes: Sequence[Cause]) -> list[Text]:
+    verbose = report.options.verbose
+    names = [one_line(abridged(cause.endpoints, verbose=verbose)) for cause in causes]
+    name_width = max(cell_len(one_line(cause.worst.endpoints[0])) for cause in causes)
+    symptom_width = max(len(cause.worst.symptom) for cause in causes)
+    lines = []
+    for name, cause in zip(names, causes, strict=True):
+        padded = set_cell_size(name, max(name_width, cell_len(name)))
+        lines.append(Text(f"{INDENT * 2}{padded}  {cause.worst.symptom:<{symptom_width}}  {place_of(cause)}".rstrip()))
+        if verbose:
+            lines += [Text.assemble(INDENT * 2, line) for line in _reproduction_lines(report, cause)]
+    return lines
+
+
+def _examined_lines(report: Report, width: int | None) -> list[Text]:
+    texts = [
+        f"{name}: {describe_explorations(report.results.endpoints[name].explorations)}"
+        for name in report.coverage.examined
+    ]
+    return _section("examined:", texts, width)
+
+
+def _reason_lines(heading: str, reasons: EndpointsByReason, width: int | None, *, verbose: bool) -> list[Text]:
+    texts = [f"{reason}: {abridged(names, verbose=verbose)}" for reason, names in reasons.items()]
+    if not verbose and len(texts) > MAX_REASONS + 1:
+        texts[MAX_REASONS:] = [f"and {len(texts) - MAX_REASONS:,} more reasons (-v shows them)"]
+    return _section(heading, texts, width)
+
+
+def _stale_lines(report: Report, width: int | None) -> list[Text]:
+    heading = f"stale in {relative_path(report.options.accepted_path)} (--fencepost-accept removes these):"
+    return _section(heading, [describe_entry(entry) for entry in report.acceptance.stale_entries()], width)
+
+
+def _section(heading: str, texts: Sequence[str], width: int | None) -> list[Text]:
+    if not texts:
+        return []
+    return [Text(heading, styles.STRONG), *_labeled(Text(f"{INDENT}- "), texts, width)]
+
+
+def _labeled(label: Text, texts: Iterable[str], width: int | None) -> list[Text]:
+    return [line for text in texts for line in styles.hanging(label, one_line(text), width)]
+
+
+def _closing_lines(report: Report, width: int | None) -> list[Text]:
+    def row(label: str, text: str, style: str = "") -> list[Text]:
+        return styles.hanging(Text(f"{label}:".ljust(LABEL_WIDTH)), one_line(text), width, style)
+
+    results, options, coverage = report.results, report.options, report.coverage
+    lines = row("examined", f"{coverage.endpoints_phrase} (the tests made {counted(results.requests, 'request')})")
+    if coverage.examined:
+        lines += row("explored", describe_explorations(coverage.explorations))
+    if coverage.examined or options.settings:
+        lines += row("settings", describe_settings(report))
+    if coverage.examined:
+        hint = "; -v shows the notes" if report.notes and not options.verbose else ""
+        lines += row("found", describe_found(report) + hint, styles.BAD if report.failing else "")
+        lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME)))
+    if report.update:
+        lines += row("accepted", report.update)
+    elif report.failing:
+        lines += row("help", "to fail only for findings that come after these, run once with --fencepost-accept")
+    return lines

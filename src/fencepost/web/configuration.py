@@ -1,0 +1,70 @@
+"""Reads the options that ``_fencepost_pytest`` declares. Each function raises ``ConfigError`` for an invalid one."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+import pytest
+
+from fencepost.errors import ConfigError
+from fencepost.host import usable_cpus
+from fencepost.report.paths import DEFAULT_RESULTS
+from fencepost.web.options import DEFAULT_BUDGET, Options
+from fencepost.web.reporting.report import ReportOptions
+from fencepost.web.reporting.scope import Scope
+from fencepost.web.settings import parse_settings, shown_value
+
+_FLAGS_FOR_RERUN = ("--nomigrations", "--no-migrations", "--migrations")
+_OPTIONS_FOR_RERUN = ("--ds", "--dc", "-c", "--config-file", "--rootdir", "--fencepost-budget")
+_FILTERS = ("keyword", "markexpr", "deselect", "lf", "stepwise")
+
+
+def options_of(config: pytest.Config) -> Options:
+    return Options(
+        processes=_positive(config, "--fencepost-processes") or usable_cpus(),
+        budget=_positive(config, "--fencepost-budget") or DEFAULT_BUDGET,
+        settings=parse_settings([*config.getini("fencepost_settings"), *config.getoption("fencepost_settings")]),
+    )
+
+
+def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
+    directory = config.invocation_params.dir / (config.getoption("fencepost_results") or DEFAULT_RESULTS)
+    if directory.exists() and not directory.is_dir():
+        raise ConfigError(f"{directory} is not a directory; give another one with --fencepost-results")
+    return ReportOptions(
+        directory=directory,
+        accepted_path=config.rootpath / config.getini("fencepost_accepted"),
+        accept=config.getoption("fencepost_accept"),
+        strict=config.getoption("fencepost_strict"),
+        verbose=config.getoption("verbose", default=0) > 0,
+        settings={name: shown_value(name, value) for name, value in options.settings.items()},
+        arguments=list(_arguments_for_rerun(config)),
+    )
+
+
+def scope_of(config: pytest.Config) -> Scope:
+    """Return what is known before any test has run."""
+    is_filtered = any(config.getoption(name, default=None) for name in _FILTERS)
+    has_root = any(config.invocation_params.dir / argument == config.rootpath for argument in config.args)
+    return Scope(
+        root=config.rootpath,
+        has_all_files=has_root or config.args_source is config.ArgsSource.TESTPATHS,
+        has_whole_files=not is_filtered and not any("::" in argument for argument in config.args),
+        is_finished=False,
+    )
+
+
+def _positive(config: pytest.Config, option: str) -> int | None:
+    value: int | None = config.getoption(option)
+    if value is not None and value < 1:
+        raise ConfigError(f"{option} must be at least 1")
+    return value
+
+
+def _arguments_for_rerun(config: pytest.Config) -> Iterator[str]:
+    for argument, following in pairwise([*map(str, config.invocation_params.args), ""]):
+        if argument in _OPTIONS_FOR_RERUN:
+            yield from (argument, following)
+        elif argument in _FLAGS_FOR_RERUN or argument.partition("=")[0] in _OPTIONS_FOR_RERUN:
+            yield argument
+    for name, value in parse_settings(config.getoption("fencepost_settings")).items():
+        yield f"--fencepost-setting={name}={shown_value(name, value)}"

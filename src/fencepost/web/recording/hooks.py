@@ -1,0 +1,70 @@
+"""The hooks of each process that runs tests. Whatever happens to the service, the tests keep their own results."""
+
+import contextlib
+from collections.abc import Generator, Sequence
+
+import pytest
+
+from fencepost.races.values import error_text
+from fencepost.web.channel import Channel
+from fencepost.web.options import Options
+from fencepost.web.recording.recorder import Recorder
+from fencepost.web.recording.selection import submit_new
+from fencepost.web.results import Results
+from fencepost.web.settings import ineffective_settings
+
+
+class Recording:
+    def __init__(self, path: str, options: Options) -> None:
+        self._path = path
+        self._options = options
+        self._recorder = Recorder()
+        self._resources = contextlib.ExitStack()
+        self._service: Channel | None = None
+        with contextlib.suppress(OSError):  # the main process reports a service that has died
+            self._service = self._resources.enter_context(contextlib.closing(Channel.connect(path)))
+            self._resources.enter_context(self._recorder.installed())
+
+    def close(self) -> None:
+        self._service = None
+        self._resources.close()
+
+    def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        self._recorder.results.has_deselected_tests |= bool(items)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
+        self._recorder.test = item.nodeid
+        result = yield
+        if self._service is None:
+            self._discard_candidates()
+            return result
+        try:
+            self._hand_over(self._service)
+        except Exception as error:  # noqa: BLE001 - the other tests must still run
+            self._give_up(f"the requests of {item.nodeid} and later tests were not examined ({error_text(error)})")
+        return result
+
+    def pytest_sessionfinish(self) -> None:
+        self._discard_candidates()  # of a test that was interrupted
+
+    def _hand_over(self, service: Channel) -> None:
+        recorder = self._recorder
+        candidates = recorder.take_candidates()
+        submit_new(candidates, service)
+        for orm in {candidate.recording.orm for candidate in candidates}:
+            recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
+        if recorder.results != Results():
+            service.ask(recorder.results)
+            recorder.results = Results()
+
+    def _give_up(self, failure: str) -> None:
+        """The channel may be in the middle of a message, so this needs a new one."""
+        self._service = None
+        with contextlib.suppress(EOFError, OSError), contextlib.closing(Channel.connect(self._path)) as service:
+            service.ask(Results(failures=[failure]))
+
+    def _discard_candidates(self) -> None:
+        for candidate in self._recorder.take_candidates():
+            candidate.checkpoint.close()

@@ -1,0 +1,101 @@
+"""Compares the findings of a run with the accepted ones."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from fencepost.text import one_line
+from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint, AcceptedFinding, identity
+from fencepost.web.reporting.causes import find_causes
+from fencepost.web.reporting.keys import Key, key_of
+from fencepost.web.reporting.scope import Scope
+from fencepost.web.results import Finding, Results
+
+
+class Acceptance:
+    def __init__(self, entries: Iterable[Accepted], results: Results, scope: Scope) -> None:
+        self._entries = {identity(entry): entry for entry in entries}
+        self._results = results
+        self._scope = scope
+        self._worst: dict[Key, Finding] = {}
+        for cause in find_causes(results.findings):
+            self._worst.setdefault(key_of(cause.worst, scope.root), cause.worst)
+
+    def entry_at(self, finding: Finding) -> AcceptedFinding | None:
+        """Return the entry with the key of this finding, even if it accepts only a milder symptom."""
+        entry = self._entries.get(key_of(finding, self._scope.root))
+        return entry if isinstance(entry, AcceptedFinding) else None
+
+    def accepts(self, finding: Finding) -> bool:
+        entry = self.entry_at(finding)
+        if entry is None:
+            return False
+        return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
+
+    def accepts_endpoint(self, endpoint: str) -> bool:
+        return one_line(endpoint) in self._entries
+
+    def stale_entries(self) -> list[Accepted]:
+        results = self._results
+        if not self._scope.is_finished or results.unfinished or results.failures:
+            return []
+        return [entry for entry in self._entries.values() if self._is_stale(entry)]
+
+    def updated_entries(self, *, with_notes: bool) -> list[Accepted]:
+        """Return the entries that accept everything in this run, and keep whatever it has not examined."""
+        stale = self.stale_entries()
+        entries = {key: entry for key, entry in self._entries.items() if entry not in stale}
+        for key, finding in self._worst.items():
+            if (finding.is_harmful or with_notes) and not self._is_up_to_date(finding, stale):
+                entries[key] = self._entry_for(finding, stale)
+        if any(endpoint.is_examined for endpoint in self._results.endpoints.values()):  # or the run fails in any case
+            for name, endpoint in self._results.endpoints.items():
+                if endpoint.is_unsupported:
+                    entries.setdefault(one_line(name), AcceptedEndpoint(endpoint=one_line(name)))
+        return list(entries.values())
+
+    def _is_stale(self, entry: Accepted) -> bool:
+        scope = self._scope
+        if isinstance(entry, AcceptedEndpoint):
+            return scope.is_whole_suite and self._is_fully_examined(entry.endpoint)
+        finding = self._worst.get(entry.key)
+        if finding is not None and (finding.is_harmful or entry.is_note):
+            return False
+        # Another test of the same endpoint may take another branch.
+        was_looked_for = scope.has_passed(entry.test) or (scope.has_whole_files and self._was_replaced(entry.test))
+        return was_looked_for and all(map(self._is_fully_examined, entry.endpoints))
+
+    def _was_replaced(self, test: str) -> bool:
+        """Return whether the test is gone, and the tests among which its successor would be have run."""
+        scope = self._scope
+        file, _, _ = test.partition("::")
+        return scope.is_gone(test) and (scope.has_all_files or (scope.root / file).exists())
+
+    def _is_fully_examined(self, name: str) -> bool:
+        endpoint = self._results.endpoints.get(name)
+        return endpoint is not None and endpoint.is_examined and not endpoint.obstacles
+
+    def _is_up_to_date(self, finding: Finding, stale: Sequence[Accepted]) -> bool:
+        """Such an entry stays as it is, so that the file does not change with the order of the tests."""
+        entry = self.entry_at(finding)
+        if entry is None or entry in stale or not self.accepts(finding):
+            return False
+        is_comparable = finding.is_harmful or entry.is_note
+        return not (is_comparable and self._scope.is_gone(entry.test))
+
+    def _entry_for(self, finding: Finding, stale: Sequence[Accepted]) -> AcceptedFinding:
+        entry = AcceptedFinding(
+            key=key_of(finding, self._scope.root),
+            symptom=finding.symptom,
+            is_note=not finding.is_harmful,
+            endpoints=tuple(map(one_line, finding.endpoints)),
+            test=one_line(finding.test),
+        )
+        earlier = self.entry_at(finding) or next((each for each in stale if _has_moved(each, entry)), None)
+        return replace(entry, reason=earlier.reason) if earlier else entry
+
+
+def _has_moved(old: Accepted, new: AcceptedFinding) -> bool:
+    """Return whether only the place differs, as it does after a function was renamed."""
+    if isinstance(old, AcceptedEndpoint):
+        return False
+    return old.key._replace(place=new.key.place) == new.key and old.endpoints == new.endpoints

@@ -1,0 +1,189 @@
+"""Reads and writes the file of accepted findings. Its format is public."""
+
+import json
+import os
+import shutil
+import tomllib
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from pathlib import Path
+from typing import Any, TypeVar
+
+from fencepost.errors import ConfigError
+from fencepost.report.paths import relative_path
+from fencepost.web.reporting.keys import Hazard, Key
+from fencepost.web.results import Symptom
+
+HEADER = """\
+# What `pytest --fencepost` knows about, and does not fail for. Commit this file.
+# `--fencepost-accept` adds the new findings and removes the stale ones. It keeps each `reason`, but no comments.
+# An entry applies to its place, subject and hazard, as long as the symptom gets no worse.
+"""
+
+_FINDING_TYPES = {
+    "place": str,
+    "subject": str,
+    "hazard": str,
+    "symptom": str,
+    "note": bool,
+    "endpoints": list,
+    "test": str,
+    "reason": str,
+}
+_UNSUPPORTED_TYPES = {"endpoint": str, "reason": str}
+_DEFAULTS = {"note": False, "reason": ""}
+_TYPE_NAMES = {str: "a string", bool: "true or false", list: "a list of strings that is not empty"}
+
+ChoiceT = TypeVar("ChoiceT", bound=StrEnum)
+
+
+@dataclass(frozen=True, kw_only=True)
+class AcceptedFinding:
+    key: Key
+    symptom: Symptom
+    """The worst one that is accepted."""
+    is_note: bool = False
+    endpoints: tuple[str, ...]
+    test: str
+    """With the endpoints, this tells whether a run has looked for the finding."""
+    reason: str = ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class AcceptedEndpoint:
+    """An endpoint whose stack is not supported."""
+
+    endpoint: str
+    reason: str = ""
+
+
+Accepted = AcceptedFinding | AcceptedEndpoint
+
+
+def read_accepted(path: Path) -> list[Accepted]:
+    """Return no entries if there is no such file. Raise ``ConfigError`` if it is malformed."""
+    try:
+        return parse(path.read_text(encoding="utf-8-sig"))
+    except FileNotFoundError:
+        return []
+    except OSError as error:
+        raise ConfigError(f"cannot read {relative_path(path)}: {error.strerror}") from None
+    except ValueError as error:
+        raise ConfigError(f"{relative_path(path)} is malformed: {error}; correct the file, or delete it") from None
+
+
+def write_accepted(path: Path, entries: Iterable[Accepted]) -> None:
+    """Replace the file in one step, so that a crash or a full disk leaves the old one."""
+    path = path.resolve()  # a symbolic link must stay one
+    path.parent.mkdir(parents=True, exist_ok=True)
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")
+    try:
+        with temporary.open("w", encoding="utf-8") as file:
+            file.write(render(entries))
+            file.flush()
+            os.fsync(file.fileno())
+        if path.exists():
+            shutil.copymode(path, temporary)
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)
+
+
+def parse(text: str) -> list[Accepted]:
+    """Raise ``ValueError`` for anything that ``render`` would lose, apart from comments."""
+    entries: dict[Key | str, Accepted] = {}
+    for name, tables in tomllib.loads(text).items():
+        if name not in ("finding", "unsupported") or not isinstance(tables, list):
+            raise ValueError(f"expected [[finding]] or [[unsupported]], but found {name!r}")
+        for number, table in enumerate(tables, start=1):
+            try:
+                entry = _finding(table) if name == "finding" else _endpoint(table)
+            except ValueError as error:
+                raise ValueError(f"[[{name}]] number {number} {error}") from None
+            if identity(entry) in entries:
+                raise ValueError(f"[[{name}]] number {number} repeats an earlier entry")
+            entries[identity(entry)] = entry
+    return list(entries.values())
+
+
+def render(entries: Iterable[Accepted]) -> str:
+    """The entries are sorted, so that two branches rarely add theirs at the same line."""
+    return "\n".join([HEADER, *sorted(map(_table, entries))])
+
+
+def identity(entry: Accepted) -> Key | str:
+    return entry.key if isinstance(entry, AcceptedFinding) else entry.endpoint
+
+
+def _finding(table: object) -> AcceptedFinding:
+    values = _values(table, _FINDING_TYPES)
+    return AcceptedFinding(
+        key=Key(values["place"], values["subject"], _choice(Hazard, "hazard", values["hazard"])),
+        symptom=_choice(Symptom, "symptom", values["symptom"]),
+        is_note=values["note"],
+        endpoints=tuple(values["endpoints"]),
+        test=values["test"],
+        reason=values["reason"],
+    )
+
+
+def _endpoint(table: object) -> AcceptedEndpoint:
+    return AcceptedEndpoint(**_values(table, _UNSUPPORTED_TYPES))
+
+
+def _values(table: object, types: Mapping[str, type]) -> dict[str, Any]:
+    if not isinstance(table, dict):
+        raise ValueError("is not a table")  # noqa: TRY004 - it is the text that is invalid
+    if unknown := table.keys() - types.keys():
+        raise ValueError(f"has the unknown key {min(unknown)!r}")
+    values = {name: table.get(name, _DEFAULTS.get(name)) for name in types}
+    for name, value in values.items():
+        if not _has_type(value, types[name]):
+            raise ValueError(f"needs {name!r}, as {_TYPE_NAMES[types[name]]}")
+    return values
+
+
+def _has_type(value: object, expected: type) -> bool:
+    if isinstance(value, list) and not (value and all(isinstance(item, str) for item in value)):
+        return False
+    return isinstance(value, expected)
+
+
+def _choice(choices: type[ChoiceT], name: str, value: str) -> ChoiceT:
+    try:
+        return choices(value)
+    except ValueError:
+        raise ValueError(f"has the {name} {value!r}, which is not one of {', '.join(choices)}") from None
+
+
+def _table(entry: Accepted) -> str:
+    if isinstance(entry, AcceptedEndpoint):
+        lines = ["[[unsupported]]", f"endpoint = {_string(entry.endpoint)}"]
+    else:
+        lines = [
+            "[[finding]]",
+            f"place = {_string(entry.key.place)}",
+            f"subject = {_string(entry.key.subject)}",
+            f"hazard = {_string(entry.key.hazard)}",
+            f"symptom = {_string(entry.symptom)}",
+            *(["note = true"] if entry.is_note else []),
+            f"endpoints = {_array(entry.endpoints)}",
+            f"test = {_string(entry.test)}",
+        ]
+    return "\n".join([*lines, f"reason = {_string(entry.reason)}", ""])
+
+
+def _array(texts: Sequence[str]) -> str:
+    return f"[{', '.join(map(_string, texts))}]"
+
+
+def _string(text: str) -> str:
+    if "\n" in text:
+        return '"""\n' + "\n".join(map(_escaped, text.split("\n"))) + '"""'
+    return f'"{_escaped(text)}"'
+
+
+def _escaped(line: str) -> str:
+    """TOML has the escapes of JSON, but it also forbids a bare DEL."""
+    return json.dumps(line, ensure_ascii=False)[1:-1].replace("\x7f", "\\u007f")

@@ -1,0 +1,29 @@
+"""Annotates the findings in GitHub Actions."""
+
+import os
+from collections.abc import Mapping
+
+from fencepost.report.annotations import command, diagnostic_message, position_of, workspace_of
+from fencepost.report.layout import Level
+from fencepost.report.paths import path_within
+from fencepost.web.reporting.presentation import describe_entry
+from fencepost.web.reporting.report import Report
+
+
+def annotations(report: Report, environment: Mapping[str, str] = os.environ) -> list[str]:
+    """Return a command for each cause that fails the run, each error and each stale entry, or nothing elsewhere."""
+    workspace = workspace_of(environment)
+    if workspace is None:
+        return []
+    commands = []
+    for cause in report.failing:
+        finding = cause.worst
+        diagnostic = finding.diagnostic
+        test_file = report.scope.root / finding.test.partition("::")[0]
+        properties = position_of(diagnostic.location, test_file, workspace) | {"title": f"Fencepost: {diagnostic.kind}"}
+        commands.append(command(Level.ERROR, properties, diagnostic_message(diagnostic, report.rerun_command(finding))))
+    commands += [command(Level.ERROR, {"title": "Fencepost"}, [problem]) for problem in report.problems]
+    file = path_within(report.options.accepted_path, workspace)
+    properties = ({"file": file} if file else {}) | {"title": "Fencepost: stale entry"}
+    stale = report.acceptance.stale_entries()
+    return commands + [command(Level.WARNING, properties, [describe_entry(entry)]) for entry in stale]

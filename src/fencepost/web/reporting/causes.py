@@ -1,0 +1,81 @@
+"""Merges the findings that have the same cause, and folds the crashes that have the same remedy."""
+
+from collections.abc import Hashable, Iterable, Sequence
+from dataclasses import dataclass
+
+from fencepost.web.results import Finding, Scenario
+
+
+@dataclass(frozen=True, eq=False)
+class Cause:
+    """The races, or the crashes, that involve one write of one table, from whichever endpoint."""
+
+    findings: Sequence[Finding]
+    """The worst comes first."""
+
+    @property
+    def worst(self) -> Finding:
+        return self.findings[0]
+
+    @property
+    def endpoints(self) -> list[str]:
+        return list(dict.fromkeys(endpoint for finding in self.findings for endpoint in finding.endpoints))
+
+
+@dataclass(frozen=True, eq=False)
+class Group:
+    """One entry of a report. Only crashes have several causes in one."""
+
+    causes: Sequence[Cause]
+    """The first one is shown in full."""
+
+    @property
+    def worst(self) -> Finding:
+        return self.causes[0].worst
+
+    @property
+    def is_folded(self) -> bool:
+        return len(self.causes) > 1
+
+    @property
+    def endpoints(self) -> list[str]:
+        return list(dict.fromkeys(endpoint for cause in self.causes for endpoint in cause.endpoints))
+
+
+def find_causes(findings: Iterable[Finding]) -> list[Cause]:
+    """Return the causes, the most important one first. The order in which they were found does not matter."""
+    members: dict[Hashable, list[Finding]] = {}
+    for finding in sorted(findings, key=_importance):
+        members.setdefault(_cause_of(finding), []).append(finding)
+    return [Cause(each) for each in members.values()]
+
+
+def fold(causes: Iterable[Cause]) -> list[Group]:
+    members: dict[Hashable, list[Cause]] = {}
+    for cause in causes:
+        finding = cause.worst
+        remedy = (finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help)
+        members.setdefault(remedy if finding.scenario is Scenario.CRASH else cause, []).append(cause)
+    return [Group(each) for each in members.values()]
+
+
+def _cause_of(finding: Finding) -> Hashable:
+    """The line alone is not enough, since a helper that commits may write any table."""
+    location = finding.diagnostic.location
+    place = (location.path, location.line) if location else finding.endpoints[0]
+    return finding.scenario is Scenario.CRASH, place, finding.subject
+
+
+def _importance(finding: Finding) -> tuple[int | str, ...]:
+    """Any user can provoke a race, but a crash must hit a small window by chance."""
+    location = finding.diagnostic.location
+    return (
+        not finding.is_harmful,
+        finding.scenario is Scenario.CRASH,
+        finding.symptom.rank,
+        finding.scenario.value,
+        finding.endpoints[0],
+        finding.subject,
+        location.line if location else 0,
+        finding.test,
+    )

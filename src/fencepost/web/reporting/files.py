@@ -1,0 +1,50 @@
+"""Writes the results directory, and updates the file of accepted findings."""
+
+from dataclasses import replace
+
+from fencepost.errors import ConfigError
+from fencepost.report.paths import relative_path
+from fencepost.report.reproducers import replace_reproducers
+from fencepost.web.reporting import json_report, page, regression_files
+from fencepost.web.reporting.accepted_file import identity, read_accepted, write_accepted
+from fencepost.web.reporting.report import Report
+
+
+def write_results(report: Report) -> Report:
+    """Return the report, with an error if its files cannot be written. None has the name of a file of the gate."""
+    directory = report.options.directory
+    try:
+        if not directory.exists():  # otherwise it may be one of the user's own, with files that Git must not ignore
+            directory.mkdir(parents=True)
+            (directory / ".gitignore").write_text("*\n")
+        replace_reproducers(directory, report.regression_files.values(), regression_files.PREFIX)
+        for module in (json_report, page):
+            (directory / module.FILE_NAME).write_text(module.render(report), encoding="utf-8")
+    except OSError as error:
+        return replace(report, errors=[*report.errors, f"cannot write the reports: {error}"])
+    return report
+
+
+def accept_findings(report: Report) -> Report:
+    """Return the report as it is with the updated file."""
+    path = report.options.accepted_path
+    name = relative_path(path)
+    if not report.is_complete:
+        return replace(report, update=f"{name} is unchanged, because the run is incomplete")
+    try:
+        report = replace(report, entries=read_accepted(path))  # it may have been edited during the run
+        old = {identity(entry): entry for entry in report.entries}
+        new = {identity(entry): entry for entry in report.acceptance.updated_entries(with_notes=report.options.strict)}
+        if new == old:
+            return replace(report, update=f"{name} is unchanged" if old else "nothing")
+        write_accepted(path, new.values())
+    except (ConfigError, OSError) as error:
+        return replace(report, errors=[*report.errors, f"cannot update {name}: {error}"])
+    changes = {
+        "added": len(new.keys() - old.keys()),
+        "updated": sum(new[key] != old[key] for key in new.keys() & old.keys()),
+        "removed": len(old.keys() - new.keys()),
+    }
+    summary = ", ".join(f"{verb} {count:,}" for verb, count in changes.items() if count)
+    update = f"{summary} in {name}" + ("; give each entry a reason, and commit the file" if changes["added"] else "")
+    return replace(report, entries=list(new.values()), update=update)

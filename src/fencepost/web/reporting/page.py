@@ -1,0 +1,38 @@
+"""Renders ``web.html`` from the template of that name."""
+
+from pathlib import Path
+
+from fencepost.report.page import load_template
+from fencepost.report.paths import relative_path
+from fencepost.text import one_line
+from fencepost.web.reporting.causes import fold
+from fencepost.web.reporting.coverage import describe_explorations
+from fencepost.web.reporting.presentation import (
+    describe_entry,
+    describe_found,
+    describe_settings,
+    diagnostic_of,
+    place_of,
+    remarks_of,
+)
+from fencepost.web.reporting.report import Report
+
+FILE_NAME = "web.html"
+
+_TEMPLATE_FUNCTIONS = (
+    describe_entry,
+    describe_explorations,
+    describe_found,
+    describe_settings,
+    diagnostic_of,
+    fold,
+    one_line,
+    place_of,
+    relative_path,
+    remarks_of,
+)
+
+
+def render(report: Report) -> str:
+    """Return the page, which needs no other file."""
+    return load_template(Path(__file__).with_name(FILE_NAME), _TEMPLATE_FUNCTIONS).render(report=report)

@@ -1,0 +1,81 @@
+"""The words that the terminal, the page and the annotations share."""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import replace
+
+from fencepost.diagnostics import Diagnostic
+from fencepost.kinds import Kind
+from fencepost.report.layout import Remark, describe_location
+from fencepost.text import counted, listed, one_line
+from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
+from fencepost.web.reporting.causes import Cause, Group
+from fencepost.web.reporting.report import Report, abridged
+
+_FOLDED_MESSAGES = {
+    Kind.PARTIAL_WRITE: "are not atomic",
+    Kind.ORPHANED_EFFECT: "send something before they commit",
+    Kind.DUPLICATE_EFFECT: "repeat an effect after a crash",
+    Kind.LOST_EFFECT: "lose an effect in a crash",
+}
+
+
+def diagnostic_of(group: Group) -> Diagnostic:
+    diagnostic = group.worst.diagnostic.printable()
+    if not group.is_folded or len(group.endpoints) == 1:
+        return diagnostic
+    predicate = _FOLDED_MESSAGES.get(diagnostic.kind, "need the same fix")
+    message = f"{len(group.endpoints):,} endpoints {predicate}; for example, {diagnostic.message}"
+    return replace(diagnostic, message=message)
+
+
+def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
+    finding = group.worst
+    notes = list(finding.diagnostic.notes)
+    others = [name for name in group.endpoints if name not in finding.endpoints]
+    if others and not group.is_folded:
+        notes.append(f"the same line is also reached from {abridged(others, verbose=verbose)}")
+    if entry := report.acceptance.entry_at(finding):
+        if not report.acceptance.accepts(finding):
+            accepted = f"a note of {entry.symptom}" if entry.is_note else entry.symptom
+            notes.append(f"only {accepted} is accepted here, and {finding.symptom} is worse")
+        elif entry.reason:
+            notes.append(f"accepted: {entry.reason}")
+    if report.options.strict and not finding.is_harmful:
+        notes.append("no lasting harm was demonstrated, but --fencepost-strict treats notes as errors")
+    remarks = [Remark("note", one_line(note)) for note in notes]
+    if finding.diagnostic.help:
+        remarks.append(Remark("help", one_line(finding.diagnostic.help)))
+    return remarks
+
+
+def place_of(cause: Cause) -> str:
+    location = cause.worst.diagnostic.location
+    return describe_location(location) if location else ""
+
+
+def describe_found(report: Report) -> str:
+    """Return a phrase such as "2 new findings, 1 accepted, 3 notes (2 server-error, 1 mail-twice)"."""
+    parts = [counted(len(report.failing), "new finding") if report.failing else "no new findings"]
+    if report.accepted:
+        parts.append(f"{len(report.accepted):,} accepted")
+    if report.notes:
+        parts.append(f"{counted(len(report.notes), 'note')} ({_count_symptoms(report.notes)})")
+    return ", ".join(parts)
+
+
+def describe_settings(report: Report) -> str:
+    settings = [f"{name}={value}" for name, value in report.options.settings.items()]
+    return ", ".join(settings) or "those of the tests (--fencepost-setting adds those of production)"
+
+
+def describe_entry(entry: Accepted) -> str:
+    if isinstance(entry, AcceptedEndpoint):
+        return one_line(f"{entry.endpoint} is no longer unsupported")
+    key = entry.key
+    return one_line(f"{listed(entry.endpoints)} no longer shows {entry.symptom} of {key.subject} in {key.place}")
+
+
+def _count_symptoms(causes: Sequence[Cause]) -> str:
+    counts = Counter(cause.worst.symptom for cause in causes)
+    return ", ".join(f"{counts[symptom]:,} {symptom}" for symptom in sorted(counts, key=lambda each: each.rank))

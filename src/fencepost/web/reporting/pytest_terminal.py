@@ -1,0 +1,52 @@
+"""Connects the reports to pytest's terminal."""
+
+from contextlib import AbstractContextManager
+from typing import Any, TextIO, cast
+
+import pytest
+
+from fencepost.patching import patched
+from fencepost.report.display import Display
+from fencepost.text import counted
+from fencepost.web.reporting.report import Report, Status
+
+
+class _Stream:
+    """As much of a text file as ``Display`` needs. It writes through pytest, which others may be listening to."""
+
+    def __init__(self, config: pytest.Config, reporter: Any) -> None:
+        self._writer = config.get_terminal_writer()
+        self._is_terminal = bool(reporter.isatty)
+        self._has_written = False
+
+    def isatty(self) -> bool:
+        return self._is_terminal
+
+    def write(self, text: str) -> None:
+        if not text:
+            return
+        if not self._has_written and self._writer.width_of_current_line:  # it has the dots of the last tests
+            self._writer.line()
+        self._has_written = True
+        self._writer.write(text)
+
+    def flush(self) -> None:
+        self._writer.flush()
+
+
+def display_for(config: pytest.Config, reporter: Any) -> Display:
+    return Display(cast("TextIO", _Stream(config, reporter)), color=config.get_terminal_writer().hasmarkup)
+
+
+def amended_last_line(reporter: Any, report: Report) -> AbstractContextManager[None]:
+    """Keep pytest's last line from being a green "12 passed" if the run does not pass. There is no hook for that."""
+    build = reporter.build_summary_stats_line
+
+    def build_amended() -> tuple[list[tuple[str, dict[str, bool]]], str]:
+        parts, main_color = build()
+        if report.status is Status.PASSED:
+            return parts, main_color
+        text = counted(len(report.failing), "fencepost finding") if report.failing else "fencepost inconclusive"
+        return [*parts, (text, {"red": True, "bold": True})], "red"
+
+    return patched(reporter, "build_summary_stats_line", build_amended)

@@ -1,0 +1,179 @@
+"""Everything that the reports say about a run, and its exit status."""
+
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import cached_property
+from pathlib import Path
+
+from fencepost.report.paths import relative_path
+from fencepost.report.reproducers import ReproducerFile
+from fencepost.text import counted, listed
+from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.reporting.acceptance import Acceptance
+from fencepost.web.reporting.accepted_file import Accepted
+from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
+from fencepost.web.reporting.coverage import Coverage, coverage_of
+from fencepost.web.reporting.regression_files import regression_files
+from fencepost.web.reporting.scope import Scope
+from fencepost.web.results import Finding, Results
+
+MAX_NAMES = 3
+
+
+class Status(StrEnum):
+    """The values are public."""
+
+    PASSED = "passed"
+    FAILED = "failed"
+    UNKNOWN = "unknown"
+
+    @property
+    def exit_status(self) -> int:
+        return {Status.PASSED: 0, Status.FAILED: 1, Status.UNKNOWN: 2}[self]
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReportOptions:
+    directory: Path
+    accepted_path: Path
+    accept: bool = False
+    strict: bool = False
+    verbose: bool = False
+    settings: Mapping[str, str] = field(default_factory=dict)
+    """The production settings, as they may be shown."""
+    arguments: Sequence[str] = ()
+    """Those on the command line that a rerun needs, too."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Report:
+    results: Results
+    scope: Scope
+    options: ReportOptions
+    entries: Sequence[Accepted] = ()
+    """What the file of accepted findings has now."""
+    update: str = ""
+    """What ``--fencepost-accept`` has done to that file."""
+    errors: Sequence[str] = ()
+    """What has gone wrong after the examination."""
+
+    @cached_property
+    def acceptance(self) -> Acceptance:
+        return Acceptance(self.entries, self.results, self.scope)
+
+    @cached_property
+    def coverage(self) -> Coverage:
+        return coverage_of(self.results)
+
+    @cached_property
+    def causes(self) -> list[Cause]:
+        return find_causes(self.results.findings)
+
+    @cached_property
+    def accepted(self) -> list[Cause]:
+        return [cause for cause in self.causes if self.acceptance.accepts(cause.worst)]
+
+    @cached_property
+    def failing(self) -> list[Cause]:
+        return [cause for cause in self._new if cause.worst.is_harmful or self.options.strict]
+
+    @cached_property
+    def notes(self) -> list[Cause]:
+        return [cause for cause in self._new if cause not in self.failing]
+
+    @cached_property
+    def groups(self) -> list[Group]:
+        """Those that fail the run."""
+        return fold(self.failing)
+
+    @cached_property
+    def regression_files(self) -> dict[Cause, ReproducerFile]:
+        return regression_files(self.causes, self.options.directory)
+
+    @property
+    def is_complete(self) -> bool:
+        return self.scope.is_finished and not self.results.unfinished and not self.results.failures
+
+    @property
+    def status(self) -> Status:
+        if self.failing:
+            return Status.FAILED
+        return Status.UNKNOWN if self.problems else Status.PASSED
+
+    @cached_property
+    def problems(self) -> list[str]:
+        """Why the run cannot pass, even without a finding."""
+        problems = [*self.results.failures, *self.errors]
+        if not self.scope.is_finished or self.results.unfinished:
+            problems.append(self._incomplete())
+        for obstacle, names in self._endpoints_with(InternalFailure).items():
+            problems.append(f"{_subject(names)} {obstacle}; please report this")
+        problems += self._unsupported()
+        if not self.coverage.examined and not problems:
+            problems.append(f"nothing was examined: {self._why_nothing()}")
+        return problems
+
+    def rerun_command(self, finding: Finding) -> str:
+        file, separator, name = finding.test.partition("::")
+        test = relative_path(self.scope.root / file) + separator + name
+        strict = ["--fencepost-strict"] if not finding.is_harmful else []
+        return shlex.join(["pytest", "--fencepost", *strict, *self.options.arguments, test])
+
+    @property
+    def _new(self) -> list[Cause]:
+        return [cause for cause in self.causes if not self.acceptance.accepts(cause.worst)]
+
+    def _incomplete(self) -> str:
+        if not self.scope.outcomes:
+            return "nothing was examined: no test has run"
+        message = "the run stopped early, so this report is incomplete"
+        if self.results.unfinished:
+            message += f"; the requests of {counted(self.results.unfinished, 'test')} were still being examined"
+        return message
+
+    def _unsupported(self) -> list[str]:
+        problems = []
+        for obstacle, names in self._endpoints_with(UnsupportedStack).items():
+            if not self.coverage.examined:
+                problems.append(f"nothing was examined: {_subject(names)} {obstacle}")
+            elif new := [name for name in names if not self.acceptance.accepts_endpoint(name)]:
+                problems.append(f"{_subject(new)} {obstacle}; to pass without that, use --fencepost-accept")
+        return problems
+
+    def _endpoints_with(self, kind: type[NotExamined]) -> dict[str, list[str]]:
+        names: dict[str, list[str]] = {}
+        for name, endpoint in sorted(self.results.endpoints.items()):
+            for obstacle in endpoint.obstacles:
+                if isinstance(obstacle, kind):
+                    names.setdefault(str(obstacle), []).append(name)
+        return names
+
+    def _why_nothing(self) -> str:
+        results = self.results
+        if not self.scope.outcomes:
+            return "no test has run"
+        if not results.requests:
+            return (
+                "no test made a request to Django, Flask, FastAPI or Starlette; "
+                "use their test clients, since requests to a live server cannot be replayed"
+            )
+        if not any(endpoint.writing_requests for endpoint in results.endpoints.values()):
+            return (
+                f"the tests made {counted(results.requests, 'request')}, "
+                "but none wrote to a database through Django's ORM or SQLAlchemy"
+            )
+        return "no writing request could be replayed, for the reasons above"
+
+
+def abridged(names: Sequence[str], *, verbose: bool = False) -> str:
+    """Return "a, b, c and 4 more"."""
+    if verbose or len(names) <= MAX_NAMES + 1:
+        return listed(names)
+    return listed([*names[:MAX_NAMES], f"{len(names) - MAX_NAMES:,} more"])
+
+
+def _subject(names: Sequence[str]) -> str:
+    """Return a subject in the singular, which is what an obstacle continues."""
+    return names[0] if len(names) == 1 else f"each of {abridged(names)}"

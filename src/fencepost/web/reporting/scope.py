@@ -1,0 +1,33 @@
+"""Which tests a run has covered. An accepted finding can be stale only if the run has looked for it."""
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+
+@dataclass(kw_only=True)
+class Scope:
+    root: Path
+    """pytest's rootdir, to which node ids are relative."""
+    outcomes: dict[str, bool] = field(default_factory=dict)
+    """For the node id of each test that was started or skipped, whether it has passed."""
+    has_all_files: bool = False
+    has_whole_files: bool = False
+    """Whether each file that was collected has contributed all of its tests."""
+    is_finished: bool = True
+    """False after Ctrl-C, ``-x`` or an error during collection."""
+
+    @property
+    def is_whole_suite(self) -> bool:
+        return self.has_all_files and self.has_whole_files and all(self.outcomes.values())
+
+    def has_passed(self, test: str) -> bool:
+        return self.outcomes.get(test, False)
+
+    def is_gone(self, test: str) -> bool:
+        """Return whether the test is known to have been deleted or renamed."""
+        file, _, _ = test.partition("::")
+        if test in self.outcomes:
+            return False
+        if not (self.root / file).exists():
+            return True
+        return self.has_whole_files and any(other.startswith(f"{file}::") for other in self.outcomes)
