@@ -11,7 +11,9 @@ from fencepost.text import MASK, one_line
 from fencepost.web.records import OrmName
 
 DJANGO_DATABASE_SETTINGS = ("ATOMIC_REQUESTS", "AUTOCOMMIT")
-"""These belong to the default database. Any other name in upper case is set in ``django.conf.settings``."""
+"""These belong to the default database. Any other name in upper case is a setting of Django or of Flask."""
+ISOLATION_LEVEL = "isolation_level"
+ISOLATION_LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
 
 _READ_AT_STARTUP = ("AUTH_USER_MODEL", "CACHES", "DATABASES", "DATABASE_ROUTERS", "INSTALLED_APPS", "MIDDLEWARE")
 _SECRET_NAME = re.compile(r"API|AUTH|TOKEN|KEY|SECRET|PASS|SIGNATURE|CREDENTIAL|DSN")
@@ -26,7 +28,7 @@ def parse_settings(texts: Iterable[str]) -> dict[str, object]:
         name, separator, value = (part.strip() for part in text.partition("="))
         if not separator or not name.isidentifier():
             raise ConfigError(f"invalid setting {name!r}; expected NAME=VALUE, as in ATOMIC_REQUESTS=True")
-        settings[name] = _parse_value(name, value)
+        settings[name] = _isolation_level(value) if name == ISOLATION_LEVEL else _parse_value(name, value)
         _validate(name, settings[name])
     return settings
 
@@ -38,16 +40,17 @@ def shown_value(name: str, value: object) -> str:
 
 def ineffective_settings(settings: Mapping[str, object], orm: OrmName) -> list[str]:
     """Return a caveat for each setting that may not reach the requests of this ORM, which is in use in this process."""
-    if orm is OrmName.SQLALCHEMY:
-        return [
-            f"the setting {name} is Django's, and has no effect on requests that use SQLAlchemy" for name in settings
-        ]
-    known = sys.modules["django.conf"].settings
-    return [
-        f"the setting {name} is not in the Django settings of the tests; if it is misspelled, it has no effect"
-        for name in settings
-        if name not in DJANGO_DATABASE_SETTINGS and not hasattr(known, name)
-    ]
+    reasons = {name: _why_ineffective(name, orm) for name in settings if name != ISOLATION_LEVEL}
+    return [f"the setting {name} {reason}" for name, reason in reasons.items() if reason]
+
+
+def _why_ineffective(name: str, orm: OrmName) -> str | None:
+    if name in DJANGO_DATABASE_SETTINGS:
+        return None if orm is OrmName.DJANGO else "is Django's, and has no effect on SQLAlchemy"
+    if orm is OrmName.DJANGO:
+        is_known = hasattr(sys.modules["django.conf"].settings, name)
+        return None if is_known else "is not among the Django settings of the tests; check its spelling"
+    return "has no effect on FastAPI and Starlette" if "starlette" in sys.modules else None
 
 
 def _parse_value(name: str, text: str) -> object:
@@ -61,15 +64,28 @@ def _parse_value(name: str, text: str) -> object:
         return text
 
 
+def _isolation_level(text: str) -> str:
+    level = text.strip("'\"").replace("_", " ").upper()
+    if level not in ISOLATION_LEVELS:
+        raise ConfigError(f"the setting {ISOLATION_LEVEL} must be one of {', '.join(ISOLATION_LEVELS)}")
+    return level
+
+
 def _validate(name: str, value: object) -> None:
     if name in DJANGO_DATABASE_SETTINGS:
         if not isinstance(value, bool):
             raise ConfigError(f"the setting {name} must be True or False")
-    elif similar := difflib.get_close_matches(name.upper(), DJANGO_DATABASE_SETTINGS, cutoff=_MIN_SIMILARITY_OF_TYPO):
-        raise ConfigError(f"unknown setting {name}; did you mean {similar[0]}?")
-    elif not name.isupper():
-        raise ConfigError(f"unknown setting {name}; Django's settings are in upper case")
-    elif name in _READ_AT_STARTUP:
+    elif name != ISOLATION_LEVEL:
+        _validate_name(name)
+
+
+def _validate_name(name: str) -> None:
+    special = {each.upper(): each for each in (*DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL)}
+    if similar := difflib.get_close_matches(name.upper(), special, cutoff=_MIN_SIMILARITY_OF_TYPO):
+        raise ConfigError(f"unknown setting {name}; did you mean {special[similar[0]]}?")
+    if not name.isupper():
+        raise ConfigError(f"unknown setting {name}; the settings of Django and Flask are in upper case")
+    if name in _READ_AT_STARTUP or name.startswith("SQLALCHEMY_"):
         raise ConfigError(f"a replay cannot change the setting {name}; change it in the settings of the tests")
 
 
