@@ -48,6 +48,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "the file of accepted findings, relative to the rootdir (default: fencepost-accepted.toml)",
         default="fencepost-accepted.toml",
     )
+    parser.addini(
+        "fencepost_effects", "functions that --fencepost stubs and counts as effects, as PATH[=RESULT]", type="linelist"
+    )
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
 
 

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import socket
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -68,3 +69,10 @@ class Project:
 def project(tmp_path: Path):  # noqa: ANN201
     """Return a function that copies a project, by its name."""
     return lambda name: Project(shutil.copytree(PROJECTS / name, tmp_path / name))
+
+
+@pytest.fixture
+def listener():  # noqa: ANN201
+    """A TCP server that accepts nothing by itself."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        yield server

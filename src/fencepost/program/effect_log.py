@@ -17,6 +17,7 @@ ANY = "..."
 """In a pattern for the text of a call, this stands for anything."""
 MAX_NESTING = 4  # a container may contain itself
 MAX_LENGTH = 2000  # of the text of an argument, which may be an attachment
+KEY_NAMES = ("idempotencykey", "xidempotencykey")  # in lower case, without hyphens and underscores
 PLAIN_MODULES = ("datetime", "decimal", "fractions", "pathlib", "uuid")
 SECRET_NAME = re.compile(r"password|passwd|secret|token|credential|cookie|api.?key|authorization|^auth$", re.IGNORECASE)
 """The value of a parameter or a dict key with such a name is never shown, because reports end up in the logs of CI."""
@@ -54,6 +55,17 @@ def describe_arguments(arguments: Mapping[str, Any]) -> list[tuple[str, str]]:
         elif name not in ("self", "cls"):
             described.append((name, _describe_named(name, value)))
     return [(name, text if len(text) <= MAX_LENGTH else ANY) for name, text in described]
+
+
+def idempotency_key(arguments: dict[Any, Any], depth: int = MAX_NESTING) -> str:
+    """Return the text of the key among these arguments, or in a dict among them, such as HTTP headers."""
+    for name, value in arguments.items():
+        if isinstance(name, str) and name.lower().replace("-", "").replace("_", "") in KEY_NAMES and value is not None:
+            return describe_value(value)
+        is_dict = issubclass(type(value), dict)  # ``isinstance`` would make a lazy object load itself
+        if is_dict and depth and (key := idempotency_key(value, depth - 1)):
+            return key
+    return ""
 
 
 def effect_text(name: str, arguments: Iterable[tuple[str, str]]) -> str:

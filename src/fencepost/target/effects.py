@@ -8,12 +8,10 @@ from fencepost.declarations import DeclaredEffect, Delivery
 from fencepost.failpoints import announce_effect
 from fencepost.model.effects import EffectRules
 from fencepost.notices import Topic, post
-from fencepost.program.effect_log import MAX_NESTING, describe_arguments, describe_value
+from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.effects import Arguments, effect_function, effect_names, stub_effects, watch_effects
 from fencepost.traces import EffectCall
 from fencepost.tracing import responsible_recording
-
-KEY_NAMES = ("idempotencykey", "xidempotencykey")  # in lower case, without hyphens and underscores
 
 
 class Effects:
@@ -61,7 +59,7 @@ class Effects:
         post(Topic.UNCHECKED, f"{self._location}: the calls of {name}() are not checked, because {reason}; {remedy}")
 
     def _record(self, name: str, arguments: Arguments) -> None:
-        effect = EffectCall(name, tuple(describe_arguments(arguments)), _idempotency_key(arguments))
+        effect = EffectCall(name, tuple(describe_arguments(arguments)), idempotency_key(arguments))
         announce_effect(f"before {name}()")
         recording = responsible_recording()
         if recording is None:
@@ -69,14 +67,3 @@ class Effects:
         else:
             recording.add(effect, recording.stack())
         announce_effect(f"after {name}()")
-
-
-def _idempotency_key(arguments: dict[Any, Any], depth: int = MAX_NESTING) -> str:
-    """Return the text of the key among these arguments, or in a dict among them, such as HTTP headers."""
-    for name, value in arguments.items():
-        if isinstance(name, str) and name.lower().replace("-", "").replace("_", "") in KEY_NAMES and value is not None:
-            return describe_value(value)
-        is_dict = issubclass(type(value), dict)  # ``isinstance`` would make a lazy object load itself
-        if is_dict and depth and (key := _idempotency_key(value, depth - 1)):
-            return key
-    return ""

@@ -56,7 +56,8 @@ class Examiner:
         first, *others = [replayers[key] for key in task.requests]
 
         def target(address: Address) -> Target:
-            return Target(first.recording.orm, address, self.options.settings, str(self.directory / "scratch"))
+            scratch = str(self.directory / "scratch")
+            return Target(first.recording.orm, address, self.options.settings, scratch, self.options.effects)
 
         copy = copies.copy_for(first.recording.snapshot, lambda address: first.create_tables(target(address)))
         results.caveats.update(copy.caveats)

@@ -1,7 +1,7 @@
 """The messages between an examiner and a checkpoint, or one of its forks."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from fencepost.program.call_sites import CallStack
@@ -20,6 +20,8 @@ class Target:
     settings: Mapping[str, object]
     scratch: str
     """A directory for temporary files."""
+    effects: Mapping[str, object] = field(default_factory=dict)
+    """As in ``Options``."""
 
 
 @dataclass(frozen=True)

@@ -95,7 +95,7 @@ class ForkServer:
     def _prepare(self, target: Target) -> None:
         link = self._link
         self._redirect(target, lambda: link.ask(Executing(request_stack())))
-        report_effects(link)
+        report_effects(link, target.effects)
         share_caches(link)
         time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
         self._loaded = set(warmup.loaded())

@@ -1,0 +1,30 @@
+"""Reports what a replay does outside of the database: mail, tasks, outgoing calls and logins."""
+
+import socket
+import sys
+from collections.abc import Mapping
+
+from fencepost.web.replay.effects import http, mail, mocks, named, tasks
+from fencepost.web.replay.effects.replacements import find_replacements
+from fencepost.web.replay.effects.reporter import Reporter
+from fencepost.web.replay.link import Link
+from fencepost.web.replay.messages import EffectKind
+
+
+def report_effects(link: Link, named_effects: Mapping[str, object]) -> None:
+    """Install the hooks for the rest of this process. ``named_effects`` is the ini option ``fencepost_effects``."""
+    reporter = Reporter(link)
+    replacements = find_replacements()
+    functions = named.stub(reporter, named_effects)
+    mocks.watch(reporter, replacements, functions)
+    mail.stub(reporter)
+    tasks.stub(reporter)
+    http.watch(reporter)
+    socket.getfqdn = lambda name="": name or "localhost.localdomain"  # for a Message-ID; it would ask a name server
+
+    def report_login(*_: object, **__: object) -> None:
+        reporter.report(EffectKind.LOGIN, "log in", {})
+
+    for module in ("django.contrib.auth.signals", "flask_login"):
+        if module in sys.modules:
+            sys.modules[module].user_logged_in.connect(report_login, weak=False)

@@ -1,0 +1,159 @@
+"""Reports the calls of those mocks and fakes that stand for an effect, and keeps all mocks from causing findings."""
+
+import contextlib
+import functools
+import inspect
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from types import FunctionType
+from typing import Any
+
+from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
+from fencepost.web.replay.effects.names import kind_of_effect
+from fencepost.web.replay.effects.replacements import Replacement
+from fencepost.web.replay.effects.reporter import MOCK_MODULES, Reporter, mock_behind
+from fencepost.web.replay.messages import EffectKind
+
+# ruff: noqa: SLF001 - a mock has no public way to watch its calls, or to find its parent
+
+_HTTP_PACKAGES = frozenset({"aiohttp", "httpx", "httpx2", "requests", "urllib3"})
+
+
+@dataclass(frozen=True)
+class Double:
+    """What a mock or a fake stands for."""
+
+    module: str
+    names: tuple[str, ...]
+    is_named: bool = False
+    """Whether ``fencepost_effects`` names it."""
+
+    @property
+    def name(self) -> str:
+        return ".".join(self.names)
+
+    @property
+    def is_http(self) -> bool:
+        return self.module.partition(".")[0] in _HTTP_PACKAGES
+
+    @property
+    def kind(self) -> EffectKind | None:
+        if self.is_named:
+            return EffectKind.CALL
+        if not self.names:
+            return None
+        if self.is_http:
+            return EffectKind.CALL if self.names[-1].upper() in {*UNSAFE_METHODS, "REQUEST"} else None
+        return kind_of_effect(self.module, self.names)
+
+
+def watch(reporter: Reporter, replacements: Sequence[Replacement], named: Sequence[object]) -> None:
+    """``named`` are the functions of ``fencepost_effects``, or what the test has put in their place."""
+    doubles = {}
+    for replacement in replacements:
+        substitute = replacement.substitute
+        is_named = any(function is replacement.original or function is substitute for function in named)
+        double = Double(replacement.module, replacement.names, is_named)
+        if (mock := mock_behind(substitute)) is not None:
+            doubles[id(mock)] = double
+        elif type(substitute) is FunctionType and double.kind is not None:
+            watched = _watched(reporter, substitute, lambda _arguments, double=double: double)  # type: ignore[misc]
+            setattr(replacement.owner, replacement.attribute, watched)
+    for name in MOCK_MODULES:
+        if module := sys.modules.get(name):
+            for mixin in (module.CallableMixin, module.AsyncMockMixin):
+                _watch_mocks(reporter, mixin, doubles)
+
+
+def _watch_mocks(reporter: Reporter, mixin: Any, doubles: Mapping[int, Double]) -> None:
+    def begin_call(arguments: list[Any]) -> Double:
+        mock = arguments.pop(0)
+        double = _double_of(mock, doubles)
+        if isinstance(mock.side_effect, Iterator) and not isinstance(mock.side_effect, _Results):
+            mock.side_effect = _Results(reporter, double, mock.side_effect)
+        return double
+
+    mixin._execute_mock_call = _watched(reporter, mixin._execute_mock_call, begin_call)
+
+
+def _double_of(mock: Any, doubles: Mapping[int, Double]) -> Double:
+    if mock._mock_wraps is not None:  # a spy: the real function runs, and its own effects count
+        return Double("", ())
+    names: list[str] = []
+    while id(mock) not in doubles and mock._mock_new_parent is not None:
+        if mock._mock_new_name != "()":
+            names.insert(0, mock._mock_new_name)
+        mock = mock._mock_new_parent
+    root = doubles.get(id(mock), Double("", ()))
+    return Double(root.module, (*root.names, *names), root.is_named and not names)
+
+
+class _Results:
+    """A ``side_effect`` list has enough results for the one run of its test. Another schedule may need more."""
+
+    def __init__(self, reporter: Reporter, double: Double, results: Iterator[object]) -> None:
+        self._reporter = reporter
+        self._double = double
+        self._results = results
+        self._used: list[object] = []
+
+    def __iter__(self) -> "_Results":
+        return self
+
+    def __next__(self) -> object:
+        with contextlib.suppress(StopIteration):
+            self._used = [next(self._results)]
+            return self._used[0]
+        if not self._used or self._double.kind is None:  # to repeat a time or a random number would change the logic
+            self._reporter.give_up(f"calls {self._double.name or 'a mock'} more often than its side_effect allows")
+        return self._used[0]
+
+
+def _watched(reporter: Reporter, function: Callable[..., Any], begin: Callable[[list[Any]], Double]) -> Any:
+    """``begin`` identifies each call, and removes the arguments that are not the application's.
+
+    The effect is reported after the call. One that raises an exception stands for an attempt that has failed.
+    """
+
+    @functools.wraps(function)
+    def watched(*arguments: Any, **options: Any) -> Any:
+        given = list(arguments)
+        double = begin(given)
+        with reporter.in_test_double(is_effect=double.kind is not None):
+            result = function(*arguments, **options)
+        _report(reporter, double, given, options, result)
+        return result
+
+    @functools.wraps(function)
+    async def watched_async(*arguments: Any, **options: Any) -> Any:
+        given = list(arguments)
+        double = begin(given)
+        with reporter.in_test_double(is_effect=double.kind is not None):
+            result = await function(*arguments, **options)
+        _report(reporter, double, given, options, result)
+        return result
+
+    return watched_async if inspect.iscoroutinefunction(function) else watched
+
+
+def _report(reporter: Reporter, double: Double, arguments: list[Any], options: dict[str, Any], result: object) -> None:
+    if double.kind is None:
+        return
+    if double.is_http:
+        if not has_failed(result):
+            report_request(reporter, *_method_and_url(double.names[-1], arguments, options), options)
+        return
+    report = functools.partial(reporter.report, double.kind, double.name, {"*": arguments, **options})
+    if double.name.endswith("on_commit") and "django.db.transaction" in sys.modules:
+        sys.modules["django.db.transaction"].on_commit(report)
+    else:
+        report()
+
+
+def _method_and_url(function: str, arguments: Sequence[Any], options: Mapping[str, Any]) -> tuple[str, str]:
+    texts = [argument for argument in arguments if isinstance(argument, str)]  # without `self`
+    method = function
+    if function == "request":
+        method = options.get("method") or (texts.pop(0) if texts else "")
+    return method.upper(), str(options.get("url") or (texts[0] if texts else ""))

@@ -1,0 +1,138 @@
+"""Reports background tasks instead of running or publishing them.
+
+Tests often run tasks at once, within the request. In production, a worker does that later and in its own transaction.
+"""
+
+import functools
+import importlib
+import uuid
+from collections.abc import Iterable, Mapping
+from typing import Any, NoReturn
+
+from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
+from fencepost.web.replay.messages import EffectKind
+
+_DATABASE_BACKENDS = ("django_tasks_db", "django_tasks.backends.database")
+
+
+class PendingResult:
+    """Stands for Celery's ``AsyncResult`` and Huey's ``Result``."""
+
+    state = status = "PENDING"
+
+    def __init__(self, reporter: Reporter, name: str, task_id: str | None) -> None:
+        self.id = self.task_id = task_id or str(uuid.uuid4())
+        self._reporter = reporter
+        self._name = name
+
+    def __str__(self) -> str:
+        return self.id
+
+    def ready(self) -> bool:
+        return False
+
+    def __call__(self, *_: object, **__: object) -> NoReturn:
+        self._give_up()
+
+    def __getattr__(self, name: str) -> NoReturn:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        self._give_up()
+
+    def _give_up(self) -> NoReturn:
+        self._reporter.give_up(f"needs the result of the task {self._name}")
+
+
+def stub(reporter: Reporter) -> None:
+    on_import("celery.app.task", functools.partial(_stub_celery_tasks, reporter))
+    on_import("celery.app.base", functools.partial(_stub_celery_apps, reporter))
+    on_import("celery.canvas", functools.partial(_stub_celery_workflows, reporter))
+    on_import("rq.queue", functools.partial(_stub_rq, reporter))
+    on_import("dramatiq.actor", functools.partial(_stub_dramatiq, reporter))
+    on_import("huey.api", functools.partial(_stub_huey, reporter))
+    for package in ("django.tasks", "django_tasks"):
+        on_import(f"{package}.signals", functools.partial(_watch_django_tasks, reporter))
+        on_import(f"{package}.backends.immediate", functools.partial(_stub_immediate_backend, package))
+
+
+def _enqueue(
+    reporter: Reporter,
+    name: str,
+    args: Iterable[object] | None = None,
+    kwargs: Mapping[str, object] | None = None,
+    *_: object,
+    task_id: str | None = None,
+    **__: object,
+) -> PendingResult:
+    """The parameters after ``name`` are those of Celery."""
+    reporter.report(EffectKind.TASK, name, {"*": tuple(args or ()), **(kwargs or {})})
+    return PendingResult(reporter, name, task_id)
+
+
+def _stub_celery_tasks(reporter: Reporter, module: Any) -> None:
+    def apply_async(task: Any, *arguments: Any, **options: Any) -> PendingResult:
+        return _enqueue(reporter, task.name, *arguments, **options)
+
+    replace_method(module.Task, "apply_async", apply_async)
+
+
+def _stub_celery_apps(reporter: Reporter, module: Any) -> None:
+    def send_task(_app: object, *arguments: Any, **options: Any) -> PendingResult:
+        return _enqueue(reporter, *arguments, **options)
+
+    replace_method(module.Celery, "send_task", send_task)
+
+
+def _stub_celery_workflows(reporter: Reporter, canvas: Any) -> None:
+    def apply_async(workflow: Any, *_: object, **__: object) -> PendingResult:
+        return _enqueue(reporter, workflow.task)
+
+    for workflow in (canvas._chain, canvas.group, canvas.chord):  # noqa: SLF001 - `a | b` makes a `_chain`
+        replace_method(workflow, "apply_async", apply_async)
+
+
+def _stub_rq(reporter: Reporter, module: Any) -> None:
+    def enqueue_job(_queue: object, job: Any, *_: object, **__: object) -> Any:
+        _enqueue(reporter, job.func_name, job.args, job.kwargs)
+        return job
+
+    replace_method(module.Queue, "enqueue_job", enqueue_job)
+    replace_method(module.Queue, "schedule_job", enqueue_job)
+
+
+def _stub_dramatiq(reporter: Reporter, module: Any) -> None:
+    def send_with_options(actor: Any, *, args: Any = (), kwargs: Any = None, **_: object) -> Any:
+        _enqueue(reporter, actor.actor_name, args, kwargs)
+        return actor.message_with_options(args=args, kwargs=kwargs)
+
+    replace_method(module.Actor, "send_with_options", send_with_options)
+
+
+def _stub_huey(reporter: Reporter, module: Any) -> None:
+    def enqueue(_huey: object, task: Any) -> PendingResult:
+        if not isinstance(task, module.Task):  # a group of them
+            return _enqueue(reporter, type(task).__name__)
+        return _enqueue(reporter, task.name, task.args, task.kwargs, task_id=task.id)
+
+    replace_method(module.Huey, "enqueue", enqueue)
+
+
+def _watch_django_tasks(reporter: Reporter, signals: Any) -> None:
+    """Of the real backends, one writes to the database, and the others use a queue that has its own stub."""
+
+    def report(sender: type, task_result: Any, **_: object) -> None:
+        is_installed = importlib.import_module("django.apps").apps.is_installed
+        is_database_in_production = any(map(is_installed, _DATABASE_BACKENDS))
+        if sender.__name__ == "DummyBackend" and not is_database_in_production:
+            _enqueue(reporter, task_result.task.module_path, task_result.args, task_result.kwargs)
+
+    signals.task_enqueued.connect(report, weak=False)
+
+
+def _stub_immediate_backend(package: str, module: Any) -> None:
+    def enqueue(backend: Any, *arguments: Any, **options: Any) -> Any:
+        dummy = importlib.import_module(f"{package}.backends.dummy").DummyBackend(backend.alias, {})
+        vars(dummy).update(vars(backend))
+        return dummy.enqueue(*arguments, **options)
+
+    replace_method(module.ImmediateBackend, "enqueue", enqueue)
