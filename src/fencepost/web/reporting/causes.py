@@ -62,7 +62,7 @@ def fold(causes: Iterable[Cause]) -> list[Group]:
 def _cause_of(finding: Finding) -> Hashable:
     """The line alone is not enough, since a helper that commits may write any table."""
     location = finding.diagnostic.location
-    place = (location.path, location.line) if location else finding.endpoints[0]
+    place = (location.path, location.line, location.function) if location else finding.endpoints[0]
     return finding.scenario is Scenario.CRASH, place, finding.subject
 
 

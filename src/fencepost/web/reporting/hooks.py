@@ -38,7 +38,9 @@ class Reporting:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.when == "call" or not report.passed:
-            self._scope.outcomes[one_line(report.nodeid)] = report.passed
+            test = one_line(report.nodeid)
+            outcomes = self._scope.outcomes
+            outcomes[test] = report.passed and outcomes.get(test, True)  # a test may have subtests
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtestloop(self) -> Generator[None, object, object]:

@@ -118,8 +118,10 @@ class Report:
     def rerun_command(self, finding: Finding) -> str:
         file, separator, name = finding.test.partition("::")
         test = relative_path(self.scope.root / file) + separator + name
-        strict = ["--fencepost-strict"] if not finding.is_harmful else []
-        return shlex.join(["pytest", "--fencepost", *strict, *self.options.arguments, test])
+        command = ["pytest", "--fencepost", *self.options.arguments]
+        if not finding.is_harmful:
+            command.append("--fencepost-strict" if self.options.strict else "-v")
+        return shlex.join([*command, test])
 
     @property
     def _new(self) -> list[Cause]:

@@ -8,7 +8,7 @@ from rich.text import Text
 from fencepost.report import styles
 from fencepost.report.layout import INDENT, Level, Remark, diagnostic_lines, error_lines, heading_lines
 from fencepost.report.paths import relative_path
-from fencepost.text import counted, one_line
+from fencepost.text import one_line
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import Cause, Group, fold
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
@@ -122,18 +122,17 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     def row(label: str, text: str, style: str = "") -> list[Text]:
         return styles.hanging(Text(f"{label}:".ljust(LABEL_WIDTH)), one_line(text), width, style)
 
-    results, options, coverage = report.results, report.options, report.coverage
-    lines = row("examined", f"{coverage.endpoints_phrase} (the tests made {counted(results.requests, 'request')})")
-    if coverage.examined:
-        lines += row("explored", describe_explorations(coverage.explorations))
-    if coverage.examined or options.settings:
-        lines += row("settings", describe_settings(report))
+    options, coverage = report.options, report.coverage
+    lines = row("examined", coverage.endpoints_phrase)
     if coverage.examined:
         hint = "; -v shows the notes" if report.notes and not options.verbose else ""
+        lines += row("explored", describe_explorations(coverage.explorations))
+        lines += row("settings", describe_settings(report))
         lines += row("found", describe_found(report) + hint, styles.BAD if report.failing else "")
+    if coverage.examined and not report.errors:
         lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME)))
     if report.update:
         lines += row("accepted", report.update)
-    elif report.failing:
-        lines += row("help", "to fail only for findings that come after these, run once with --fencepost-accept")
+    elif report.failing and report.is_complete and not options.accept:
+        lines += row("help", "fix the findings, or accept them with --fencepost-accept")
     return lines

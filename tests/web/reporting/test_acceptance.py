@@ -1,0 +1,228 @@
+"""The file of accepted findings."""
+
+import os
+import random
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from fencepost.errors import ConfigError
+from fencepost.web.records import NotExamined, UnsupportedStack
+from fencepost.web.reporting.accepted_file import AcceptedEndpoint, parse, read_accepted, render, write_accepted
+from fencepost.web.reporting.files import accept_findings
+from fencepost.web.reporting.keys import key_of, portable_path
+from fencepost.web.results import EndpointResult, Results, Scenario, Symptom
+from tests.web.reporting.samples import (
+    TEST,
+    accepting,
+    blocked,
+    crash,
+    examined,
+    race,
+    report_of,
+    results_of,
+    text_of,
+    whole_suite,
+)
+
+FILE = Path("accepted.toml")
+OTHER_TEST = "test_shop.py::test_other"
+UNSUPPORTED = {"PUT /report": blocked(UnsupportedStack("uses several databases"))}
+ENTRY = """\
+[[finding]]
+place = "shop/views.py::buy"
+subject = "product"
+hazard = "race"
+symptom = "lost-update"
+endpoints = ["POST /buy"]
+test = "test_shop.py::test_buy"
+reason = ""
+"""
+
+
+def accept(results, scope=None, **options):
+    return accept_findings(report_of(results, scope=scope, **options))
+
+
+def with_reason(*findings):
+    write_accepted(FILE, [replace(entry, reason="only a statistic") for entry in accepting(*findings)])
+
+
+def test_accepting_writes_the_findings_but_not_the_notes_and_passes():
+    report = accept(results_of(race(), race("tag", Symptom.SERVER_ERROR, line=3)))
+    assert FILE.read_text().endswith(f"\n\n{ENTRY}")
+    assert len(read_accepted(FILE)) == 1
+    assert report.status.exit_status == 0
+    assert "no new findings, 1 accepted, 1 note" in text_of(report)
+    assert "accepted: added 1 in accepted.toml" in text_of(report)
+
+
+def test_a_key_does_not_depend_on_how_the_code_was_reached():
+    other = race(
+        symptom=Symptom.APPLIED_TWICE, line=99, scenario=Scenario.TWO_USERS, endpoints=["PUT /a"], test=OTHER_TEST
+    )
+    with_reason(race())
+    FILE.write_text(before := FILE.read_text() + "# a comment\n")
+    assert accept(results_of(other), whole_suite(outcomes={TEST: True, OTHER_TEST: True})).accepted
+    assert FILE.read_text() == before
+
+
+def test_a_key_does_not_depend_on_where_the_code_is(tmp_path):
+    (tmp_path / "sibling/shop").mkdir(parents=True)
+    (tmp_path / "sibling/shop/__init__.py").touch()
+    directories = ["root", "root/src", "root/.venv/lib/python3.13/site-packages", "sibling"]
+    paths = {portable_path(str(tmp_path / each / "shop/views.py"), tmp_path / "root") for each in directories}
+    assert paths == {"shop/views.py"}
+
+
+def test_a_finding_without_a_location_has_its_endpoint_as_its_place():
+    finding = replace(race(), diagnostic=replace(race().diagnostic, location=None))
+    assert key_of(finding, Path.cwd()).place == "POST /buy"
+
+
+@pytest.mark.parametrize(
+    ("accepted", "new"),
+    [
+        (race(), race(symptom=Symptom.ACCEPTED_TWICE)),
+        (race(symptom=Symptom.ACCEPTED_TWICE, is_harmful=False), race()),
+        (race(), race(subject="voucher")),
+        (race(), race("sell")),
+        (race(symptom=Symptom.BROKEN), crash("buy")),
+    ],
+)
+def test_an_entry_hides_nothing_worse_and_nothing_else(accepted, new):
+    report = report_of(results_of(accepted, new), accepting(accepted))
+    assert [cause.worst for cause in report.failing] == [new]
+
+
+def test_each_member_of_a_folded_entry_is_accepted_by_itself():
+    old = [crash("a", line=1), crash("b", line=2)]
+    report = report_of(results_of(*old, crash("c", line=3)), accepting(*old))
+    assert [group.endpoints for group in report.groups] == [["POST /c"]]
+
+
+def test_a_worse_symptom_is_explained_and_keeps_the_reason():
+    with_reason(race())
+    results = results_of(race(symptom=Symptom.ACCEPTED_TWICE))
+    text = text_of(report_of(results, read_accepted(FILE)))
+    assert "note: only lost-update is accepted here, and accepted-twice is worse" in text
+    accept(results)
+    assert [(each.symptom, each.reason) for each in read_accepted(FILE)] == [("accepted-twice", "only a statistic")]
+
+
+def test_the_reason_follows_a_renamed_function():
+    with_reason(race())
+    accept(results_of(race("purchase", endpoints=["POST /buy"])))
+    (entry,) = read_accepted(FILE)
+    assert (entry.key.place, entry.reason) == ("shop/views.py::purchase", "only a statistic")
+
+
+@pytest.mark.parametrize(
+    ("results", "scope"),
+    [
+        (results_of(), {"has_all_files": False, "has_whole_files": False}),
+        (results_of(race(symptom=Symptom.SERVER_ERROR)), {}),
+        (results_of(), {"outcomes": {OTHER_TEST: True}, "has_all_files": False}),
+    ],
+    ids=["fixed", "only a note is left", "fixed, and the test is renamed"],
+)
+def test_a_stale_entry_is_reported_and_removed(results, scope):
+    with_reason(race())
+    report = report_of(results, read_accepted(FILE), whole_suite(**scope))
+    assert "  - POST /buy no longer shows lost-update of product in shop/views.py::buy" in text_of(report)
+    assert report.status.exit_status == 0
+    assert "removed 1" in accept(results, report.scope).update
+    assert read_accepted(FILE) == []
+
+
+@pytest.mark.parametrize(
+    ("results", "scope"),
+    [
+        (Results(1, {"POST /other": examined()}), {}),
+        (results_of(endpoints={"POST /buy": EndpointResult(writing_requests=1)}), {}),
+        (results_of(endpoints={"POST /buy": examined(NotExamined("writes a file"))}), {}),
+        (results_of(unfinished=1), {}),
+        (results_of(failures=["the service has died"]), {}),
+        (results_of(), {"is_finished": False}),
+        (results_of(), {"outcomes": {TEST: False}}),
+        (results_of(), {"outcomes": {OTHER_TEST: True}, "has_whole_files": False}),
+        (results_of(), {"outcomes": {"test_other.py::test": True}, "has_all_files": False}),
+    ],
+)
+def test_what_a_run_has_not_looked_for_is_neither_stale_nor_dropped(results, scope):
+    with_reason(race())
+    entries = read_accepted(FILE)
+    assert report_of(results, entries, whole_suite(**scope)).acceptance.stale_entries() == []
+    accept(results, whole_suite(**scope))
+    assert read_accepted(FILE) == entries
+
+
+def test_an_accepted_note_stays_without_strict():
+    note = race(symptom=Symptom.SERVER_ERROR)
+    assert accept(results_of(note), strict=True).status.exit_status == 0
+    accept(results_of(note))
+    assert [entry.is_note for entry in read_accepted(FILE)] == [True]
+
+
+def test_an_unsupported_endpoint_can_be_accepted_until_it_is_examined():
+    assert accept(results_of(endpoints=UNSUPPORTED)).status.exit_status == 0
+    supported = results_of(endpoints={"PUT /report": examined()})
+    accept(supported, whole_suite(has_all_files=False))
+    assert read_accepted(FILE) == [AcceptedEndpoint(endpoint="PUT /report")]
+    accept(supported)
+    assert read_accepted(FILE) == []
+
+
+def test_a_stack_that_is_wholly_unsupported_cannot_be_accepted():
+    assert accept(Results(1, UNSUPPORTED)).status.exit_status == 2
+    assert not FILE.exists()
+
+
+def test_any_text_survives_in_any_order():
+    generator = random.Random(1)
+    (template,) = accepting(race())
+
+    def text():
+        return "".join(generator.choices("a \n\r\t\"'\\#[]=\x00\x7fé\u2028😀", k=generator.randrange(8)))
+
+    for _ in range(200):
+        entries = [
+            AcceptedEndpoint(endpoint=text(), reason=text()),
+            replace(template, key=template.key._replace(subject=text()), endpoints=(text(), text()), reason=text()),
+        ]
+        assert set(parse(render(entries))) == set(entries)
+        assert render(entries) == render(reversed(entries))
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        (f"<<<<<<< HEAD\n{ENTRY}", "line 1"),
+        (ENTRY.replace("reason", "raeson"), r"\[\[finding\]\] number 1 has the unknown key 'raeson'"),
+        (ENTRY.replace('subject = "product"', ""), "needs 'subject', as a string"),
+        (ENTRY.replace('["POST /buy"]', "[]"), "needs 'endpoints', as a list of strings"),
+        (ENTRY.replace('"race"', '"fire"'), "has the hazard 'fire', which is not one of race, crash"),
+        (ENTRY.replace("[[finding]]", "[finding]"), r"expected \[\[finding\]\]"),
+        ("finding = [1]", "is not a table"),
+        (ENTRY + ENTRY, "number 2 repeats an earlier entry"),
+    ],
+)
+def test_a_malformed_file_is_an_error_and_is_never_overwritten(text, error):
+    FILE.write_text(text)
+    with pytest.raises(ConfigError, match=f"accepted.toml is malformed: .*{error}"):
+        read_accepted(FILE)
+    assert accept(results_of()).status.exit_status == 2
+    assert FILE.read_text() == text
+
+
+def test_a_failed_write_leaves_the_old_file(monkeypatch):
+    def fail(_descriptor):
+        raise OSError("disk full")
+
+    FILE.write_text(ENTRY)
+    monkeypatch.setattr(os, "fsync", fail)
+    report = accept(results_of(race(), crash()))
+    assert report.problems == ["cannot update accepted.toml: disk full"]
+    assert FILE.read_text() == ENTRY
+    assert sorted(path.name for path in Path.cwd().iterdir()) == ["accepted.toml", "test_shop.py"]

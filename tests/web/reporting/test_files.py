@@ -1,0 +1,90 @@
+"""The results directory and the annotations."""
+
+import json
+from pathlib import Path
+
+from fencepost.web.records import NotExamined
+from fencepost.web.reporting.annotations import annotations
+from fencepost.web.reporting.files import write_results
+from fencepost.web.results import Results, Symptom
+from tests.web.reporting.samples import accepting, blocked, crash, race, report_of, results_of, text_of
+
+DIRECTORY = Path("results")
+GITHUB = {"GITHUB_ACTIONS": "true"}
+
+
+def everything():
+    """Return a report with a race, two folded crashes, a note, an accepted finding and a stale entry."""
+    old = race("old", line=5)
+    findings = [race(regression_test="assert 1 < 2\n"), crash("a", line=1), crash("b", line=2), old]
+    results = results_of(*findings, race("tag", Symptom.SERVER_ERROR, line=4))
+    return report_of(results, accepting(old, crash("buy")))
+
+
+def test_the_json_report_has_each_finding_with_its_key():
+    write_results(everything())
+    document = json.loads((DIRECTORY / "web.json").read_text())
+    assert (document["status"], document["complete"]) == ("failed", True)
+    assert [(each["endpoints"], each["harmful"], each["accepted"]) for each in document["findings"]] == [
+        (["POST /buy"], True, False),
+        (["POST /old"], True, True),
+        (["POST /a"], True, False),
+        (["POST /b"], True, False),
+        (["POST /tag"], False, False),
+    ]
+    first = document["findings"][0]
+    assert first["key"] == {"place": "shop/views.py::buy", "subject": "product", "hazard": "race"}
+    assert first["location"] == {"file": "shop/views.py", "line": 17, "function": "buy"}
+    assert Path(first["regression_test"]).read_text().endswith("\nassert 1 < 2\n")
+    assert [entry["key"]["hazard"] for entry in document["stale"]] == ["crash"]
+
+
+def test_the_page_has_each_part_of_the_report():
+    write_results(everything())
+    page = (DIRECTORY / "web.html").read_text()
+    for text in ["2 endpoints are not atomic", "assert 1 &lt; 2", "<h2>Notes", "<h2>Accepted", "no longer shows"]:
+        assert text in page
+    assert page.count('class="timeline"') == 5
+
+
+def test_only_the_regression_tests_of_earlier_runs_are_deleted():
+    write_results(everything())
+    others = ["verdict.json", "report.html", "regression_mine.py"]
+    for name in others:
+        (DIRECTORY / name).write_text("not ours")
+    write_results(report_of(results_of()))
+    assert {path.name for path in DIRECTORY.iterdir()} == {".gitignore", "web.json", "web.html", *others}
+    assert {(DIRECTORY / name).read_text() for name in others} == {"not ours"}
+
+
+def test_reports_that_cannot_be_written_are_an_error():
+    (DIRECTORY / "web.json").mkdir(parents=True)
+    report = write_results(report_of(results_of()))
+    assert "error: cannot write the reports" in text_of(report)
+    assert "web.html" not in text_of(report)
+    assert report.status.exit_status == 2
+
+
+def test_no_report_shows_a_password_or_obeys_the_application():
+    evil = "<script>\x1b[2J postgres://ann:hunter2@db\n::error::x"
+    finding = race(endpoints=[evil], subject=evil, test=f"test_shop.py::test[{evil}]")
+    results = results_of(
+        finding, endpoints={f"PUT {evil}": blocked(NotExamined(evil))}, caveats={evil}, failures=[evil]
+    )
+    report = write_results(report_of(results, verbose=True))
+    page = (DIRECTORY / "web.html").read_text()
+    document = (DIRECTORY / "web.json").read_text()
+    for text in (text_of(report), page, document, repr(accepting(finding)), *annotations(report, GITHUB)):
+        assert not any(part in text for part in ("hunter2", "\x1b", "\n::error"))
+    assert "<script>" not in page
+
+
+def test_annotations_mark_each_new_cause_and_each_stale_entry():
+    assert [line.split("::")[1] for line in annotations(everything(), GITHUB)] == [
+        "error file=shop/views.py,line=17,title=Fencepost%3A lost-update",
+        "error file=shop/views.py,line=1,title=Fencepost%3A partial-write",
+        "error file=shop/views.py,line=2,title=Fencepost%3A partial-write",
+        "warning file=accepted.toml,title=Fencepost%3A stale entry",
+    ]
+    assert annotations(report_of(Results()), GITHUB)[0].startswith("::error title=Fencepost::nothing was examined")
+    assert annotations(everything(), {}) == []

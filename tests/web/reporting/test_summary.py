@@ -1,0 +1,151 @@
+"""The terminal section and the exit status."""
+
+from dataclasses import replace
+from itertools import permutations
+
+import pytest
+
+from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.reporting.causes import find_causes
+from fencepost.web.results import EndpointResult, Exploration, Results, Scenario, Symptom
+from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
+
+MYSQL = UnsupportedStack("uses MySQL, which is not supported")
+
+
+def test_one_line_is_one_entry_with_its_worst_symptom():
+    mild = race("buy", Symptom.SERVER_ERROR, endpoints=["POST /cart"])
+    worst = race("buy", Symptom.ACCEPTED_TWICE, scenario=Scenario.TWO_USERS, regression_test="def test(): ...")
+    assert text_of(report_of(results_of(mild, race(), worst))) == (
+        """\
+error[lost-update]: POST /buy shows accepted-twice
+  --> shop/views.py:17 in buy
+   |
+17 | product.save()
+   |
+
+    request A                        request B
+      UPDATE product  views.py:17
+                                       UPDATE product  views.py:17
+
+  note: the same line is also reached from POST /cart
+  help: lock the row
+  regression test: results/regression_buy_accepted_twice.py
+  reproduce: pytest --fencepost test_shop.py::test_buy
+
+examined: 2 of 2 endpoints
+explored: 2 races completely (12 schedules); 2 crash points
+settings: those of the tests (--fencepost-setting adds those of production)
+found:    1 new finding
+report:   results/web.html
+help:     fix the findings, or accept them with --fencepost-accept"""
+    )
+
+
+def test_races_come_before_crashes_and_notes_last_in_whichever_order_they_were_found():
+    expected = [
+        race("a", Symptom.ACCEPTED_TWICE, line=1),
+        race("b", Symptom.NOT_SERIALIZABLE, line=2),
+        crash("b", Symptom.BROKEN, line=2),
+        race("c", Symptom.ACCEPTED_TWICE, line=3, is_harmful=False),
+    ]
+    for findings in permutations(expected):
+        assert [cause.worst for cause in find_causes(findings)] == expected
+
+
+def test_a_helper_that_commits_is_a_cause_for_each_table():
+    assert len(find_causes([race(), race(subject="voucher")])) == 2
+
+
+def test_crashes_with_one_remedy_are_folded():
+    findings = [crash("a", line=1), crash("b", line=2), crash("long", Symptom.BROKEN, line=3)]
+    text = text_of(report_of(results_of(*findings, crash("pay", line=4, remedy="pass an idempotency key"))))
+    assert "error[partial-write]: 3 endpoints are not atomic; for example, POST /long shows broken" in text
+    assert "\n    POST /a  half-done  shop/views.py:1 in a\n    POST /b  half-done  shop/views.py:2 in b\n" in text
+    assert text.count("error[") == text.count("request A") == 2
+    assert "4 new findings" in text
+
+
+def test_notes_are_counted_unless_they_are_asked_for():
+    notes = [race("a", Symptom.SERVER_ERROR, line=1), race("b", Symptom.SERVER_ERROR), crash("c", Symptom.MAIL_TWICE)]
+    quiet, verbose, strict = (
+        report_of(results_of(*notes), **options) for options in ({}, {"verbose": True}, {"strict": True})
+    )
+    assert "no new findings, 3 notes (1 mail-twice, 2 server-error); -v shows the notes" in text_of(quiet)
+    assert "-->" not in text_of(quiet)
+    assert text_of(verbose).count("warning[") == text_of(strict).count("error[") == 3
+    assert "reproduce: pytest --fencepost -v test_shop.py" in text_of(verbose)
+    assert "reproduce: pytest --fencepost --fencepost-strict test_shop.py" in text_of(strict)
+    assert [report.status.exit_status for report in (quiet, verbose, strict)] == [0, 0, 1]
+
+
+def test_the_summary_says_what_was_not_examined_and_why():
+    bounded = Exploration(Scenario.PAIR, 40, is_complete=False, preemption_bound=2)
+    endpoints = {f"POST /search{number}": EndpointResult() for number in range(6)} | {
+        "GET /page": EndpointResult(writing_requests=3),
+        "POST /upload": blocked(NotExamined("writes a file")),
+        "POST /pay": replace(examined(NotExamined("starts a process")), explorations=[bounded]),
+    }
+    results = results_of(endpoints=endpoints, caveats={"the copy has no triggers"})
+    report = report_of(results, settings={"ATOMIC_REQUESTS": "True"})
+    assert text_of(report) == (
+        """\
+not examined:
+  - writes a file: POST /upload
+  - writes only what was examined at another endpoint: GET /page
+  - wrote nothing in any test: POST /search0, POST /search1, POST /search2 and 3 more
+only partly examined:
+  - starts a process: POST /pay
+
+caveat: the copy has no triggers
+
+examined: 2 of 10 endpoints, 1 of them only partly
+explored: 1 race completely and 1 race up to 2 preemptions (46 schedules); 1 crash point
+settings: ATOMIC_REQUESTS=True
+found:    no new findings
+report:   results/web.html"""
+    )
+    assert report.status.exit_status == 0
+    assert "POST /search5" in text_of(report_of(results, verbose=True))
+    assert max(map(len, text_of(report, width=50).splitlines())) <= 50
+
+
+@pytest.mark.parametrize(
+    ("results", "error"),
+    [
+        (Results(), "nothing was examined: no test made a request to Django, Flask"),
+        (Results(4, {"POST /a": EndpointResult()}), "nothing was examined: the tests made 4 requests, but none wrote"),
+        (Results(4, {"POST /a": blocked(NotExamined("forks"))}), "nothing was examined: no writing request could be"),
+        (Results(4, {"POST /a": blocked(MYSQL)}), "nothing was examined: POST /a uses MySQL, which is not supported"),
+        (results_of(endpoints={"PUT /a": blocked(MYSQL), "PUT /b": examined(MYSQL)}), "each of PUT /a and PUT /b uses"),
+        (results_of(endpoints={"PUT /a": examined(InternalFailure("has hit a bug"))}), "PUT /a has hit a bug; please"),
+        (results_of(failures=["the service has died"]), "the service has died"),
+        (results_of(unfinished=2), "the run stopped early, so this report is incomplete; the requests of 2 tests"),
+    ],
+)
+def test_a_run_that_cannot_tell_has_one_error_and_does_not_pass(results, error):
+    report = report_of(results)
+    assert text_of(report).splitlines()[-1].startswith(f"error: {error}")
+    assert text_of(report).count("error:") == 1
+    assert report.status.exit_status == 2
+
+
+def test_a_finding_outranks_an_unsupported_endpoint():
+    report = report_of(results_of(race(), endpoints={"PUT /a": blocked(MYSQL)}))
+    assert report.status.exit_status == 1
+    assert "error: PUT /a uses MySQL" in text_of(report)
+
+
+def test_an_interrupted_run_does_not_claim_that_a_waiting_request_was_covered():
+    results = results_of(race(), endpoints={"PUT /a": EndpointResult(writing_requests=1)}, unfinished=1)
+    text = text_of(report_of(results, scope=whole_suite(is_finished=False)))
+    assert "was not reached before the run ended: PUT /a" in text
+    assert "error[lost-update]" in text
+    assert "--fencepost-accept" not in text
+
+
+def test_the_command_works_from_the_directory_of_the_run(tmp_path):
+    scope = whole_suite(root=tmp_path / "backend")
+    report = report_of(Results(), scope=scope, arguments=["--ds=ci"])
+    command = report.rerun_command(race(test="test_a.py::test_b[x y]"))
+    assert command == "pytest --fencepost --ds=ci 'backend/test_a.py::test_b[x y]'"
