@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.declarations import at_least_once, busy, compensated, unchecked
+from fencepost.declarations import at_least_once, busy, compensated, setup, unchecked
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.program.inside import did
@@ -78,6 +78,7 @@ __all__ = [  # noqa: RUF022 - grouped by use
     "checks",
     "compensated",
     "did",
+    "setup",
     "unchecked",
     # For reproducers.
     "at_once",

@@ -7,11 +7,35 @@ They only mark another function, so reproducers leave them out.
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
+from types import FunctionType
 from typing import TypeVar
 
 FunctionT = TypeVar("FunctionT", bound=Callable[..., object])
 
 _BUSY_RESULTS = "__fencepost_busy__"
+_IS_SETUP = "__fencepost_setup__"
+
+
+def setup(function: FunctionT, /) -> FunctionT:
+    """Declare the function that fills the storage once, without faults, before all checks. It is no operation.
+
+    It receives the same path or URL as ``open``. Only what it stores is kept, since it runs in a process of its own::
+
+        @fencepost.setup
+        def migrate(url):
+            call_command("migrate")
+            Product.objects.create(name="book", stock=1)
+    """
+    if not isinstance(function, FunctionType):
+        raise TypeError(f"@fencepost.setup belongs directly above a def, not on {type(function).__name__!r} objects")
+    setattr(function, _IS_SETUP, True)
+    return function
+
+
+def is_setup(value: object) -> bool:
+    """Return whether ``setup`` has declared this value."""
+    # Not ``isinstance`` or ``getattr``, which would make a lazy proxy such as Django's connection load its object.
+    return type(value) is FunctionType and _IS_SETUP in vars(value)
 
 
 def busy(*results: object) -> Callable[[FunctionT], FunctionT]:

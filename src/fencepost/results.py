@@ -71,7 +71,7 @@ class Status(Enum):
     TIMED_OUT = auto()
     """The check ran out of time before it found anything."""
     WARNING = auto()
-    """The target does something that is unwise, but that its contract does not forbid."""
+    """The target does something unwise that its contract does not forbid, or its framework has a weakness."""
     KNOWN = auto()
     """The check failed, and the user marked it as a known failure."""
     ERROR = auto()
@@ -150,6 +150,8 @@ class Finding:
     """The contents of the storage, by relative path, if they are the evidence."""
     without_fault: bool = False
     """Whether shrinking showed that the violation needs neither a fault nor a second client."""
+    framework: str | None = None
+    """The name of the framework within which the cause lies wholly, if the user's code is not at fault."""
     variants: list[str] = field(default_factory=list)
     """The variants of the model that allow what was observed."""
     hints: list[str] = field(default_factory=list)

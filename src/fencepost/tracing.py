@@ -3,11 +3,13 @@
 Like ``program.call_sites``, this module avoids Python functions of the standard library while a call runs.
 """
 
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
-from contextvars import ContextVar, Token
+from contextvars import Context, ContextVar, Token
 from threading import get_ident
 from time import monotonic_ns
+from types import FrameType
 from typing import Self
 
 from fencepost.kinds import Trigger
@@ -85,7 +87,29 @@ class Recording:
         if getattr(self.coroutine, "cr_await", None) is not None:
             return awaiting_stack(self.coroutine)
         frame = current_frames().get(self.thread)
-        return call_stack(frame) if frame else ()
+        return self._position_in_worker() + (call_stack(frame) if frame else ())
+
+    def _position_in_worker(self) -> CallStack:
+        """Return where a worker thread of AnyIO is, if it works for this call. FastAPI runs endpoints there."""
+        if "anyio" not in sys.modules:
+            return ()
+        frames = current_frames()
+        del frames[get_ident()]  # ``stack`` has its lines already, and this frame would form a reference cycle
+        for innermost in frames.values():
+            context = _context_of_worker(innermost)
+            if context is not None and context.get(_current) is self:
+                return call_stack(innermost)
+        return ()
+
+
+def _context_of_worker(frame: FrameType | None) -> Context | None:
+    """Return the context in which a thread runs a function for AnyIO, given its innermost frame."""
+    while frame is not None:
+        if frame.f_code.co_qualname == "WorkerThread.run":
+            context = frame.f_locals.get("context")
+            return context if isinstance(context, Context) else None
+        frame = frame.f_back
+    return None
 
 
 class paused:  # noqa: N801 - named like a function, as `contextlib.suppress` is

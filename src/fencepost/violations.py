@@ -117,6 +117,8 @@ class Violation(Exception):
     """The name of the operation that has the bug, if it is known."""
     is_mandatory: bool = False
     """Whether this is a failure even if all its clauses are only recommendations."""
+    framework: str | None = None
+    """The name of the framework within which the cause lies wholly. Such a violation is a warning."""
     raised_at: float = field(default_factory=time.monotonic)
 
     def __reduce__(self) -> tuple[object, ...]:

@@ -119,6 +119,8 @@ def _empty_storage(target: Target, parent: str) -> Iterator[str]:
         yield target.storage.address(_server_directory())
     else:
         with tempfile.TemporaryDirectory(prefix="fencepost-", dir=parent) as directory:
+            if target.setup:
+                target.storage.restore(Path(directory), target.setup.content)
             yield target.storage.address(Path(directory))
 
 

@@ -3,7 +3,9 @@
 import contextlib
 import inspect
 import os
+import sys
 from dataclasses import replace
+from http import HTTPStatus
 
 from fencepost.diagnosis.changed_results import ChangedResults
 from fencepost.diagnosis.clock_changes import diagnose_clock_change
@@ -19,16 +21,22 @@ from fencepost.diagnosis.refusals import note_on_refusal
 from fencepost.diagnosis.remedies import remedy
 from fencepost.diagnosis.symptoms import explain_fork_ending, explain_generally, explain_symptom
 from fencepost.diagnosis.timelines import access_text, timeline_of
+from fencepost.diagnosis.traced_calls import TracedCall
 from fencepost.diagnosis.waits import notes_on_wait
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Kind, Trigger
 from fencepost.notices import post_internal_error
 from fencepost.problems import AfterClockChange, CallHangs, WrongResult
 from fencepost.program.call_sites import CallSite
+from fencepost.target.frameworks import WEB_PACKAGES
 from fencepost.target.target import Target
 from fencepost.violations import LockHolders, Violation
 
 SHARED_HANDLE_NOTE = "the two tasks share one handle; if that is not supported, set SHARED = False in the check file"
+SERVER_ERROR_NOTE = (
+    "a status of 500 may hide an exception that is acceptable, such as a lock timeout;"
+    " make the test client raise it, as with app.testing = True in Flask"
+)
 UNEXPLAINED = "the check failed, but an internal error kept Fencepost from explaining why; see the reproducer"
 UNTRACED_NOTE = "the timeline omits the statements of SQLite connections with check_same_thread=False"
 
@@ -66,6 +74,8 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     notes = notes_on(evidence, difference) + notes_on_wait(evidence)
     if refusal := note_on_refusal(evidence, conclusion.kind, counterfactuals, target):
         notes.append(refusal)
+    if WEB_PACKAGES & sys.modules.keys() and any(map(_returned_server_error, evidence.calls)):
+        notes.append(SERVER_ERROR_NOTE)
     if evidence.power_loss:
         notes += notes_on_power_loss(evidence.power_loss, target)
     if evidence.shares_handle_between_tasks:
@@ -75,7 +85,7 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     if callers := locator.callers(conclusion.stack):
         notes.append(f"called from {', from '.join(map(_short_location, callers))}")
     timeline = timeline_of(evidence, conclusion, counterfactuals, locator)
-    return Diagnostic(
+    diagnostic = Diagnostic(
         kind=conclusion.kind,
         trigger=conclusion.trigger,
         message=conclusion.message,
@@ -86,6 +96,23 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
         notes=notes,
         help=remedy_for_lock(evidence, conclusion) or remedy(evidence, conclusion, target),
     )
+    framework = evidence.violation.framework
+    return _blaming(framework, diagnostic) if framework else diagnostic
+
+
+def _blaming(framework: str, diagnostic: Diagnostic) -> Diagnostic:
+    evidence = f"the signal arrived while {framework} was managing a connection; with a new one, everything is correct"
+    return replace(
+        diagnostic,
+        message=f"{diagnostic.message}; the cause lies within {framework}, not in your code",
+        notes=[*diagnostic.notes, evidence],
+        help="this does no harm if the process exits after the signal; otherwise, do not use that connection again",
+    )
+
+
+def _returned_server_error(call: TracedCall) -> bool:
+    result = call.operation.result
+    return isinstance(result, int) and result == HTTPStatus.INTERNAL_SERVER_ERROR
 
 
 def _conclude(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion:

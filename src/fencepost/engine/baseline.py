@@ -34,6 +34,8 @@ from fencepost.target.target import Target
 SECONDS_PER_DAY = 86_400
 CLOCK_OFFSETS_S = (0, 40 * SECONDS_PER_DAY + 1234.5)
 """How far the clock of each process is ahead. Month, day, weekday, minute, second and fraction all differ."""
+CLOCK_OFFSETS_AFTER_SETUP_S = (0, 61.5)
+"""What a setup function has stored, such as a voucher or a session, must not have expired in only one process."""
 TIMEOUT_SLACK_S = 1  # a process that exits this close to its timeout is taken to have been killed by its alarm
 
 
@@ -109,7 +111,8 @@ class Baseline:
             self._start()
 
     def _start(self) -> None:
-        self._processes = [Fork(partial(serve, self._target, offset_s)) for offset_s in CLOCK_OFFSETS_S]
+        offsets_s = CLOCK_OFFSETS_AFTER_SETUP_S if self._target.setup else CLOCK_OFFSETS_S
+        self._processes = [Fork(partial(serve, self._target, offset_s)) for offset_s in offsets_s]
         for process in self._processes:
             self._resources.keep_between_checks(process.pid)
 

@@ -15,6 +15,7 @@ from fencepost.guard.callers import raising_line
 from fencepost.problems import OpenFailed
 from fencepost.program.call_sites import raising_stack
 from fencepost.target.direct_state import DirectState, StateReader
+from fencepost.target.frameworks import forget_django_transaction
 from fencepost.target.target import Target
 from fencepost.text import shorten
 from fencepost.violations import OpenOnly, Violation
@@ -100,6 +101,7 @@ class Clients:
             # The variable keeps the last handle alive while the loops look for leaks, as in a reproducer. Otherwise
             # the garbage collector would close any connection that ``close`` left open, and hide that bug.
             _keep_alive = self.threads.run(client, partial(self.handles.close, client))
+        forget_django_transaction()
         if self.loops.in_use:
             for client in (FIRST_CLIENT, *self.threads.clients):
                 self.threads.run(client, self.loops.close_for_this_thread)

@@ -29,7 +29,7 @@ class Snapshot:
     """Everything that a later call can depend on."""
 
     content: Any = None
-    """The result of ``Storage.snapshot``; None for an empty storage."""
+    """The result of ``Storage.snapshot``; None for a storage that is empty, except for what the setup has stored."""
     time: float = START
     tickets: Mapping[Ticket, object] = field(default_factory=dict)
     operations: tuple[Operation, ...] = ()
@@ -37,7 +37,7 @@ class Snapshot:
 
 
 NEVER_OPENED = Snapshot()
-"""A storage without any files or tables."""
+"""A storage without any of the files or tables that ``open`` creates."""
 
 
 class Snapshots:
@@ -95,6 +95,8 @@ class Snapshots:
 
     def restore(self, snapshot: Snapshot) -> None:
         """Put the storage, the clock and the tickets back. Handles are closed, unless they are being reused."""
+        if snapshot.content is None and (setup := self._target.setup):
+            snapshot = replace(snapshot, content=setup.content, time=snapshot.time + setup.elapsed_s)
         if not self._reuse.is_active:
             self._clients.close()
         in_use = self._clients.any_open

@@ -11,12 +11,16 @@ from fencepost.violations import Clause, Force, Violation
 
 
 def result_of_violation(violation: Violation, target: Target, check: Check, *, without_fault: bool = False) -> Result:
-    """Return the result of a check that found this violation. It is a warning if only recommendations are violated."""
+    """Return the result of a check that found this violation.
+
+    It is a warning if only recommendations are violated, or if a framework is at fault.
+    """
     clauses = (
         violation.clauses or target.clauses_on(check.technique) or target.clauses_on(violation.topic or check.part)
     )
     is_only_recommended = bool(clauses) and all(clause.force is Force.ADVICE for clause in clauses)
-    status = Status.WARNING if is_only_recommended and not violation.is_mandatory else Status.FAILED
+    is_warning = bool(violation.framework) or (is_only_recommended and not violation.is_mandatory)
+    status = Status.WARNING if is_warning else Status.FAILED
     diagnostic = diagnose(violation, target)
     finding = Finding(
         diagnostic=diagnostic,
@@ -24,6 +28,7 @@ def result_of_violation(violation: Violation, target: Target, check: Check, *, w
         state=list(violation.state),
         files=dict(violation.files),
         without_fault=without_fault,
+        framework=violation.framework,
         variants=_variants_that_allow(violation, target),
         followed_variant=check.variants[-1] if check.variants else None,
     )

@@ -54,14 +54,14 @@ def group_problems(outcomes: Iterable[Outcome]) -> list[Group]:
     specific_causes: dict[Hashable, Hashable] = {}
     for outcome in problems:
         finding = outcome.result.finding
-        if finding and finding.diagnostic.location and not finding.diagnostic.kind.is_general:
+        if finding and not finding.framework and finding.diagnostic.location and not finding.diagnostic.kind.is_general:
             specific_causes.setdefault(_circumstances(outcome, finding.diagnostic), _cause(outcome))
 
     members: dict[Hashable, list[Outcome]] = {}
     for outcome in problems:
         cause = _cause(outcome)
         finding = outcome.result.finding
-        if finding and finding.diagnostic.kind.is_general:
+        if finding and not finding.framework and finding.diagnostic.kind.is_general:
             cause = specific_causes.get(_circumstances(outcome, finding.diagnostic), cause)
         members.setdefault(cause, []).append(outcome)
     return sorted((Group(best, others) for best, *others in members.values()), key=_importance)
@@ -79,6 +79,8 @@ def _cause(outcome: Outcome) -> Hashable:
     if not result.finding:
         return outcome.file, result.message
     diagnostic = result.finding.diagnostic
+    if result.finding.framework:
+        return outcome.file, result.finding.framework
     if diagnostic.kind in _WORKER_KINDS:
         return outcome.file, diagnostic.kind
     if diagnostic.location:

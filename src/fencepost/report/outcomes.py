@@ -26,6 +26,8 @@ class Outcome:
     arguments: Sequence[str] = ()
     """The options needed to repeat the check, apart from the seed and the effort."""
     technique_summary: str = ""
+    known_name: str = ""
+    """The key in ``[tool.fencepost.known]`` for this result. Empty if the command ignores that table."""
 
     @property
     def path(self) -> Path:

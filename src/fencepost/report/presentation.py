@@ -1,5 +1,6 @@
 """Presents a finding or an error in the context of its run: which checks found it, and how to reproduce it."""
 
+import json
 from collections.abc import Sequence
 
 from rich.text import Text
@@ -54,7 +55,7 @@ def group_lines(run: Run, group: Group, *, width: int | None = None, verbose: bo
     if reproducer := run.reproducers.get(group):
         code = reproducer.code if verbose else []
         lines += _reproducer_lines(group.finding, relative_path(reproducer.path), code, width)
-    return lines + _rerun_lines(group.best)
+    return [*lines, *_rerun_lines(group.best), *_acceptance_lines(group.best, width)]
 
 
 def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = False) -> str:
@@ -65,7 +66,7 @@ def outcome_text(outcome: Outcome, *, strict: bool = False, verbose: bool = Fals
     lines = finding_lines(finding, level_of(outcome.result.status, strict=strict))
     if verbose and (code := outcome.standalone_reproducer):
         lines += _reproducer_lines(finding, "", code)
-    return styles.plain([*lines, *_rerun_lines(outcome)])
+    return styles.plain([*lines, *_rerun_lines(outcome), *_acceptance_lines(outcome)])
 
 
 def group_notes(run: Run, group: Group) -> list[str]:
@@ -128,6 +129,16 @@ def _reproducer_lines(finding: Finding, path: str, code: Sequence[str], width: i
     if caveat := reproduction_caveat(finding):
         lines += Remark("note", caveat).lines(width)
     return lines
+
+
+def _acceptance_lines(outcome: Outcome, width: int | None = None) -> list[Text]:
+    """Return how to accept a weakness of a framework. The line to copy is never wrapped."""
+    finding = outcome.result.finding
+    if not (finding and finding.framework and outcome.known_name) or outcome.result.status is Status.KNOWN:
+        return []
+    advice = "add this line under [tool.fencepost.known] in pyproject.toml; it hides no bug in your own code"
+    entry = f'{json.dumps(outcome.known_name, ensure_ascii=False)} = "a weakness of {finding.framework}"'
+    return [*Remark("accept", advice).lines(width), *map(Text, indented([entry]))]
 
 
 def _rerun_lines(outcome: Outcome) -> list[Text]:

@@ -7,14 +7,16 @@ from dataclasses import dataclass
 
 from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.program.django_connections import django_connection_of
 from fencepost.reproducer.check_file import CheckFile
 from fencepost.reproducer.expectation import ACTUAL, EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.reproducer.inliner import Expression, as_expression, as_statement
 from fencepost.reproducer.lines import INDENT, define_function, indented, suppressing_errors
 from fencepost.reproducer.literals import ValueWriter, is_literal
-from fencepost.reproducer.names import Names
+from fencepost.reproducer.names import Names, letter_of
 from fencepost.storage.base import Dialect
 from fencepost.target.async_libraries import uses_anyio
+from fencepost.target.frameworks import uses_django
 from fencepost.target.functions import CheckFunction, CloseStyle
 from fencepost.text import shorten
 from fencepost.timeline import CancelledCall, format_result
@@ -92,6 +94,12 @@ class CallWriter:
                 return [f"{handle}.close()"]
             case CloseStyle.AWAITED:
                 return [f"await {handle}.close()"]
+
+    def as_client(self, client: int, lines: Sequence[str]) -> list[str]:
+        """Run a client's lines in the main thread. Django would give all clients the connection of that thread."""
+        if not (client and lines and self.names.has_several_handles and uses_django()):
+            return list(lines)
+        return [f"with {django_connection_of.__name__}({letter_of(client)!r}):", *indented(lines)]
 
     def announce(self, text: str) -> list[str]:
         """Print a text, which shows that the program has come this far."""

@@ -22,7 +22,7 @@ class Handles:
         lines = []
         for client in clients:
             if self._calls.names.handle(client) not in self._open:
-                lines += self._calls.open(client)
+                lines += self._calls.as_client(client, self._calls.open(client))
                 self.note_opened(client)
         return lines
 
@@ -35,7 +35,9 @@ class Handles:
 
     def close_all(self) -> list[str]:
         """Close the open handles, last opened first."""
-        lines = [line for client in reversed(self._open.values()) for line in self._calls.close(client)]
+        lines = []
+        for client in reversed(self._open.values()):
+            lines += self._calls.as_client(client, self._calls.close(client))
         self._open.clear()
         return lines
 

@@ -18,7 +18,7 @@ class Names:
 
     def __init__(self, check_file: CheckFile, *, several_handles: bool) -> None:
         self._handle = check_file.handle_name
-        self._several_handles = several_handles
+        self.has_several_handles = several_handles
         self._taken = set(check_file.taken_names)
         self._chosen: dict[tuple[str, str], str] = {}
 
@@ -28,7 +28,7 @@ class Names:
 
     def handle(self, client: int) -> str:
         """Return the variable that holds a client's handle: ``shop``, or ``shop_a``, ``shop_b`` and so on."""
-        if self._several_handles:
+        if self.has_several_handles:
             return self._choose("handle", f"{self._handle}_{letter_of(client).lower()}")
         return self._choose("handle", self._handle, otherwise=f"{self._handle}_handle")
 

@@ -124,6 +124,7 @@ class StepWriter:
         is_wrong = is_last and isinstance(self._symptom, WrongCall)
         display = Display(prints=self._is_past_fault or is_last, is_wrong=is_wrong, propagates=is_wrong)
         lines = self._calls.call(operation.call, operation.result, operation.client, display)
+        lines = self._calls.as_client(operation.client, lines)
         return [*self._expectation(), *lines] if is_last else lines
 
     def observation(self) -> list[str]:

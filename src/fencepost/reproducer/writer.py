@@ -8,14 +8,19 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost import public_tools
+from fencepost.guard.addresses import ServerKind
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.notices import post_internal_error
 from fencepost.program.data_files import DATABASE_NAME
+from fencepost.program.django_connections import django_connection_of
 from fencepost.program.effect_log import show_effects, times_called
+from fencepost.program.effects import stub_effects
 from fencepost.program.event_loops import awaited, in_own_loop
+from fencepost.program.forks import in_a_copy
 from fencepost.program.network import cancelled_unanswered
 from fencepost.program.power_loss import integrity_check
+from fencepost.program.sqlalchemy_engines import warm_up_engines
 from fencepost.program.tasks import cancelled
 from fencepost.program.threads import at_once, other_threads
 from fencepost.program.versions import python
@@ -27,6 +32,7 @@ from fencepost.reproducer.fault_writer import Tool, in_own_loop_if_needed, with_
 from fencepost.reproducer.handles import Handles
 from fencepost.reproducer.holders import HolderWriter
 from fencepost.reproducer.imports import packages_of, sorted_imports
+from fencepost.reproducer.inliner import Expression, call_expression
 from fencepost.reproducer.lines import (
     ENTER_TEMPORARY_DIRECTORY,
     awaits,
@@ -49,6 +55,7 @@ from fencepost.reproducer.symptoms import (
     WrongObservation,
     symptom_of,
 )
+from fencepost.target.setup import takes_address
 from fencepost.target.syntax import names_in
 from fencepost.target.target import Target
 from fencepost.text import one_line
@@ -60,6 +67,10 @@ VERSION_NAMES = ("old", "new")
 
 _COMMON_TOOLS = (
     show_effects,
+    stub_effects,
+    in_a_copy,
+    django_connection_of,
+    warm_up_engines,
     times_called,
     in_own_loop,
     awaited,
@@ -128,6 +139,7 @@ class _Program:
             self._check_file, self._names, self._dialect, is_inferred=target.is_inferred, close_style=target.close_style
         )
         self._file_name = f"{self._check_file.subject}.db"
+        self._setup = target.setup
 
     # The layouts
 
@@ -151,6 +163,7 @@ class _Program:
     ) -> Draft:
         """Restore the files that a power loss has left, and open them."""
         self._file_name = DATABASE_NAME  # the names and the contents of the files may derive from it
+        self._setup = None  # the files include what it has stored
         self._tools += POWER_LOSS_TOOLS
         preparation = ["", *restoring_lines(operations_in(earlier), restored)]
         probes = operations_in(later)
@@ -222,7 +235,7 @@ class _Program:
             startup += _run_in(interpreters[client], self._interpreter_setup(lines))
         observation = writer.observation()
         # Each interpreter repeats the setup. This process needs it only if it also uses the code under test.
-        with_setup = bool(observation) or self._has_effects
+        with_setup = bool(observation or self._has_effects or self._setup)
         return self._draft(self._module([], paragraphs(startup, calls), observation, with_setup=with_setup), operations)
 
     def _interpreter_setup(self, calls: Sequence[str]) -> list[str]:
@@ -244,13 +257,30 @@ class _Program:
         value = repr(self._dialect.url) if self._dialect.url else f"os.path.abspath({self._file_name!r})"
         return f"{self._calls.address} = {value}"
 
+    def _call_of_setup(self) -> list[str]:
+        """Run the function with ``@fencepost.setup`` as the check did: in a fork, and without counting its effects."""
+        if self._setup is None:
+            return []
+        function = self._check_file.function(self._setup.name)
+        call = call_expression(function, [Expression(self._calls.address)] if takes_address(function) else [])
+        if function.is_coroutine:
+            call = f"asyncio.run({call.removeprefix('await ')})"
+        comment = "# Set up the storage in another process, so that no connection stays open."
+        if not self._has_effects:
+            is_plain_call = call == f"{function.name}()"
+            return [comment, f"in_a_copy({function.name})" if is_plain_call else f"in_a_copy(lambda: {call})"]
+        name = self._names.variable("set_up")
+        return [*define_function(name, ["stub_effects(EFFECTS)", call]), comment, f"in_a_copy({name})"]
+
     def _use_on_address(self, tool: Tool | None) -> list[str]:
         return [f"{tool.__name__}({self._calls.address})"] if tool else []
 
     def _preparation_for(self, tools: Sequence[Tool]) -> list[str]:
         before_faults = self._dialect.before_faults
         if before_faults and any(tool.__module__ == before_faults.__module__ for tool in tools):
-            return self._use_on_address(before_faults)
+            has_engines = self._target.storage.kind is ServerKind.POSTGRES and "sqlalchemy" in sys.modules
+            warm_up = self._use_on_address(warm_up_engines) if has_engines else []
+            return [*warm_up, *self._use_on_address(before_faults)]
         return []
 
     def _module(
@@ -261,6 +291,7 @@ class _Program:
         start.append(ENTER_TEMPORARY_DIRECTORY)
         if not self._dialect.url:
             start.append(self._assign_address())
+        preparation = [*self._call_of_setup(), *preparation]
 
         coroutine = []
         if awaits(body):

@@ -141,7 +141,7 @@ class CheckJob(Job[Report]):
 
     def _simpler_report(self, context: CheckContext, violation: Violation) -> Report | None:
         """Look for a reproducer that needs no fault, or else for one that does not depend on timing."""
-        if self.profile.only_warns:
+        if self.profile.only_warns or violation.framework:
             return None
         try:
             with context.deadline.enforced():

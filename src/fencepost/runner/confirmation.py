@@ -87,7 +87,7 @@ class Confirmer:
         inherited = [os.path.abspath(entry) for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep) if entry]
         hang_s = min(check.patience_s, ENDLESS_WAIT_S) if draft.waits_forever else check.patience_s
         job = _ConfirmationJob(self._target, draft, [*inherited, *self._python_path(draft)], hang_s=hang_s)
-        hard_s = SETUP_TIMEOUT_S + RUN_TIMEOUT_S + MAX_SLEEP_S + check.patience_s
+        hard_s = SETUP_TIMEOUT_S + _run_timeout_s(self._target) + MAX_SLEEP_S + check.patience_s
         try:
             verdict = self._supervisor.run(job, Limits(soft_s=math.inf, hard_s=hard_s, call_s=math.inf))
         except Exception as error:  # noqa: BLE001 - a finding must not be lost over its reproducer
@@ -96,6 +96,11 @@ class Confirmer:
         if isinstance(verdict, _Verdict):
             return verdict
         return _Verdict(draft.lines, Reproduction.NOT_RUN, "the process that prepares the run did not finish")
+
+
+def _run_timeout_s(target: Target) -> float:
+    """A reproducer repeats the setup function, which may take longer this time."""
+    return RUN_TIMEOUT_S + (2 * target.setup.duration_s if target.setup else 0)
 
 
 def _with_verdict(result: Result, verdict: _Verdict) -> Result:
@@ -180,7 +185,7 @@ class _ConfirmationJob(Job[_Verdict]):
     def _wait(self, process: "subprocess.Popen[bytes]", recording: Recording, expectation: Expectation) -> bool:
         """Wait until the program exits or its time is up, and return whether it has exited."""
         stopwatch = Stopwatch(process.pid)
-        limit_s = RUN_TIMEOUT_S + self.draft.sleep_s
+        limit_s = _run_timeout_s(self.target) + self.draft.sleep_s
         awaits_hang = expectation.ending is Ending.HANGS
         while stopwatch.elapsed() < limit_s:
             try:

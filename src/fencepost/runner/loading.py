@@ -5,12 +5,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from fencepost.engine.inferred import with_inferred_model
+from fencepost.engine.setup import with_completed_setup
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import exercise_solved_by, load_exercise
 from fencepost.settings import database_from_environment
 from fencepost.target.environment import Environment, prepared_environment
 from fencepost.target.loader import import_check_file, load_target
 from fencepost.target.options import WORKER_OPTIONS, warn_of_ignored_options
+from fencepost.target.setup import declared_setup
 from fencepost.target.source import Source
 from fencepost.target.target import Target
 from fencepost.workers.target import WorkerTarget
@@ -39,7 +41,8 @@ def load(source: Source, environment: Environment, exercise: str | None = None) 
         return load_exercise(exercise, source.path, environment)
     if not source.names & CALL_NAMES:
         return _load_worker(source, environment)
-    target = load_target(source, environment)
+    target = with_completed_setup(load_target(source, environment), environment.import_directory)
+    environment.storage.keep_imported(environment.import_directory)
     if target.is_inferred:
         return with_inferred_model(target, environment.resources)
     return target
@@ -50,6 +53,10 @@ def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
     environment.resources.callback(environment.storage.remove, home)
     with contextlib.chdir(home):  # a worker may keep its files in its working directory
         module = import_check_file(source, source.path.stem)  # a worker finds its jobs under this name
+    if setup := declared_setup(module):
+        raise ConfigError(
+            f"{setup.line}: @fencepost.setup cannot be used for a whole worker; create the tables in make() instead"
+        )
     warn_of_ignored_options(source, WORKER_OPTIONS)
     return WorkerTarget(module, home, environment.storage, environment.resources)
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from fencepost.drivers.django_client import DjangoClientInterceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.guard import environment as variables
 from fencepost.guard.rules import guard
@@ -58,6 +59,7 @@ def prepared_environment(source: Source, database: str, *, undo_patches: bool = 
     try:
         patches.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))
         patches.enter_context(instruments.installed())
+        patches.enter_context(DjangoClientInterceptor().installed())
         with Resources() as resources:
             variables.add_secrets()
             storage = source.storage.create(instruments, resources, database)

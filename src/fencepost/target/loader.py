@@ -17,6 +17,7 @@ from fencepost.target.options import (
     OptionReader,
     warn_of_ignored_options,
 )
+from fencepost.target.setup import declared_setup, validate_setup
 from fencepost.target.source import Source, import_error, module_at
 from fencepost.target.syntax import location_of, syntax_tree
 from fencepost.target.target import Target
@@ -40,13 +41,13 @@ def load_target(source: Source, environment: Environment) -> Target:
     """Import a check file whose functions Fencepost calls.
 
     If the file has no ``MODEL``, the target has an empty one until ``engine.inferred.with_inferred_model`` replaces it.
+    Its setup function has not run. The caller must call ``Storage.keep_imported`` before it uses the storage.
     """
     name = source.path.stem
     # A check file called diskcache.py must not shadow the package that it imports, so add a suffix to its name.
     # The suffix must not change: it is part of the ``repr`` of the file's classes, which a saved baseline may contain.
     module = import_check_file(source, f"{name} as a system")
     environment.hide_other_servers()  # again, because the import may have loaded a .env file
-    environment.storage.keep_imported(environment.import_directory)
     reader = OptionReader(module)
     effects = None
     if entries := reader.effects():
@@ -113,6 +114,9 @@ def _validate(target: Target, file_name: str) -> None:
                 f"{location_of(target.module, operation)}: @fencepost.busy cannot be used with a MODEL;"
                 " accept the result in the model's method excused(call, reply) instead"
             )
+
+    if setup := declared_setup(target.module):
+        validate_setup(setup, required, has_server=target.storage.kind is not None)
 
     opener = target.function("open")
     if not opener.parameters and not opener.variadic:

@@ -6,6 +6,7 @@ import inspect
 from pathlib import Path
 from types import ModuleType
 
+from fencepost.declarations import is_setup
 from fencepost.errors import ConfigError
 from fencepost.notices import Topic, post
 from fencepost.program.effects import effect_function
@@ -17,7 +18,7 @@ RESERVED_NAMES = {"open", "close", "observe", "wait", "forked"}
 
 
 def operations(module: ModuleType) -> list[CheckFunction]:
-    """Return the public functions of a check file, except for its ``EFFECTS``, its tests and its helpers."""
+    """Return the public functions of a check file, except for its ``EFFECTS``, its setup, its tests and its helpers."""
     candidates = [function_of(module, name) for name in list(vars(module)) if _is_candidate(module, name)]
     # The file's own functions show what it calls its handle. A doubtful function with such a first parameter counts.
     handle_names = {
@@ -60,7 +61,7 @@ def _is_candidate(module: ModuleType, name: str) -> bool:
     value = getattr(module, name)
     if name.startswith("_") or name in RESERVED_NAMES or inspect.isclass(value) or not callable(value):
         return False
-    if any(value is effect_function(effect) for effect in getattr(module, "EFFECTS", ())):
+    if is_setup(value) or any(value is effect_function(effect) for effect in getattr(module, "EFFECTS", ())):
         return False
     statement = bindings(module).get(name)
     if isinstance(statement, Definition):

@@ -13,6 +13,7 @@ from fencepost.target.direct_state import DirectState
 from fencepost.target.effects import Effects
 from fencepost.target.functions import CheckFunction, CloseStyle, function_of
 from fencepost.target.options import Options
+from fencepost.target.setup import CompletedSetup
 from fencepost.violations import Clause
 
 
@@ -49,6 +50,8 @@ class Target:
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""
     effects: Effects | None = None
     """What the check file lists in ``EFFECTS``, if anything."""
+    setup: CompletedSetup | None = None
+    """Present once the function with ``@fencepost.setup`` has run."""
     close_style: CloseStyle = CloseStyle.PLAIN
     """How the last handle was closed, for the reproducer of a file without a ``close`` function."""
 

@@ -3,11 +3,16 @@
 The signal arrives after each response of the storage, and once at each other point in the target's own code where
 Python can run a signal handler. A call that still returns must have taken effect; an interrupted one may or may not
 have. No lock may stay behind, and the next write on the same handle must not be lost.
+
+The user cannot fix a weakness of a framework, so the check continues after one, and reports it only if it finds nothing
+else.
 """
 
 import signal
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from functools import partial
+from types import FrameType
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
@@ -20,12 +25,14 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.signals import signal_at_moment
 from fencepost.reproducer.faults import Interrupted
 from fencepost.stats import Stat
+from fencepost.target.frameworks import Framework, managing_framework
 from fencepost.target.target import Target
 from fencepost.techniques.base import Technique
 from fencepost.techniques.moments import CodeLocation, Moment, moments_of
 from fencepost.timeline import FaultEvent
 from fencepost.traces import CallTrace
 from fencepost.tracing import record_fault
+from fencepost.violations import Violation
 
 MAX_SCENARIOS = 20
 
@@ -47,24 +54,37 @@ class Interrupt(Technique):
         if callable(signal.getsignal(signal.SIGTERM)):
             tried_locations[signal.SIGTERM] = set()
 
+        weaknesses: list[Violation] = []
         with context.session:
             for scenario in context.scenarios(MAX_SCENARIOS):
                 if context.target.is_coroutine(scenario.call.function):
                     continue
                 for signal_number, locations in tried_locations.items():
-                    _interrupt_at_each_moment(context, scenario, signal_number, locations)
+                    weaknesses += _interrupt_at_each_moment(context, scenario, signal_number, locations)
+        if weaknesses and not context.coverage.stopped_early:  # a warning must not hide that the check is incomplete
+            raise weaknesses[0]
 
 
 def _interrupt_at_each_moment(
     context: CheckContext, scenario: Scenario, signal_number: signal.Signals, tried_locations: set[CodeLocation]
-) -> None:
+) -> list[Violation]:
+    """Return the violations that a framework has caused, and raise any other."""
     session = context.session
-    moments = session.reuse.survey(scenario, partial(moments_of, session, scenario))
+    moments = session.reuse.survey(scenario, partial(moments_of, session, scenario, skips_frameworks=True))
+    weaknesses = []
     for moment in _choose_moments(moments, tried_locations):
         for clients in recovery_variants(context.target):
-            trial = partial(_interrupt, session, scenario, moment, signal_number, clients)
-            if session.reuse.run_fault(trial, scenario, fault=(moment, signal_number, clients)):
+            interruption = _Interruption(session, scenario, moment, signal_number, clients)
+            try:
+                if session.reuse.run_fault(interruption.run, scenario, fault=(moment, signal_number, clients)):
+                    context.count_fault(scenario.call, INTERRUPTS)
+            except Violation as violation:
+                violation.framework = interruption.framework_to_blame()
+                if violation.framework is None:
+                    raise
                 context.count_fault(scenario.call, INTERRUPTS)
+                weaknesses.append(violation)
+    return weaknesses
 
 
 def _choose_moments(moments: Sequence[Moment], tried_locations: set[CodeLocation]) -> list[Moment]:
@@ -78,30 +98,63 @@ def _choose_moments(moments: Sequence[Moment], tried_locations: set[CodeLocation
     return [*responses, *first_by_location.values()]
 
 
-def _interrupt(
-    session: Session, scenario: Scenario, moment: Moment, signal_number: signal.Signals, clients: Sequence[int]
-) -> bool:
-    """Run one trial, after which these clients make another call. Return False if the call missed the moment."""
-    trial = Trial(session, scenario)
-    session.clients.open_two()
-    trace = CallTrace()
-    operation = Operation(scenario.call, INDETERMINATE, trace=trace)
+@dataclass
+class _Interruption:
+    """A signal at one moment of a call, after which the ``clients`` make another call."""
 
-    def record_signal() -> None:
-        if signal_number is signal.SIGINT:
+    session: Session
+    scenario: Scenario
+    moment: Moment
+    signal_number: signal.Signals
+    clients: Sequence[int]
+    _framework: Framework | None = field(default=None, init=False)
+    """The framework that was managing a connection when the signal arrived."""
+
+    def run(self, after_signal: Callable[[], None] = lambda: None) -> bool:
+        """Run one trial. Return False if the call missed the moment."""
+        trial = Trial(self.session, self.scenario)
+        self.session.clients.open_two()
+        operation = self._call_with_signal(trial)
+        if operation is None:
+            return False
+        after_signal()
+        trial.check(FaultEvent(Interrupted(self.moment.at, self.signal_number), operation))
+        trial.check_current_state()
+        trial.check_recovery(self.clients)
+        return True
+
+    def framework_to_blame(self) -> str | None:
+        """After a failed trial, return the name of a framework if the cause lies wholly within it.
+
+        That is so if the signal arrived while the framework was managing a connection, and if the trial passes once
+        only its connections are replaced. A partial write, or a lock that the user's code has kept, still fails then.
+        """
+        framework = self._framework
+        if framework is None:
+            return None
+        try:
+            with self.session.reuse.on_new_handles():
+                has_passed = self.run(after_signal=framework.discard_connections)
+        except Violation:
+            return None
+        return framework.name if has_passed and self._framework is framework else None
+
+    def _call_with_signal(self, trial: Trial) -> Operation | None:
+        trace = CallTrace()
+        operation = Operation(self.scenario.call, INDETERMINATE, trace=trace)
+
+        def make_call() -> None:
+            nonlocal operation
+            completed = trial.call(self.scenario.call, trace=trace)
+            if not isinstance(completed.result, Raised):  # the signal handler may have caused the error
+                operation = completed
+
+        was_reached = signal_at_moment(make_call, self.moment.matcher(self._record_signal), self.signal_number)
+        return operation if was_reached else None
+
+    def _record_signal(self, frame: FrameType) -> None:
+        self._framework = managing_framework(frame)
+        if self.signal_number is signal.SIGINT:
             record_fault(Trigger.CTRL_C, "Ctrl-C (KeyboardInterrupt)")
         else:
-            record_fault(Trigger.SIGNAL, signal_number.name)
-
-    def make_call() -> None:
-        nonlocal operation
-        completed = trial.call(scenario.call, trace=trace)
-        if not isinstance(completed.result, Raised):  # the signal handler may have caused the error
-            operation = completed
-
-    if not signal_at_moment(make_call, moment.matcher(record_signal), signal_number):
-        return False
-    trial.check(FaultEvent(Interrupted(moment.at, signal_number), operation))
-    trial.check_current_state()
-    trial.check_recovery(clients)
-    return True
+            record_fault(Trigger.SIGNAL, self.signal_number.name)

@@ -7,6 +7,7 @@ import sys
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from types import FrameType
 from typing import Any
 
@@ -15,10 +16,12 @@ from fencepost.engine.trial import Trial
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation
+from fencepost.program.call_sites import INSTALLED_PACKAGES, is_under_test
 from fencepost.program.effects import STUB_FILE
 from fencepost.program.moments import MomentMatcher, at_moment, nth_return
 from fencepost.program.threads import preempted
 from fencepost.reproducer.faults import FunctionReturn
+from fencepost.target.frameworks import FRAMEWORK_PACKAGES, FRAMEWORKS, WEB_PACKAGES
 from fencepost.target.target import Target
 from fencepost.traces import Milestone
 from fencepost.tracing import paused, record
@@ -37,7 +40,7 @@ class CodeLocation:
     offset: int
 
 
-def _record_preemption() -> None:
+def _record_preemption(_caller: FrameType) -> None:
     record(Milestone.PREEMPTED)
 
 
@@ -49,37 +52,39 @@ class Moment:
     location: CodeLocation | None
     """Where the target's own code called the function. None if the function accesses the storage for it."""
 
-    def matcher(self, on_match: Callable[[], object] = _record_preemption) -> MomentMatcher:
+    def matcher(self, on_match: Callable[[FrameType], object] = _record_preemption) -> MomentMatcher:
         """Return a matcher for one call. It calls ``on_match`` at the moment, which adds that to the call's trace."""
         is_nth_return = nth_return(self.at.number, self.at.function)
 
         def matches(caller: FrameType, function: Any) -> bool:
             if _package_of(caller) in INSTRUMENTATION or not is_nth_return(caller, function):
                 return False
-            on_match()
+            on_match(caller)
             return True
 
         return matches
 
 
-def moments_of(session: Session, scenario: Scenario, *, with_file_opens: bool = False) -> list[Moment]:
+def moments_of(
+    session: Session, scenario: Scenario, *, with_file_opens: bool = False, skips_frameworks: bool = False
+) -> list[Moment]:
     """Make the call of a scenario, and return its moments.
 
     Two kinds of return count: from a driver's call to the storage, and from a C function that the target's code called.
     ``with_file_opens`` adds each opening of a file, for code that leaves that to ``pathlib`` or another library.
+    ``skips_frameworks`` leaves out the hundreds within a framework, except where it manages connections.
     """
     moments = []
     returns: Counter[str] = Counter()
-    own_packages = _own_packages(session.target)
+    is_own = partial(_is_application if skips_frameworks else _is_in_packages, _own_packages(session.target))
 
     def note_return(caller: FrameType, function: Any) -> bool:
-        package = _package_of(caller)
-        if package not in INSTRUMENTATION:
+        if _package_of(caller) not in INSTRUMENTATION:
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
             if session.storage.is_driver_return(function) or (with_file_opens and function.__name__ == "open"):
                 moments.append(Moment(at, location=None))
-            elif package in own_packages or caller.f_code.co_filename == STUB_FILE:
+            elif is_own(caller) or caller.f_code.co_filename == STUB_FILE:
                 moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))
         return False  # never match, so that the profiler sees the whole call
 
@@ -103,6 +108,20 @@ def call_with_pause(trial: Trial, call: Call, moment: Moment, action: Callable[[
 
 def _package_of(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _is_in_packages(packages: set[str], frame: FrameType) -> bool:
+    return _package_of(frame) in packages
+
+
+def _is_application(own_packages: set[str], frame: FrameType) -> bool:
+    package = _package_of(frame)
+    if package in FRAMEWORK_PACKAGES:
+        return package in own_packages and any(framework.manages_in(frame) for framework in FRAMEWORKS)
+    if package in own_packages:
+        return True
+    is_in_project = is_under_test(frame) and INSTALLED_PACKAGES not in frame.f_code.co_filename
+    return is_in_project and not WEB_PACKAGES.isdisjoint(own_packages)  # a view, which only the framework imports
 
 
 def _own_packages(target: Target) -> set[str]:

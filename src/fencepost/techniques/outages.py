@@ -130,6 +130,8 @@ def crash_points(run: RecordedRun, disk: SimulatedDisk, *, writes_back: bool = F
     With ``writes_back``, the calls are so far apart that the kernel writes everything to the disk between them. Each
     return is then followed by a second point, at which nothing can be lost.
     """
+    for event in run.recording.existing:
+        disk.apply(event)
     activity = 0
     for event, time_ns in zip(run.recording.events, run.recording.times_ns, strict=True):
         if isinstance(event, Sync | CallReturned):

@@ -162,6 +162,7 @@ def _serve(check_file: Path, pipe: Connection) -> None:
     source = Source(check_file)
     with prepared_environment(source, database=pipe.recv()) as environment:
         target = load_target(source, environment)
+        environment.storage.keep_imported(environment.import_directory)
         if target.effects:
             target.effects.stop_recording()
         # This process ends by being killed and cannot clean up then, so release the storage of the import now.

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.cli.plugin.known import is_known
+from fencepost.cli.plugin.known import is_known, known_name
 from fencepost.cli.plugin.settings import GateSettings
 from fencepost.errors import ConfigError
 from fencepost.notices import Notice
@@ -87,7 +87,7 @@ class TargetFile(pytest.File):
             self._context.on_notice(Notice.internal_error(error, f"in {test_id}"))
             return Result(Status.ERROR, messages.internal_error(error)).printable()
         self._idle_runners.append(runner)
-        if result.status is Status.FAILED and is_known(self.settings.known, self.path, check.technique):
+        if is_known(self.settings.known, self.path, check.technique, result):
             return replace(result, status=Status.KNOWN)
         return result
 
@@ -97,7 +97,9 @@ class TargetFile(pytest.File):
         if self._exercise:
             arguments += [f"--{self._exercise}", self.nodeid]
         technique = self._techniques.get(check.technique)
-        return Outcome(test_id, check, result, self.label, arguments, technique.summary if technique else "")
+        summary = technique.summary if technique else ""
+        name = known_name(self.path, check.technique, result, self.settings.project)
+        return Outcome(test_id, check, result, self.label, arguments, summary, known_name=name)
 
     def _take_runner(self) -> Runner:
         try:

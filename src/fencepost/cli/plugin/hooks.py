@@ -219,7 +219,7 @@ class GatePlugin:
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
         if settings.print_pins:
-            self._display.write("", *terminal.known_failures_table(known.names_to_pin(run.outcomes, settings.project)))
+            self._display.write("", *terminal.known_failures_table(known.names_to_pin(run.outcomes)))
         if settings.print_issues:
             self._display.write(*issue_lines(run))
 

@@ -1,16 +1,25 @@
-"""Known failures: ``--known``, ``[tool.fencepost.known]`` and ``--pin``. Each is named ``FILE::TECHNIQUE``."""
+"""Known failures: ``--known``, ``[tool.fencepost.known]`` and ``--pin``.
+
+Each is named ``FILE::TECHNIQUE``. ``FILE::TECHNIQUE:FRAMEWORK`` covers only the weaknesses of that framework.
+"""
 
 import os
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from fencepost.report.outcomes import Outcome
-from fencepost.results import Status
+from fencepost.results import Result, Status
 
 
-def is_known(known: Iterable[str], path: Path, technique: str) -> bool:
-    """Return whether a failure of this technique on this file is one of the known ones."""
-    return any(_matches_file(name, path) and _technique_of(name) == technique for name in known)
+def is_known(known: Iterable[str], path: Path, technique: str, result: Result) -> bool:
+    """Return whether this result of a technique on a file is one of the known failures."""
+    scopes = (technique, _narrowest_scope(technique, result))
+    return _can_be_known(result) and any(_matches_file(name, path) and _scope_of(name) in scopes for name in known)
+
+
+def known_name(path: Path, technique: str, result: Result, project: str) -> str:
+    """Return the name of a failure for ``[tool.fencepost.known]``, with a path relative to ``project``."""
+    return f"{os.path.relpath(path, project)}::{_narrowest_scope(technique, result)}"
 
 
 def unexpectedly_passing(known: Iterable[str], outcomes: Sequence[Outcome]) -> list[str]:
@@ -18,14 +27,18 @@ def unexpectedly_passing(known: Iterable[str], outcomes: Sequence[Outcome]) -> l
     return [name for name in sorted(known) if _passes(name, outcomes)]
 
 
-def names_to_pin(outcomes: Iterable[Outcome], project: str) -> list[str]:
-    """Return the names of these failures for ``[tool.fencepost.known]``, with paths relative to ``project``."""
-    names = {
-        f"{os.path.relpath(outcome.path, project)}::{outcome.check.technique}"
-        for outcome in outcomes
-        if outcome.result.status in (Status.FAILED, Status.KNOWN)
-    }
-    return sorted(names)
+def names_to_pin(outcomes: Iterable[Outcome]) -> list[str]:
+    """Return the names of these failures for ``[tool.fencepost.known]``."""
+    return sorted({outcome.known_name for outcome in outcomes if _can_be_known(outcome.result)})
+
+
+def _can_be_known(result: Result) -> bool:
+    return result.status in (Status.FAILED, Status.KNOWN) or bool(result.finding and result.finding.framework)
+
+
+def _narrowest_scope(technique: str, result: Result) -> str:
+    framework = result.finding.framework if result.finding else None
+    return f"{technique}:{framework.lower()}" if framework else technique
 
 
 def _passes(name: str, outcomes: Sequence[Outcome]) -> bool:
@@ -47,5 +60,9 @@ def _matches_file(name: str, path: Path) -> bool:
     return file == path.name  # a bare base name means that file in any directory
 
 
-def _technique_of(name: str) -> str:
+def _scope_of(name: str) -> str:
     return name.rpartition("::")[2]
+
+
+def _technique_of(name: str) -> str:
+    return _scope_of(name).partition(":")[0]

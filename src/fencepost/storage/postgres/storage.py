@@ -59,7 +59,7 @@ NO_LOCK_TIMEOUT = 0
 SHORTEST_LOCK_TIMEOUT_MS = 5  # stands in for "do not wait", which `lock_timeout` cannot express
 BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first statement
 POLL_INTERVAL_S = 0.001
-SHIFTED_SEQUENCE = SequencePosition(1000, is_called=True)  # beyond the ids that any scenario generates
+SEQUENCE_SHIFT = 1000  # more than the ids that any scenario generates
 
 # The sessions of all other clients in the database that is given as a parameter.
 _OTHER_SESSIONS = (
@@ -210,7 +210,11 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         """Advance all sequences. PostgreSQL does not guarantee that they have no gaps."""
         if not snapshot.sequences:
             return snapshot
-        return replace(snapshot, sequences=dict.fromkeys(snapshot.sequences, SHIFTED_SEQUENCE))
+        shifted = {
+            name: SequencePosition(position.last_value + SEQUENCE_SHIFT, is_called=True)
+            for name, position in snapshot.sequences.items()
+        }
+        return replace(snapshot, sequences=shifted)
 
     def committed_rows(self, directory: Path) -> set[tuple[str, str]]:
         """Return all rows, or none if a table is being altered."""

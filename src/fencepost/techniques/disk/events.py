@@ -85,9 +85,11 @@ Event = FileChanged | NamesChanged | FileTouched | NameAssumedDurable | Sync | C
 
 @dataclass(frozen=True)
 class Recording:
-    """The events in a directory, in order. The directory was empty at the time ``start_ns``."""
+    """The events in a directory, in order. They begin at the time ``start_ns``."""
 
     start_ns: int
     events: tuple[Event, ...]
     times_ns: tuple[int, ...]
     """For each event, when the process stopped after it, on the monotonic clock that traces use."""
+    existing: tuple[Event, ...] = ()
+    """The events that create what the directory held before, all of which is on the disk."""

@@ -54,15 +54,16 @@ SYNC_FLAG = re.compile("RWF_D?SYNC")
 
 
 def record(process: Fork, directory: Path) -> Recording:
-    """Record a fork until it sends ``Message.FINISHED`` or exits. The directory must be empty.
+    """Record a fork until it sends ``Message.FINISHED`` or exits.
 
     The fork must start with ``wait_for_strace`` and send ``Message.CALL_RETURNED`` after each call. The first call is
     assumed to set up the storage, and the directories that it creates survive every power loss.
     """
     recorder = _Recorder(directory)
+    existing = recorder.existing_files()
     with traced(process, STOPPING_SYSCALLS, *STOP_OPTIONS) as lines:
         recorder.follow(process, lines)
-    return Recording(recorder.start_ns, tuple(recorder.events), tuple(recorder.times_ns))
+    return Recording(recorder.start_ns, tuple(recorder.events), tuple(recorder.times_ns), existing)
 
 
 class _Recorder:
@@ -80,6 +81,13 @@ class _Recorder:
         self._entries: dict[FileId, Entry] = {}
         self._names: dict[Name, FileId | None] = {}
         self._is_setting_up = True
+
+    def existing_files(self) -> tuple[Event, ...]:
+        """Return the events that create and sync the present content of the directory. Call this before ``follow``."""
+        self._record_directory(syscalls="")
+        events = (*self.events, AllSynced()) if self.events else ()
+        self.events.clear()
+        return events
 
     def follow(self, process: Fork, lines: Iterable[str]) -> None:
         """Record each stop that strace reports in these lines, until the fork has finished."""
