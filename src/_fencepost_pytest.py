@@ -26,7 +26,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="replay with this production setting, such as ATOMIC_REQUESTS=True; can be repeated",
     )
     group.addoption(
-        "--fencepost-budget", type=int, metavar="N", help="explore up to N schedules of each race (default: 40)"
+        "--fencepost-budget", type=int, metavar="N", help="explore up to N schedules of each race (default: 24)"
     )
     group.addoption(
         "--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)"

@@ -3,6 +3,7 @@ import itertools
 import math
 import random
 import uuid
+from collections import Counter
 from functools import partial
 
 import pytest
@@ -174,3 +175,35 @@ def test_sampling_reaches_every_schedule_of_a_small_program(memory):
     generator = random.Random(0)
     with memory.running(partial(increment, memory), partial(increment, memory)) as run:
         assert len({run(sampled(generator, 0.5)).schedule for _ in range(100)}) == math.comb(4, 2)
+
+
+def test_equal_actors_lose_no_outcome_but_its_mirror_image(memory):
+    def outcome(execution):
+        results, *state = observe(memory, execution)
+        return frozenset(Counter(results).items()), *state
+
+    saved = 0
+    for seed in range(80):
+        function = random_program(memory, seed)[0]
+        with memory.running(function) as run:
+            alone = run(replay(()))
+        with memory.running(function, function) as run:
+            expected = {outcome(execution) for execution in every_schedule(run)}
+            plain = Search(run, Independence(), budget=10_000)
+            halved = Search(run, Independence(), budget=10_000, each_alone=alone)
+            assert {outcome(execution) for execution in plain} == expected, seed
+            assert {outcome(execution) for execution in halved} == expected, seed
+            assert halved.coverage.complete
+            saved += plain.coverage.schedules - halved.coverage.schedules
+    assert saved > 80
+
+
+def test_the_required_preemptions_are_explored_past_the_budget(memory):
+    def function():
+        for key in "abcdef":
+            increment(memory, key)
+
+    with memory.running(function, function) as run:
+        search = Search(run, Independence(), budget=4, required_preemptions=1)
+        assert len(list(search)) > 4
+        assert search.coverage.preemption_bound == 1

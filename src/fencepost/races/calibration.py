@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from itertools import permutations
 
 from fencepost.races.executor import Executor
-from fencepost.races.observations import Observation
+from fencepost.races.observations import Observation, mirrored
 from fencepost.races.oracle import Order, describe_order
 from fencepost.races.statements import statements_of
 from fencepost.races.values import error_text
@@ -30,9 +30,14 @@ class Calibration:
         self.pairs: dict[Order, tuple[Observation, Observation]] = {}
         """For each serial order, two executions with the same steps. The invariant was checked after the first one."""
 
-    def run(self) -> None:
+    def run(self, *, symmetric: bool = False) -> None:
+        """If two actors are ``symmetric``, one order stands for the other."""
         for order in permutations(self._executor.actors):
-            self.pairs[order] = self._repeat(order)
+            if symmetric and order == (1, 0):
+                one, other = self.pairs[0, 1]
+                self.pairs[order] = mirrored(one), mirrored(other)
+            else:
+                self.pairs[order] = self._repeat(order)
         if self._has_diverged:
             self.require_steady()
         observations = [observation for pair in self.pairs.values() for observation in pair]

@@ -2,12 +2,12 @@
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from fencepost.backends.database import Contents, Row
 from fencepost.races.values import Leaf, error_text, leaves_of
-from fencepost.schedules.executions import Execution, Outcome, Refusal
+from fencepost.schedules.executions import Action, Execution, Outcome, Refusal, Step
 
 RAISED = " raised"
 """The path of the one leaf of an actor that has raised an exception."""
@@ -55,6 +55,29 @@ def observe(execution: Execution, seed: Contents, changed: Contents, time: float
         added += _surplus(table, rows, seed[table])
         removed += _surplus(table, seed[table], rows)
     return Observation(execution, results, added, removed, time)
+
+
+def mirrored(observation: Observation) -> Observation:
+    """Return what would have happened if the first two actors, which do the same, had swapped their turns."""
+
+    def swapped(actor: int) -> int:
+        return 1 - actor
+
+    def swap_action(action: Action) -> Action:
+        return replace(action, actor=swapped(action.actor))
+
+    def swap_step(step: Step) -> Step:
+        enabled = tuple(sorted(map(swapped, step.enabled)))
+        resumed = list(map(swap_action, step.resumed))
+        return replace(step, enabled=enabled, action=swap_action(step.action), resumed=resumed)
+
+    execution = replace(
+        observation.execution,
+        steps=list(map(swap_step, observation.execution.steps)),
+        outcomes={swapped(actor): outcome for actor, outcome in observation.execution.outcomes.items()},
+    )
+    results = {swapped(actor): leaves for actor, leaves in observation.results.items()}
+    return replace(observation, execution=execution, results=dict(sorted(results.items())))
 
 
 def serial_order(execution: Execution) -> tuple[int, ...]:

@@ -10,6 +10,7 @@ from fencepost.schedules.dpor import Dpor
 from fencepost.schedules.executions import Execution, HiddenWait, Request
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, Run
+from fencepost.schedules.symmetry import without_mirror_images
 
 SHRINK_BUDGET = 300
 """The failure is known by then, so a simpler schedule is not worth more executions than this."""
@@ -42,8 +43,8 @@ class Search:
     max_preemptions: int | None = field(default=None, kw_only=True)
     required_preemptions: int | None = field(default=None, kw_only=True)
     """The schedules with up to this many preemptions are explored even if that exceeds the budget."""
-    symmetric: bool = field(default=False, kw_only=True)
-    """Whether all actors do the same."""
+    each_alone: Execution | None = field(default=None, kw_only=True)
+    """If there are two actors that do the same: an execution of one by itself. Mirror images are then left out."""
     coverage: Coverage = field(default_factory=Coverage, init=False)
 
     def __iter__(self) -> Iterator[Execution]:
@@ -61,11 +62,13 @@ class Search:
     def _explore(self) -> Iterator[Execution]:
         run = learning(self.run, self.independence)
         half = (self.budget + 1) // 2
-        if (yield from self._take(Dpor(run, self.independence), lambda: self.coverage.schedules >= half)):
+        dpor = Dpor(without_mirror_images(run, self.each_alone) if self.each_alone else run, self.independence)
+        if (yield from self._take(dpor, lambda: self.coverage.schedules >= half)):
             self.coverage.complete = True
             return
 
-        bounding = PreemptionBounding(run, self.independence, self.max_preemptions, symmetric=self.symmetric)
+        is_symmetric = self.each_alone is not None
+        bounding = PreemptionBounding(run, self.independence, self.max_preemptions, symmetric=is_symmetric)
         try:
             yield from self._take(bounding, lambda: self._may_end(bounding))
         finally:  # the caller may stop early
@@ -114,19 +117,20 @@ def simplest(
     ``fails`` is called right after each candidate has run. The search ends after ``SHRINK_BUDGET`` candidates. If the
     serial orders are known to pass, ``min_preemptions`` can be 1.
     """
-    if _complexity(failing) <= (min_preemptions, 0):
+    if complexity(failing) <= (min_preemptions, 0):
         return failing
     run = learning(run, independence)
     candidates = PreemptionBounding(run, independence, failing.preemptions, min_preemptions=min_preemptions)
     with contextlib.suppress(HiddenWait):  # the failure stands, although it may not be the simplest
         for execution in islice(candidates, SHRINK_BUDGET):
-            if _complexity(execution) < _complexity(failing) and fails(execution):
+            if complexity(execution) < complexity(failing) and fails(execution):
                 failing = execution
-            if _complexity(failing) <= (execution.preemptions, 0):
+            if complexity(failing) <= (execution.preemptions, 0):
                 break
     return failing
 
 
-def _complexity(execution: Execution) -> tuple[int, int]:
+def complexity(execution: Execution) -> tuple[int, int]:
+    """Return a sort key that puts the execution first that is easiest to follow."""
     waits = sum(action.wait is not None for action in execution.actions)
     return (execution.preemptions, waits)

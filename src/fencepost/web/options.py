@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from fencepost.errors import ConfigError
 
-DEFAULT_BUDGET = 40
+DEFAULT_BUDGET = 24
 
 
 @dataclass(frozen=True, kw_only=True)

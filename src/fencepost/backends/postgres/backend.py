@@ -5,7 +5,7 @@ import threading
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fencepost.backends.postgres.client import Query
 from fencepost.backends.postgres.schema import Schema
@@ -69,13 +69,22 @@ class PostgresBackend(ProxyObserver):
     ``query`` must bypass the proxy, and work in each process in which an actor runs. With ``ends_transactions``, a
     transaction that an actor leaves open is rolled back, as a server does at the end of a request. For
     ``generated_ids``, see ``Analyzer``.
+
+    With ``commits_rows_at_once``, a statement that writes a single row in autocommit mode is one step, not two. That
+    saves many schedules, and leaves out those in which another actor waits for that row or overtakes its new id.
     """
 
     def __init__(
-        self, query: Query, *, ends_transactions: bool = False, generated_ids: Mapping[str, range] | None = None
+        self,
+        query: Query,
+        *,
+        ends_transactions: bool = False,
+        generated_ids: Mapping[str, range] | None = None,
+        commits_rows_at_once: bool = False,
     ) -> None:
         self._query = query
         self._ends_transactions = ends_transactions
+        self._commits_rows_at_once = commits_rows_at_once
         self._schema = Schema(query, generated_ids)
         self._connections: dict[ProxySession, _Connection] = {}
         self._finished: weakref.WeakSet[Actor] = weakref.WeakSet()
@@ -220,7 +229,10 @@ class PostgresBackend(ProxyObserver):
 
     def _effects(self, exchange: Exchange) -> Effects:
         with self._working_for(exchange.session):
-            return self._schema.analyzer().effects(exchange.text)
+            effects = self._schema.analyzer().effects(exchange.text)
+        if self._commits_rows_at_once and effects.is_single_row and not effects.is_opaque:
+            return replace(effects, is_atomic=True)
+        return effects
 
     @contextlib.contextmanager
     def _working_for(self, session: ProxySession) -> Iterator[None]:

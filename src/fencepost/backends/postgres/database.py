@@ -34,9 +34,13 @@ AND pid IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid' AND mode <> 
 
 
 class PostgresDatabase:
-    """Implements ``Database``. The actors reach it through ``proxy``, whereas ``connect`` must bypass that."""
+    """Implements ``Database``. The actors reach it through ``proxy``, whereas ``connect`` must bypass that.
 
-    def __init__(self, proxy: PostgresProxy, connect: Connect) -> None:
+    For ``commits_rows_at_once``, see ``PostgresBackend``.
+    """
+
+    def __init__(self, proxy: PostgresProxy, connect: Connect, *, commits_rows_at_once: bool = False) -> None:
+        self._commits_rows_at_once = commits_rows_at_once
         self._proxy = proxy
         self._connect = connect
 
@@ -44,7 +48,7 @@ class PostgresDatabase:
     def seed(self) -> Iterator["PostgresSeed"]:
         with contextlib.closing(Client(self._connect, SETTINGS)) as client:
             try:
-                seed = PostgresSeed(self._proxy, client)
+                seed = PostgresSeed(self._proxy, client, commits_rows_at_once=self._commits_rows_at_once)
             except QueryFailed as error:
                 advice = "; connect as the owner of all tables, or as a superuser"
                 hint = advice if error.sqlstate == INSUFFICIENT_PRIVILEGE else ""
@@ -60,7 +64,7 @@ class PostgresDatabase:
 class PostgresSeed:
     """Implements ``Seed``. Creating it changes nothing, and fails if the state could not be restored."""
 
-    def __init__(self, proxy: PostgresProxy, client: Client) -> None:
+    def __init__(self, proxy: PostgresProxy, client: Client, *, commits_rows_at_once: bool) -> None:
         self._proxy = proxy
         self._client = client
         self._close_sessions_without_client()
@@ -69,7 +73,10 @@ class PostgresSeed:
 
         self._sequences = Sequences(client)
         self.backend = PostgresBackend(
-            client.query, ends_transactions=True, generated_ids=self._sequences.generated_ids
+            client.query,
+            ends_transactions=True,
+            generated_ids=self._sequences.generated_ids,
+            commits_rows_at_once=commits_rows_at_once,
         )
         self.catalog = self.backend.prepare()
         self._rows = restorable_rows(client, self.catalog.tables)

@@ -75,7 +75,9 @@ class Copies:
         connect = functools.partial(self._server.connect, name)
         with self._proxy() as proxy, contextlib.closing(Client(connect, SETTINGS)) as client:
             client.query(f"ALTER DATABASE {identifier(name)} SET timezone = 'UTC'; SET timezone = 'UTC'")
-            yield Copy(PostgresDatabase(proxy, connect), self._address(proxy, name), client, caveats)
+            yield Copy(
+                PostgresDatabase(proxy, connect, commits_rows_at_once=True), self._address(proxy, name), client, caveats
+            )
 
     def _proxy(self) -> PostgresProxy:
         return PostgresProxy(self._server.address, directory=self._directory)

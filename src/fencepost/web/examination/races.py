@@ -5,9 +5,10 @@ from dataclasses import dataclass, replace
 
 from fencepost.races.calibration import Calibration
 from fencepost.races.executor import Executor
+from fencepost.races.observations import mirrored
 from fencepost.races.oracle import SerialOracle
 from fencepost.schedules.executions import Execution
-from fencepost.schedules.search import Search, simplest
+from fencepost.schedules.search import Search, complexity, simplest
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.harm import Baseline, Harm, harm_of_race
 from fencepost.web.examination.stage import Run, Stage
@@ -36,24 +37,28 @@ class RequestRace:
     def calibrate(self, alone: Sequence[Run]) -> Baseline:
         """Run the serial orders. ``alone`` has a run of each request by itself."""
         calibration = Calibration(self._executor)
-        calibration.run()
+        calibration.run(symmetric=self._is_symmetric)
         serial = []
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
             serial.append(Run(self._stage, one))
             self._stage.learn_effects(serial[-1], Run(self._stage, other))
+        for actor, run in enumerate(alone):  # the oracle would run each of them twice more
+            observation = mirrored(run.observation) if actor else run.observation
+            self._oracle.calibrate((actor,), observation, observation)
         return Baseline(alone, serial)
 
     def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
         executor = self._executor
+        each_alone = baseline.alone[0].execution if self._is_symmetric else None
         search = Search(
-            executor.run, executor.independence, budget=budget, required_preemptions=1, symmetric=self._is_symmetric
+            executor.run, executor.independence, budget=budget, required_preemptions=1, each_alone=each_alone
         )
         found: dict[tuple[Symptom, str], HarmfulRace] = {}
         for execution in search:
             if race := self._latest_harm(baseline):
                 known = found.setdefault(race.harm.cause, race)
-                if execution.preemptions < known.run.execution.preemptions:
+                if complexity(execution) < complexity(known.run.execution):
                     found[race.harm.cause] = race
         confirmed = [self._confirmed(self._simplest(race)) for race in found.values()]
         coverage = search.coverage

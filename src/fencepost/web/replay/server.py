@@ -41,7 +41,6 @@ class ForkServer:
         self._channel = channel
         self._link = Link()
         self._sandbox: Sandbox | None = None
-        self._loaded: set[warmup.Loadable] = set()
 
     def serve(self) -> NoReturn:
         """Raise ``EOFError`` when the examiner is done."""
@@ -54,7 +53,7 @@ class ForkServer:
                 case CreateTables():
                     self._in_fork(attachments[0], functools.partial(self._create_tables, message))
                 case Replay():
-                    self._warm_up(message)
+                    warmup.load(message.warm_up)
                     self._in_fork(attachments[0], functools.partial(self._replay, message))
 
     def _in_fork(self, channel: Channel, function: Callable[[], object]) -> None:
@@ -98,13 +97,10 @@ class ForkServer:
         report_effects(link, target.effects)
         share_caches(link)
         time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
-        self._loaded = set(warmup.loaded())
-
-    def _warm_up(self, message: Replay) -> None:
-        warmup.load(message.warm_up)
-        self._loaded.update(message.warm_up)
+        warmup.load_django_routes()
 
     def _replay(self, message: Replay) -> Responded | NotExamined:
+        watch = warmup.Watch()
         start_clock(self._request_time, message.elapsed_s)
         try:
             response = self._serve_request()
@@ -112,7 +108,7 @@ class ForkServer:
             return obstacle
         except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
             response = server_error(error)
-        return Responded(response, [each for each in warmup.loaded() if each not in self._loaded])
+        return Responded(response, watch.loaded())
 
     def _serve_request(self) -> Response:
         self._orm.begin_request()

@@ -5,6 +5,7 @@ import importlib
 import sys
 from collections.abc import Iterable, Iterator
 from enum import Enum, auto
+from itertools import islice
 from typing import Any, NamedTuple
 
 
@@ -18,11 +19,22 @@ class Loadable(NamedTuple):
     name: str
 
 
-def loaded() -> list[Loadable]:
-    """Return all that this process has loaded, in order."""
-    modules = [Loadable(LoadableKind.MODULE, name) for name in list(sys.modules)]
-    names = [name for loader in _caching_template_loaders() for name in loader.get_template_cache]
-    return modules + [Loadable(LoadableKind.DJANGO_TEMPLATE, name) for name in names]
+class Watch:
+    """Tells what a process has loaded since this was created.
+
+    It relies on the order of dicts, and touches only the new entries: any other would cost a copy of its page.
+    """
+
+    def __init__(self) -> None:
+        self._sizes = {id(cache): len(cache) for _, cache in _caches()}
+
+    def loaded(self) -> list[Loadable]:
+        found = []
+        for kind, cache in _caches():
+            count = max(len(cache) - self._sizes.get(id(cache), 0), 0)
+            names = list(islice(reversed(cache), count))
+            found += [Loadable(kind, name) for name in reversed(names)]
+        return found
 
 
 def load(loadables: Iterable[Loadable]) -> None:
@@ -34,8 +46,17 @@ def load(loadables: Iterable[Loadable]) -> None:
                 importlib.import_module("django.template.loader").get_template(name)
 
 
-def _caching_template_loaders() -> Iterator[Any]:
+def load_django_routes() -> None:
+    """Django compiles its URL patterns when it first needs them, and again whenever a test overrides a setting."""
+    if urls := sys.modules.get("django.urls"):
+        with contextlib.suppress(Exception):  # as above
+            _ = urls.get_resolver().reverse_dict
+
+
+def _caches() -> Iterator[tuple[LoadableKind, dict[str, Any]]]:
+    yield LoadableKind.MODULE, sys.modules
     if templates := sys.modules.get("django.template"):
         for backend in templates.engines._engines.values():  # noqa: SLF001 - `all` would create the missing ones
-            loaders = getattr(getattr(backend, "engine", None), "template_loaders", ())
-            yield from (loader for loader in loaders if hasattr(loader, "get_template_cache"))
+            for loader in getattr(getattr(backend, "engine", None), "template_loaders", ()):
+                if hasattr(loader, "get_template_cache"):
+                    yield LoadableKind.DJANGO_TEMPLATE, loader.get_template_cache
