@@ -11,7 +11,7 @@ from fencepost.diagnostics import Entry, Location, Role
 from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
-from fencepost.schedules.executions import Action, Wait
+from fencepost.schedules.executions import Action, Response, Wait
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.memory_locks import PAUSE_TEXT
 from fencepost.text import shorten
@@ -59,7 +59,7 @@ class Timeline:
     def entries(self, evidence: Collection[int]) -> list[Entry]:
         """``evidence`` holds the indexes of the actions that must be shown."""
         actions = self._actions
-        shown = self._choose(evidence)
+        shown = self.choose(evidence)
         last_of = {action.actor: index for index, action in enumerate(actions)}
         entries: list[Entry] = []
         for (actor, is_shown), group in groupby(range(len(actions)), lambda i: (actions[i].actor, i in shown)):
@@ -73,7 +73,7 @@ class Timeline:
                 entries.append(self.result_of(actor))
         return entries
 
-    def _choose(self, evidence: Collection[int]) -> set[int]:
+    def choose(self, evidence: Collection[int]) -> set[int]:
         """Prefer the evidence, then errors and waits, then what races with another actor, and then what is near."""
         steps = self._observation.execution.steps
         footprints = [step.footprint for step in steps for _ in (step.action, *step.resumed)]
@@ -93,16 +93,26 @@ class Timeline:
             chosen.update(sorted(visible, key=irrelevance)[:MAX_STATEMENTS])
         return chosen
 
+    def describe_request(self, text: str) -> str:
+        """Leave out what an ORM adds: needless quotes, and the list of all columns."""
+        text = _QUOTED_NAME.sub(lambda match: match["string"] or match["name"], " ".join(text.split()))
+        return shorten(_LONG_COLUMN_LIST.sub("SELECT ... FROM", text), TEXT_WIDTH)
+
+    def describe_response(self, response: Response) -> str:
+        if response.error:
+            return shorten(f"-> error: {response.error}", TEXT_WIDTH)
+        return shorten(f"-> {response.summary}", TEXT_WIDTH) if response.summary else ""
+
     def _entries_of(self, index: int) -> Iterator[Entry]:
         action = self._actions[index]
         part = self._parts[index]
-        response = _response_text(action)
+        response = self.describe_response(action.response) if action.response else ""
         if part is _Part.CONTINUATION:
             if not response and action.wait is self._previous_wait(index):
                 return  # it has tried again in vain
             yield Entry(Role.ACCESS, f"... continues {response}".rstrip(), action.actor)
         elif action.request and part is not _Part.NOTHING:
-            sql = _readable(action.request.text)
+            sql = self.describe_request(action.request.text)
             location = self.locate(action.request.stack)
             if not response or len(sql) + len(response) < TEXT_WIDTH // 2:
                 yield Entry(Role.ACCESS, f"{sql} {response}".rstrip(), action.actor, location)
@@ -136,7 +146,7 @@ def _parts(actions: list[Action]) -> Iterator[_Part]:
             yield _Part.CONTINUATION
         elif action.request is None or action.request.text == PAUSE_TEXT:
             yield _Part.NOTHING
-        elif action.request.text == AUTOMATIC_COMMIT and not (action.wait or _response_text(action)):
+        elif action.request.text == AUTOMATIC_COMMIT and not (action.wait or _has_result(action)):
             yield _Part.NOTHING if before is actions[index - 1] else _Part.SEPARATE_COMMIT
         else:
             yield _Part.STATEMENT
@@ -148,16 +158,5 @@ def _continues(action: Action, before: Action) -> bool:
     return before.wait in (Wait.IN_SERVER, Wait.FOR_LOCK)
 
 
-def _readable(sql: str) -> str:
-    """Leave out what an ORM adds: needless quotes, and the list of all columns."""
-    sql = _QUOTED_NAME.sub(lambda match: match["string"] or match["name"], " ".join(sql.split()))
-    return shorten(_LONG_COLUMN_LIST.sub("SELECT ... FROM", sql), TEXT_WIDTH)
-
-
-def _response_text(action: Action) -> str:
-    response = action.response
-    if response and response.error:
-        return shorten(f"-> error: {response.error}", TEXT_WIDTH)
-    if response and response.summary:
-        return shorten(f"-> {response.summary}", TEXT_WIDTH)
-    return ""
+def _has_result(action: Action) -> bool:
+    return action.response is not None and bool(action.response.error or action.response.summary)

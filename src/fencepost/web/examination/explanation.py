@@ -1,21 +1,21 @@
 """Puts a harmful race or crash into words."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 
-from fencepost.diagnostics import Diagnostic, Difference, Entry, Location, Role
+from fencepost.diagnostics import Diagnostic, Difference, Location
 from fencepost.kinds import Kind, Trigger
 from fencepost.races.anomalies import Anomaly, conclude
 from fencepost.races.oracle import Problem, Verdict
-from fencepost.races.timelines import TEXT_WIDTH, Timeline
+from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
-from fencepost.text import counted, shorten
+from fencepost.text import counted
 from fencepost.web.examination.changes import Verb, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
 from fencepost.web.examination.harm import Harm
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.remedies import remedy_for
 from fencepost.web.examination.stage import Run
+from fencepost.web.examination.timelines import RequestTimeline
 from fencepost.web.records import Recording
 from fencepost.web.results import Finding, Scenario, Symptom
 
@@ -47,6 +47,8 @@ _CRASH_SYMPTOMS = {
     Symptom.MAIL_TWICE: "the retry sends a mail again",
     Symptom.LEFTOVERS: "it leaves rows in {subject} that the retry does not reuse",
 }
+# A request that fails has told its client, so it has not swallowed the error.
+_UNHELPFUL = frozenset({Anomaly.UNKNOWN, Anomaly.SWALLOWED_ERROR})
 _EFFECT_KINDS = {
     Symptom.EFFECT_TWICE: Kind.DUPLICATE_EFFECT,
     Symptom.MAIL_TWICE: Kind.DUPLICATE_EFFECT,
@@ -59,7 +61,8 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
     conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE))
-    evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
+    proof = () if conclusion.anomaly is Anomaly.UNKNOWN else conclusion.evidence
+    evidence = {time for statement in proof for time in (statement.began, statement.ended)}
     if scenario is Scenario.PAIR:
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
     else:
@@ -71,9 +74,9 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
         location=_locate(harm, [*race.baseline.alone, run]),
         actors=[*actors, "a later request"][: len(run.results)],
-        timeline=_RequestTimeline(run).entries(evidence | _about(harm, run)),
+        timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference(harm, run, race.baseline.nearest(run.changes), "a serial order"),
-        notes=[] if conclusion.anomaly is Anomaly.UNKNOWN else [conclusion.sentence],
+        notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
         help=remedy_for(harm.symptom, conclusion.anomaly, recordings[0].orm),
     )
     # Two different requests have many outcomes that no serial order has, and their users rarely make both at once.
@@ -91,9 +94,9 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
         message=f"if the server crashes during {recording.endpoint}, {symptom}",
         location=_locate(harm, [crash.once, run]),
         actors=["request", "retry"],
-        timeline=_RequestTimeline(run).entries({last_step} | _about(harm, run)),
+        timeline=RequestTimeline(run).entries({last_step} | _about(harm, run)),
         difference=_difference(
-            harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "without a crash, it"
+            harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
         ),
         help=remedy_for(harm.symptom, None, recording.orm),
     )
@@ -121,28 +124,14 @@ def _finding(
     )
 
 
-class _RequestTimeline(Timeline):
-    def __init__(self, run: Run) -> None:
-        super().__init__(run.observation)
-        self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
-
-    def result_of(self, actor: int) -> Entry:
-        response = self._results[actor].response
-        if response is None:
-            return Entry(Role.FAULT, "the process dies", actor)
-        entry = Entry(Role.RESULT, f"responds {response.outline}", actor)
-        if not response.error:
-            return entry
-        text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)
-        return replace(entry, text=text, location=self.locate(response.error_stack))
-
-
 def _kind_of_race(harm: Harm, anomaly: Anomaly) -> Kind:
     if harm.symptom is Symptom.LOST_UPDATE:
         return Kind.LOST_UPDATE
     if harm.symptom in (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE):
         return Kind.CHECK_THEN_ACT
-    return _EFFECT_KINDS.get(harm.symptom, anomaly.kind)
+    if harm.symptom in (Symptom.HALF_DONE, Symptom.LEFTOVERS):
+        return Kind.PARTIAL_WRITE
+    return _EFFECT_KINDS.get(harm.symptom, Kind.RACE_CONDITION if anomaly in _UNHELPFUL else anomaly.kind)
 
 
 def _about(harm: Harm, run: Run) -> set[int]:
@@ -171,7 +160,7 @@ def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Differenc
             counted(sum(result.effect_names.count(harm.subject) for result in each.results), "time")
             for each in (run, reference)
         )
-        return Difference(f"`{harm.subject}` happens", actual, f"{without} has it", (expected,))
+        return Difference(f"`{harm.subject}` happens", actual, f"{without} does that", (expected,))
     if harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
         return Difference(
             "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)

@@ -1,0 +1,72 @@
+"""The timeline of a finding. A request has dozens of statements, so it shows only those that bear on the harm."""
+
+import re
+from collections.abc import Collection
+from dataclasses import replace
+
+from fencepost.backends.postgres.backend import CLOSED_IN_TRANSACTION
+from fencepost.backends.sql.effects import Verb
+from fencepost.diagnostics import Entry, Role
+from fencepost.races.timelines import TEXT_WIDTH, Timeline
+from fencepost.schedules.executions import Response
+from fencepost.text import shorten
+from fencepost.web.examination.stage import Run
+
+MAX_STATEMENTS = 5  # of one actor, apart from its commits
+SUMMARY_WIDTH = 30
+"""A longer row is not shown. It would be hard to read, and may hold a password hash or a token."""
+
+_COLUMN_LIST = re.compile(r"^SELECT [^(),]+,[^()]+? FROM\b")
+_QUALIFIER = re.compile(r"""(?P<string>'[^']*')|"?\b\w+"?\.(?=["a-z_])""")
+_NOISE = re.compile(r"(?P<string>'[^']*')|::\w+| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
+
+
+class RequestTimeline(Timeline):
+    def __init__(self, run: Run) -> None:
+        super().__init__(run.observation)
+        self._run = run
+        self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
+
+    def choose(self, evidence: Collection[int]) -> set[int]:
+        statements = self._run.statements
+        tables = {region.name for each in statements if each.began in evidence for region in each.effects.writes}
+        chosen = set(evidence)
+        for actor in self._results:
+            own = [each for each in statements if each.actor == actor]
+            related = [
+                each
+                for each in own
+                if each.response.error
+                or each.began in evidence
+                or tables & {part.name for part in each.effects.regions}
+            ]
+            related.sort(
+                key=lambda each: (each.began not in evidence, not each.response.error, not each.effects.writes)
+            )
+            for statement in related[:MAX_STATEMENTS]:
+                chosen |= {statement.began, statement.ended}
+            commits = {each.committed for each in own if each.began in chosen and each.has_committed_writes}
+            chosen |= {each.ended for each in own if each.ended in commits and each.effects.has(Verb.COMMIT)}
+            chosen |= {each.ended for each in own if each.request.text == CLOSED_IN_TRANSACTION}
+        return chosen
+
+    def describe_request(self, text: str) -> str:
+        text = " ".join(text.split())
+        if " JOIN " not in text and text.count("SELECT") <= 1 and text.split()[0].isupper():
+            text = _QUALIFIER.sub(lambda match: match["string"] or "", text)
+        text = _NOISE.sub(lambda match: match["string"] or "", text)
+        return super().describe_request(_COLUMN_LIST.sub("SELECT ... FROM", text))
+
+    def describe_response(self, response: Response) -> str:
+        is_long_row = len(response.summary) > SUMMARY_WIDTH
+        return super().describe_response(replace(response, summary="1 row") if is_long_row else response)
+
+    def result_of(self, actor: int) -> Entry:
+        response = self._results[actor].response
+        if response is None:
+            return Entry(Role.FAULT, "the process dies", actor)
+        entry = Entry(Role.RESULT, f"responds {response.outline}", actor)
+        if not response.error:
+            return entry
+        text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)
+        return replace(entry, text=text, location=self.locate(response.error_stack))
