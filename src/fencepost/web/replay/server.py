@@ -24,6 +24,7 @@ from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import start_clock
 from fencepost.web.replay.descriptors import detach_descriptors
 from fencepost.web.replay.effects import report_effects
+from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Responded, Sleeping, Target
 from fencepost.web.replay.sandbox import Sandbox
@@ -97,6 +98,7 @@ class ForkServer:
         report_effects(link, target.effects)
         share_caches(link)
         time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
+        remember_hashes()
         warmup.load_django_routes()
 
     def _replay(self, message: Replay) -> Responded | NotExamined:

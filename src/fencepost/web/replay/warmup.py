@@ -1,4 +1,4 @@
-"""Spares each replay the work that an earlier one has done: lazy imports, and the compilation of templates."""
+"""Spares each replay the work that an earlier one has done: lazy imports, templates and password hashes."""
 
 import contextlib
 import importlib
@@ -8,15 +8,20 @@ from enum import Enum, auto
 from itertools import islice
 from typing import Any, NamedTuple
 
+from fencepost.web.replay import hashes
+
 
 class LoadableKind(Enum):
     MODULE = auto()
     DJANGO_TEMPLATE = auto()
+    PASSWORD_HASH = auto()
 
 
 class Loadable(NamedTuple):
     kind: LoadableKind
     name: str
+    value: object = None
+    """Only for a hash. The others are loaded again."""
 
 
 class Watch:
@@ -33,15 +38,19 @@ class Watch:
         for kind, cache in _caches():
             count = max(len(cache) - self._sizes.get(id(cache), 0), 0)
             names = list(islice(reversed(cache), count))
-            found += [Loadable(kind, name) for name in reversed(names)]
+            found += [
+                Loadable(kind, name, cache[name] if cache is hashes.RESULTS else None) for name in reversed(names)
+            ]
         return found
 
 
 def load(loadables: Iterable[Loadable]) -> None:
-    for kind, name in loadables:
+    for kind, name, value in loadables:
         with contextlib.suppress(Exception):  # the next replay then loads it by itself
             if kind is LoadableKind.MODULE:
                 importlib.import_module(name)
+            elif kind is LoadableKind.PASSWORD_HASH:
+                hashes.RESULTS[name] = value
             else:
                 importlib.import_module("django.template.loader").get_template(name)
 
@@ -55,6 +64,7 @@ def load_django_routes() -> None:
 
 def _caches() -> Iterator[tuple[LoadableKind, dict[str, Any]]]:
     yield LoadableKind.MODULE, sys.modules
+    yield LoadableKind.PASSWORD_HASH, hashes.RESULTS
     if templates := sys.modules.get("django.template"):
         for backend in templates.engines._engines.values():  # noqa: SLF001 - `all` would create the missing ones
             for loader in getattr(getattr(backend, "engine", None), "template_loaders", ()):
