@@ -23,6 +23,8 @@ from fencepost.web.replay.messages import (
 )
 
 CRASHED = "crashed"
+CACHED_FOR_GOOD = "cached for good"
+"""Marks a step that has added an entry to the cache which never expires, as a lock without a timeout is."""
 
 _CACHE = "(cache)"
 
@@ -122,6 +124,8 @@ class Relay:
                 actor.touch([_cache_access(message.key, writes=True)])
                 self._shared.cache[message.key] = message.entry
                 self._cache_keys.add(message.key)
+                if message.entry.value is not None and message.entry.expires_at is None:
+                    actor.mark(CACHED_FOR_GOOD)
             case Sleeping():
                 actor.note_sleep()
             case _:

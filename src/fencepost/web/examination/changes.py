@@ -15,6 +15,7 @@ NULL = "NULL"
 
 _TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
+_STATISTIC = re.compile(r"(^|_)(views?|hits?|visits?|clicks?|impressions?|searches|additions|login_count)($|_)")
 _LOG_TABLE = re.compile(r"log(s|entry|_entries)?$|audit|histor|_(e?mails?|revisions?|versions?)$", re.IGNORECASE)
 
 
@@ -45,6 +46,10 @@ class Change:
     def is_numeric(self) -> bool:
         is_reference = self.column.endswith("_id")
         return self.verb is Verb.UPDATE and not is_reference and bool(_NUMBER.fullmatch(self.after))
+
+    @property
+    def is_statistic(self) -> bool:
+        return self.is_numeric and bool(_STATISTIC.search(self.column))
 
     @property
     def is_timestamp(self) -> bool:

@@ -1,15 +1,14 @@
 """Kills a replay after each of its commits and effects, and lets the client try again."""
 
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 
-from fencepost.backends.postgres.backend import AUTOMATIC_COMMIT
-from fencepost.web.examination.actors import CRASHED, Part
-from fencepost.web.examination.harm import Harm, harm_of_crash
+from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, Part
+from fencepost.web.examination.harm import Harm, as_broken, harm_of_crash, is_broken
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.replay.messages import Effect, EffectKind
-from fencepost.web.results import Exploration, Scenario, Symptom
+from fencepost.web.results import Exploration, Scenario
 
 LEASE_S = 3600
 """What a crashed request has reserved may be freed by a timeout. The client is patient enough to wait this long."""
@@ -27,10 +26,10 @@ class HarmfulCrash:
 def explore_crashes(stage: Stage, part: Part, once: Run, twice: Run) -> tuple[list[HarmfulCrash], Exploration]:
     """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
     points = list(crash_points(once))
-    found: dict[Symptom, HarmfulCrash] = {}
+    found: dict[Hashable, HarmfulCrash] = {}
     for steps in points:
         if crash := _crash(stage, replace(part, crashes_after=steps), once, twice):
-            found.setdefault(crash.harm.symptom, crash)
+            found.setdefault((crash.harm.symptom, crash.harm.is_statistic), crash)
     return list(found.values()), Exploration(Scenario.CRASH, len(points))
 
 
@@ -39,42 +38,44 @@ def crash_points(run: Run) -> Iterator[int]:
 
     In a loop, only the first round counts.
     """
-    actions = run.execution.actions
-    lasting: dict[int, object] = {}
+    lasting: dict[int, Hashable] = {}
     for statement in run.statements:
-        if statement.has_committed_writes and {region.name for region in statement.effects.writes} - SESSION_TABLES:
-            lasting.setdefault(int(statement.committed), statement.request.stack)
-    for index, action in enumerate(actions):
+        tables = frozenset(region.name for region in statement.effects.writes) - SESSION_TABLES
+        if tables and statement.has_committed_writes:
+            lasting.setdefault(int(statement.committed), (statement.request.stack, tables))
+    has_cache_lock = False
+    for index, action in enumerate(run.execution.actions):
         details = action.response.details if action.response else None
-        if isinstance(details, Effect) and details.kind is not EffectKind.LOGIN:
-            lasting[index] = details.stack
+        is_effect = isinstance(details, Effect) and details.kind is not EffectKind.LOGIN
+        if is_effect or CACHED_FOR_GOOD in action.marks:
+            lasting[index] = action.request
+            has_cache_lock |= not is_effect
+    indexes = sorted(lasting) if has_cache_lock else sorted(lasting)[:-1]  # such a lock is still to be released
     seen = set()
-    for index in sorted(lasting)[:-1]:
-        request = actions[index].request
-        place = (lasting[index], request.text.split()[:3] if request and request.text != AUTOMATIC_COMMIT else None)
-        if repr(place) not in seen:
-            seen.add(repr(place))
+    for index in indexes:
+        if lasting[index] not in seen:
+            seen.add(lasting[index])
             yield index + 1
 
 
 def _crash(stage: Stage, crashing: Part, once: Run, twice: Run) -> HarmfulCrash | None:
-    retry = replace(crashing, crashes_after=None)
     crashed = stage.run(crashing)
     if crashed.outlines != [CRASHED]:
         return None
-    retried = stage.run(crashing, retry)
-    harm = harm_of_crash(crashed, retried, once, twice)
-    if harm is None or not _is_refused(retried, once, twice):
-        return HarmfulCrash(harm, retried, once, twice) if harm else None
 
-    later = replace(retry, delay_s=LEASE_S)
-    if stage.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
-        retried = stage.run(crashing, later)
+    def harm_of(retried: Run) -> Harm | None:
         harm = harm_of_crash(crashed, retried, once, twice)
-    if harm is not None and retried.outlines[-1] not in twice.outlines:
-        harm = replace(harm, symptom=Symptom.BROKEN)
+        return as_broken(harm, crashed) if is_broken(retried, [twice]) else harm
+
+    retry = replace(crashing, crashes_after=None)
+    retried = stage.run(crashing, retry)
+    if harm_of(retried) is None:
+        return None
+    stage.learn(retried, stage.run(crashing, retry))  # a branch that only a retry takes may have random values
+
+    if retried.outlines[-1] != once.outlines[0]:
+        later = replace(retry, delay_s=LEASE_S)
+        if stage.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
+            retried = stage.run(crashing, later)
+    harm = harm_of(retried)
     return HarmfulCrash(harm, retried, once, twice) if harm else None
-
-
-def _is_refused(retried: Run, once: Run, twice: Run) -> bool:
-    return retried.outlines[-1] != once.outlines[0] and retried.changes != twice.changes

@@ -9,6 +9,7 @@ from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.text import counted
+from fencepost.web.examination.actors import CACHED_FOR_GOOD
 from fencepost.web.examination.changes import Verb, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
 from fencepost.web.examination.harm import Harm
@@ -18,6 +19,9 @@ from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline
 from fencepost.web.records import Recording
 from fencepost.web.results import Finding, Scenario, Symptom
+
+MAX_LASTING_WRITES = 3
+"""The timeline of a crash shows this many of the writes that were committed before it."""
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
@@ -88,13 +92,16 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
     harm, run = crash.harm, crash.run
     symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
     last_step = max(index for index, action in enumerate(run.execution.actions) if action.actor == 0)
+    lasting = [
+        statement.began for statement in run.statements if statement.actor == 0 and statement.has_committed_writes
+    ]
     diagnostic = Diagnostic(
         kind=_EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE),
         trigger=Trigger.KILL,
         message=f"if the server crashes during {recording.endpoint}, {symptom}",
         location=_locate(harm, [crash.once, run]),
         actors=["request", "retry"],
-        timeline=RequestTimeline(run).entries({last_step} | _about(harm, run)),
+        timeline=RequestTimeline(run).entries({last_step, *lasting[-MAX_LASTING_WRITES:]} | _about(harm, run)),
         difference=_difference(
             harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
         ),
@@ -116,7 +123,7 @@ def _finding(
         symptom=harm.symptom,
         scenario=scenario,
         subject=harm.subject,
-        is_harmful=is_harmful,
+        is_harmful=is_harmful and not harm.is_statistic,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
         diagnostic=diagnostic.printable(),
@@ -148,7 +155,8 @@ def _locate(harm: Harm, runs: Sequence[Run]) -> Location | None:
         if indexes := _about(harm, run):
             request = run.execution.actions[min(indexes)].request
             return Timeline(run.observation).locate(request.stack) if request else None
-    return None
+    requests = [action.request for action in runs[0].execution.actions if CACHED_FOR_GOOD in action.marks]
+    return Timeline(runs[0].observation).locate(requests[0].stack) if requests and requests[0] else None
 
 
 def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:

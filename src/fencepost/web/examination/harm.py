@@ -6,8 +6,8 @@ nothing has changed. Only what the rules here recognize is reported.
 
 import re
 from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field, replace
 
 from fencepost.kinds import Kind
 from fencepost.model.effects import Attempt, Discrepancy
@@ -16,6 +16,7 @@ from fencepost.web.examination.stage import Run
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.results import Scenario, Symptom
 
+_LOGGED_OUT = ("401", "403")
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+|\b7\d{8}\b")
 
 
@@ -30,8 +31,15 @@ class Harm:
     effect: Effect | None = None
 
     @property
-    def cause(self) -> tuple[Symptom, str]:
-        return self.symptom, self.subject
+    def is_statistic(self) -> bool:
+        """Whether the only thing wrong is a counter that its name marks as one that nothing depends on."""
+        changes = [change for change in self.extra + self.missing if not change.is_timestamp]
+        is_miscounted = self.symptom in (Symptom.LOST_UPDATE, Symptom.APPLIED_TWICE, Symptom.HALF_DONE)
+        return is_miscounted and bool(changes) and all(change.is_statistic for change in changes)
+
+    @property
+    def cause(self) -> Hashable:
+        return self.symptom, self.subject, self.is_statistic
 
 
 @dataclass(frozen=True)
@@ -163,6 +171,8 @@ def _harm_of_partial_writes(crashed: Run, retried: Run, once: Run, twice: Run) -
     is_atomic = not crashed.changes or all(change.is_timestamp for change in expected - crashed.changes)
     if is_atomic or changes in (expected, twice.changes):
         return None
+    if once.results[0].logins and not inserted_tables(crashed.changes) and not is_broken(retried, [twice]):
+        return None  # a login has used up its code, and the user starts over
     extra, missing = changes - expected, expected - changes
     lost = without_values(expected) - without_values(changes)
     if lost := Counter(
@@ -191,6 +201,21 @@ def _harm_of_crash_to_outside(crashed: Run, retried: Run, once: Run) -> Harm | N
         if discrepancy.kind is Kind.LOST_EFFECT:
             return Harm(Symptom.EFFECT_LOST, discrepancy.effect.name, effect=_effect_of(once, discrepancy))
     return None
+
+
+def is_broken(run: Run, references: Sequence[Run]) -> bool:
+    """Return whether the last request of a run gets a response that no request gets in these serial runs."""
+    usual = {outline for reference in references for outline in reference.outlines}
+    # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
+    ends_login = any(reference.outlines[-1] in _LOGGED_OUT for reference in references)
+    return run.outlines[-1] not in usual and (run.results[-1].is_server_error or not ends_login)
+
+
+def as_broken(harm: Harm | None, run: Run) -> Harm:
+    """Return the harm of a run after which the endpoint is broken, even if its rows look right."""
+    if harm is None:
+        return Harm(Symptom.BROKEN, _first_written(run, run.changes) or "the cache")
+    return replace(harm, symptom=Symptom.BROKEN)
 
 
 def _discrepancies(run: Run, attempts: Sequence[Attempt], reference: Run) -> list[Discrepancy]:

@@ -1,6 +1,6 @@
 """Explores the schedules of two requests, and keeps the simplest one for each kind of harm."""
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.races.calibration import Calibration
@@ -10,9 +10,9 @@ from fencepost.races.oracle import SerialOracle
 from fencepost.schedules.executions import Execution
 from fencepost.schedules.search import Search, complexity, simplest
 from fencepost.web.examination.actors import Part
-from fencepost.web.examination.harm import Baseline, Harm, harm_of_race
+from fencepost.web.examination.harm import Baseline, Harm, as_broken, harm_of_race, is_broken
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.results import Exploration, Scenario, Symptom
+from fencepost.web.results import Exploration, Scenario
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,12 @@ class RequestRace:
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
             serial.append(Run(self._stage, one))
-            self._stage.learn_effects(serial[-1], Run(self._stage, other))
-        for actor, run in enumerate(alone):  # the oracle would run each of them twice more
-            observation = mirrored(run.observation) if actor else run.observation
-            self._oracle.calibrate((actor,), observation, observation)
+            self._stage.learn(serial[-1], Run(self._stage, other))
+        # Left to itself, the oracle would run each request twice more.
+        first = self._stage.run(self._parts[0])
+        second = first if self._is_symmetric else self._stage.run(self._parts[1])
+        self._oracle.calibrate((0,), alone[0].observation, first.observation)
+        self._oracle.calibrate((1,), mirrored(alone[1].observation), mirrored(second.observation))
         return Baseline(alone, serial)
 
     def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
@@ -54,7 +56,7 @@ class RequestRace:
         search = Search(
             executor.run, executor.independence, budget=budget, required_preemptions=1, each_alone=each_alone
         )
-        found: dict[tuple[Symptom, str], HarmfulRace] = {}
+        found: dict[Hashable, HarmfulRace] = {}
         for execution in search:
             if race := self._latest_harm(baseline):
                 known = found.setdefault(race.harm.cause, race)
@@ -90,16 +92,17 @@ class RequestRace:
         return best
 
     def _confirmed(self, race: HarmfulRace) -> HarmfulRace | None:
-        """Return the race if it does the same harm again, as a value that is equal by chance would not."""
+        """Return the race if it does the same harm again, and with what it does to a later request."""
+        stage = self._stage
         schedule = race.run.execution.schedule
-        again = harm_of_race(self._stage.run(*self._parts, schedule=schedule), race.baseline, self._scenario)
-        if again is None or again.cause != race.harm.cause:
+        again = stage.run(*self._parts, schedule=schedule)
+        stage.learn(race.run, again)  # a branch that only a race takes may have random values
+        harm, repeated = (harm_of_race(run, race.baseline, self._scenario) for run in (race.run, again))
+        if harm is None or repeated is None or harm.cause != repeated.cause:
             return None
-        if not (race.harm.extra or race.harm.missing):
-            return race
-        third = self._parts[0]
-        afterwards = self._stage.run(*self._parts, third, schedule=schedule)
-        usual = {outline for run in race.baseline.serial for outline in run.outlines}
-        if afterwards.outlines[-1] in usual or afterwards.outlines[-1] in self._stage.run(*self._parts, third).outlines:
-            return race
-        return replace(race, harm=replace(race.harm, symptom=Symptom.BROKEN), run=afterwards)
+        if harm.extra or harm.missing:
+            parts = [*self._parts, self._parts[0]]
+            afterwards = stage.run(*parts, schedule=schedule)
+            if is_broken(afterwards, race.baseline.serial) and is_broken(afterwards, [stage.run(*parts)]):
+                return replace(race, harm=as_broken(harm, race.run), run=afterwards)
+        return replace(race, harm=harm)

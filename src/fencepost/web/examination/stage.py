@@ -44,8 +44,9 @@ class Stage:
         with self.executor(parts) as executor:
             return Run(self, executor.observe(replay(schedule)))
 
-    def learn_effects(self, one: "Run", other: "Run") -> None:
-        """Take note of the arguments that differ between two runs of the same schedule."""
+    def learn(self, one: "Run", other: "Run") -> None:
+        """Take note of the values that differ between two runs of the same schedule."""
+        self.normalizer.learn(one.observation, other.observation)
         for ours, theirs in zip(one.effect_calls, other.effect_calls, strict=True):
             self.effect_rules.learn(ours, theirs)
 

@@ -1,0 +1,89 @@
+"""Views that differ from a serial run in some way. Only those under ``harmful/`` hurt anybody."""
+
+import datetime as dt
+
+from django.core.cache import cache
+from django.db import transaction
+from django.db.models import F, Q
+from django.http import HttpResponse
+from django.urls import path
+from django.utils import timezone
+
+from club.models import AuditLog, Export, Invoice, Member, Receipt, SiteSettings
+
+
+def load_settings(get_response):
+    def middleware(request):
+        SiteSettings.objects.get_or_create()
+        return get_response(request)
+
+    return middleware
+
+
+def harmless_rename(request):
+    member = Member.objects.get()
+    if member.name == "Ada":
+        return HttpResponse(status=304)
+    Member.objects.update(name="Ada", seen_at=timezone.now())
+    AuditLog.objects.create(text="renamed")
+    return HttpResponse()
+
+
+def harmless_toggle(request):
+    member = Member.objects.get()
+    Member.objects.update(is_subscribed=not member.is_subscribed)
+    return HttpResponse()
+
+
+def harmless_view(request):
+    member = Member.objects.get()
+    Member.objects.update(view_count=member.view_count + 1)
+    return HttpResponse()
+
+
+def harmless_export(request):
+    now = timezone.now()
+    is_free = Q(leased_until=None) | Q(leased_until__lt=now)
+    if not Export.objects.filter(is_free).update(leased_until=now + dt.timedelta(minutes=5)):
+        return HttpResponse(status=409)
+    Export.objects.update(pages=F("pages") + 1, leased_until=None)
+    return HttpResponse()
+
+
+def harmful_export(request):
+    if not Export.objects.filter(is_running=False).update(is_running=True):
+        return HttpResponse(status=409)
+    Export.objects.update(pages=F("pages") + 1, is_running=False)
+    return HttpResponse()
+
+
+def harmful_cache_lock(request):
+    if not cache.add("export", 1, timeout=None):
+        return HttpResponse(status=409)
+    try:
+        Export.objects.update(pages=F("pages") + 1)
+    finally:
+        cache.delete("export")
+    return HttpResponse()
+
+
+@transaction.atomic
+def harmful_pay(request):
+    if Invoice.objects.get().is_paid:
+        return HttpResponse(status=409)
+    Member.objects.update(balance=F("balance") - 10)
+    Invoice.objects.update(is_paid=True)
+    return HttpResponse()
+
+
+def harmful_pay_with_receipt(request):
+    invoice = Invoice.objects.get()
+    if Receipt.objects.exists():
+        return HttpResponse(status=409)
+    Member.objects.update(balance=F("balance") - 10)
+    Receipt.objects.create(invoice=invoice)
+    return HttpResponse()
+
+
+VIEWS = {name.replace("_", "/", 1): view for name, view in dict(globals()).items() if name.startswith("harm")}
+urlpatterns = [path(route, view) for route, view in VIEWS.items()]

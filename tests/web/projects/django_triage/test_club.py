@@ -1,0 +1,12 @@
+import pytest
+from club.models import Export, Invoice, Member
+from club.views import VIEWS
+
+
+@pytest.mark.django_db
+@pytest.mark.parametrize("route", VIEWS)
+def test_it_responds(client, route):
+    Member.objects.create(balance=100)
+    Export.objects.create()
+    Invoice.objects.create()
+    assert client.post(f"/{route}").status_code == 200

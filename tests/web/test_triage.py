@@ -1,0 +1,58 @@
+"""Only an outcome that does harm fails the run, and it is named after that harm."""
+
+from collections import Counter
+
+import pytest
+
+from fencepost.web.examination.changes import Change, Verb, distance
+from fencepost.web.recording.traces import accesses_of
+from fencepost.web.records import Response
+
+
+def test_harm_is_told_from_noise(project):
+    # Every request also creates the row of a settings singleton, which must not taint it.
+    outcome = project("django_triage").run()
+    assert outcome.symptoms() == {
+        "POST /harmful/cache_lock": {"broken-from-then-on"},
+        "POST /harmful/export": {"broken-from-then-on"},
+        "POST /harmful/pay": {"applied-twice"},
+        "POST /harmful/pay_with_receipt": {"applied-twice", "half-done"},
+    }
+    assert outcome.symptoms(harmful=False) == {"POST /harmless/view": {"lost-update"}}
+    assert len(outcome.examined) == 8
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        ('SELECT "a"."id" FROM "a" INNER JOIN "b" ON (1) FOR UPDATE OF "a"', {("SELECT", "a"), ("SELECT", "b")}),
+        ('/* view */ UPDATE "shop"."a" SET x = (SELECT x FROM b)', {("UPDATE", "a"), ("SELECT", "b")}),
+        ("INSERT OR IGNORE INTO a (x) VALUES (?)", {("INSERT", "a")}),
+        ("INSERT INTO a (x) VALUES (1) ON CONFLICT (x) DO UPDATE SET x = 2", {("INSERT", "a")}),
+        ("WITH gone AS (DELETE FROM a RETURNING x) INSERT INTO b SELECT 1", {("DELETE", "a"), ("INSERT", "b")}),
+        ("SELECT (REPLACE(x, 'a', 'b')) FROM `a`", {("SELECT", "a")}),
+        ('SAVEPOINT "s1"', set()),
+    ],
+)
+def test_the_tables_of_a_statement_are_recognized(sql, expected):
+    assert accesses_of(sql) == expected
+
+
+@pytest.mark.parametrize(
+    ("location", "outline"),
+    [
+        ("", "302"),
+        ("http://testserver/orders/17/?next=/a", "302 to /orders/*/"),
+        ("/confirm/abcdefghijklmnopqrstuvwxyz", "302 to /confirm/*"),
+    ],
+)
+def test_the_outline_of_a_redirect_has_no_identifier(location, outline):
+    assert Response(302, location).outline == outline
+
+
+def test_a_changed_reference_is_no_amount():
+    amount = Change(Verb.UPDATE, "order", "id=1", "total", "1", "2")
+    reference = Change(Verb.UPDATE, "order", "id=1", "owner_id", "1", "2")
+    assert amount.is_numeric
+    assert not reference.is_numeric
+    assert distance(Counter([amount]), Counter([reference])) == 2
