@@ -2,6 +2,7 @@
 
 import contextlib
 import time
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
@@ -73,10 +74,11 @@ class Executor:
         return self.observe(serial(order), only=order, checks=checks)
 
     def restore_everything(self) -> list[str]:
-        """Compare all tables with the seed, and restore those that differ. Return their names."""
-        changed = sorted(self._changed(self.seed.contents))
+        """Compare all tables with the seed, and restore those that differ. Return those that had other rows."""
+        changed = self._changed(self.seed.contents)
         self.seed.restore(changed)
-        return changed
+        # The order alone proves nothing: a server may put restored rows into the gaps that deleted ones have left.
+        return sorted(table for table, rows in changed.items() if Counter(rows) != Counter(self.seed.contents[table]))
 
     def require_no_unseen_writes(self) -> None:
         if tables := self.restore_everything():

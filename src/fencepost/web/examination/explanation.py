@@ -107,7 +107,11 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
         ),
         help=remedy_for(harm.symptom, None, recording.orm),
     )
-    return _finding(harm, Scenario.CRASH, [recording], diagnostic, run, is_harmful=harm.symptom.is_harmful)
+    # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
+    is_served = recording.is_get and run.outlines[-1] == crash.once.outlines[0]
+    return _finding(
+        harm, Scenario.CRASH, [recording], diagnostic, run, is_harmful=harm.symptom.is_harmful and not is_served
+    )
 
 
 def _finding(

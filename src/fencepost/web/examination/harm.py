@@ -174,6 +174,8 @@ def _harm_of_partial_writes(crashed: Run, retried: Run, once: Run, twice: Run) -
     if once.results[0].logins and not inserted_tables(crashed.changes) and not is_broken(retried, [twice]):
         return None  # a login has used up its code, and the user starts over
     extra, missing = changes - expected, expected - changes
+    if _only_miscounts(changes, twice.changes):  # the retry has counted as a second request
+        extra, missing = changes - twice.changes, twice.changes - changes
     lost = without_values(expected) - without_values(changes)
     if lost := Counter(
         change for change in missing if Change(change.verb, *change.cell) in lost and not change.is_timestamp
@@ -182,6 +184,10 @@ def _harm_of_partial_writes(crashed: Run, retried: Run, once: Run, twice: Run) -
     if numbers := Counter(change for change in extra if change.is_numeric):
         return Harm(Symptom.APPLIED_TWICE, _first_written(once, numbers), extra, missing)
     return Harm(Symptom.LEFTOVERS, _first_written(retried, extra), extra, missing) if extra else None
+
+
+def _only_miscounts(one: Changes, other: Changes) -> bool:
+    return all(change.is_statistic or change.is_timestamp for change in (one - other) + (other - one))
 
 
 def _harm_of_crash_to_outside(crashed: Run, retried: Run, once: Run) -> Harm | None:

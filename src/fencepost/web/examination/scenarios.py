@@ -2,7 +2,9 @@
 
 from collections.abc import Sequence
 
+from fencepost.schedules.footprints import Region
 from fencepost.web.examination.actors import Part
+from fencepost.web.examination.changes import Verb
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
 from fencepost.web.examination.explanation import explain_crash, explain_race
@@ -37,7 +39,8 @@ class Examination:
             with stage_with(self._copy, replayer.recording.snapshot.tables) as stage:
                 alone = [stage.run(part) for part in parts]
                 if all(obstacle_of(run, part) is None for run, part in zip(alone, parts, strict=True)):
-                    self._race(stage, parts, alone, Scenario.PAIR)
+                    if _may_overwrite(*alone) or _may_overwrite(*reversed(alone)):
+                        self._race(stage, parts, alone, Scenario.PAIR)
                     return
 
     def _race(self, stage: Stage, parts: Sequence[Part], alone: Sequence[Run], scenario: Scenario) -> Baseline:
@@ -55,3 +58,13 @@ class Examination:
         found, exploration = explore_crashes(stage, part, once, twice)
         self._results.endpoint(recording.endpoint).explorations.append(exploration)
         self._results.findings += [explain_crash(each, recording) for each in found]
+
+
+def _may_overwrite(writer: Run, victim: Run) -> bool:
+    """Return whether one request updates a row in which the other changes more than a time."""
+
+    def updated(run: Run) -> set[Region]:
+        return {region for each in run.statements for region in each.effects.writes - each.effects.inserts}
+
+    tables = {change.table for change in victim.changes if change.verb is Verb.UPDATE and not change.is_timestamp}
+    return any(ours.name in tables and ours.overlaps(theirs) for ours in updated(writer) for theirs in updated(victim))
