@@ -59,4 +59,5 @@ class Done:
         if others:
             obstacle = NotExamined(f"together with {others[0]}, {obstacle}")
         self.results.endpoint(first).add_obstacle(obstacle)
+        self.results.attribute_to(job.recordings[task.requests[0]].test)
         self.failed.append(task)

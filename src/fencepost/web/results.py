@@ -97,6 +97,8 @@ class EndpointResult:
     explorations: list[Exploration] = field(default_factory=list)
     obstacles: list[NotExamined] = field(default_factory=list)
     """Why some or all of its requests were not examined, or not in every scenario."""
+    unsupported_test: str = ""
+    """A test in which it has met an ``UnsupportedStack``."""
 
     @property
     def is_examined(self) -> bool:
@@ -111,6 +113,7 @@ class EndpointResult:
         self.writing_requests += other.writing_requests
         self.examined_requests += other.examined_requests
         self.explorations += other.explorations
+        self.unsupported_test = self.unsupported_test or other.unsupported_test
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)
 
@@ -137,6 +140,12 @@ class Results:
 
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
+
+    def attribute_to(self, test: str) -> None:
+        """Take note that these are the results of one test."""
+        for endpoint in self.endpoints.values():
+            if endpoint.is_unsupported:
+                endpoint.unsupported_test = test
 
     def add(self, other: "Results") -> None:
         self.requests += other.requests

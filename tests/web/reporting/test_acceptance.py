@@ -166,10 +166,12 @@ def test_an_accepted_note_stays_without_strict():
 
 
 def test_an_unsupported_endpoint_can_be_accepted_until_it_is_examined():
-    assert accept(results_of(endpoints=UNSUPPORTED)).status.exit_status == 0
+    results = results_of(endpoints=UNSUPPORTED)
+    results.attribute_to(TEST)
+    assert accept(results).status.exit_status == 0
     supported = results_of(endpoints={"PUT /report": examined()})
-    accept(supported, whole_suite(has_all_files=False))
-    assert read_accepted(FILE) == [AcceptedEndpoint(endpoint="PUT /report")]
+    accept(supported, whole_suite(outcomes={OTHER_TEST: True}, has_whole_files=False))
+    assert read_accepted(FILE) == [AcceptedEndpoint(endpoint="PUT /report", test=TEST)]
     accept(supported)
     assert read_accepted(FILE) == []
 
@@ -188,7 +190,7 @@ def test_any_text_survives_in_any_order():
 
     for _ in range(200):
         entries = [
-            AcceptedEndpoint(endpoint=text(), reason=text()),
+            AcceptedEndpoint(endpoint=text(), test=text(), reason=text()),
             replace(template, key=template.key._replace(subject=text()), endpoints=(text(), text()), reason=text()),
         ]
         assert set(parse(render(entries))) == set(entries)

@@ -56,6 +56,7 @@ class Recording:
         for orm in {candidate.recording.orm for candidate in candidates}:
             recorder.results.caveats.update(ineffective_settings(self._options.settings, orm))
         if recorder.results != Results():
+            recorder.results.attribute_to(recorder.test)
             service.ask(recorder.results)
             recorder.results = Results()
 

@@ -50,25 +50,17 @@ class Acceptance:
         if any(endpoint.is_examined for endpoint in self._results.endpoints.values()):  # or the run fails in any case
             for name, endpoint in self._results.endpoints.items():
                 if endpoint.is_unsupported:
-                    entries.setdefault(one_line(name), AcceptedEndpoint(endpoint=one_line(name)))
+                    entry = AcceptedEndpoint(endpoint=one_line(name), test=one_line(endpoint.unsupported_test))
+                    entries.setdefault(entry.endpoint, entry)
         return list(entries.values())
 
     def _is_stale(self, entry: Accepted) -> bool:
-        scope = self._scope
-        if isinstance(entry, AcceptedEndpoint):
-            return scope.is_whole_suite and self._is_fully_examined(entry.endpoint)
-        finding = self._worst.get(entry.key)
-        if finding is not None and (finding.is_harmful or entry.is_note):
-            return False
-        # Another test of the same endpoint may take another branch.
-        was_looked_for = scope.has_passed(entry.test) or (scope.has_whole_files and self._was_replaced(entry.test))
-        return was_looked_for and all(map(self._is_fully_examined, entry.endpoints))
-
-    def _was_replaced(self, test: str) -> bool:
-        """Return whether the test is gone, and the tests among which its successor would be have run."""
-        scope = self._scope
-        file, _, _ = test.partition("::")
-        return scope.is_gone(test) and (scope.has_all_files or (scope.root / file).exists())
+        if isinstance(entry, AcceptedFinding):
+            finding = self._worst.get(entry.key)
+            if finding is not None and (finding.is_harmful or entry.is_note):
+                return False
+        # The endpoint is not enough, since another of its tests may take another branch.
+        return self._scope.covers(entry.test) and all(map(self._is_fully_examined, entry.endpoints))
 
     def _is_fully_examined(self, name: str) -> bool:
         endpoint = self._results.endpoints.get(name)

@@ -31,7 +31,7 @@ _FINDING_TYPES = {
     "test": str,
     "reason": str,
 }
-_UNSUPPORTED_TYPES = {"endpoint": str, "reason": str}
+_UNSUPPORTED_TYPES = {"endpoint": str, "test": str, "reason": str}
 _DEFAULTS = {"note": False, "reason": ""}
 _TYPE_NAMES = {str: "a string", bool: "true or false", list: "a list of strings that is not empty"}
 
@@ -55,7 +55,12 @@ class AcceptedEndpoint:
     """An endpoint whose stack is not supported."""
 
     endpoint: str
+    test: str
     reason: str = ""
+
+    @property
+    def endpoints(self) -> tuple[str, ...]:
+        return (self.endpoint,)
 
 
 Accepted = AcceptedFinding | AcceptedEndpoint
@@ -169,9 +174,8 @@ def _table(entry: Accepted) -> str:
             f"symptom = {_string(entry.symptom)}",
             *(["note = true"] if entry.is_note else []),
             f"endpoints = {_array(entry.endpoints)}",
-            f"test = {_string(entry.test)}",
         ]
-    return "\n".join([*lines, f"reason = {_string(entry.reason)}", ""])
+    return "\n".join([*lines, f"test = {_string(entry.test)}", f"reason = {_string(entry.reason)}", ""])
 
 
 def _array(texts: Sequence[str]) -> str:

@@ -83,14 +83,10 @@ def _key(key: Key) -> dict[str, str]:
 
 
 def _entry(entry: Accepted) -> dict[str, Any]:
+    common = {"endpoints": list(entry.endpoints), "test": entry.test, "reason": entry.reason}
     if isinstance(entry, AcceptedEndpoint):
-        return {"key": None, "symptom": None, "endpoints": [entry.endpoint], "reason": entry.reason}
-    return {
-        "key": _key(entry.key),
-        "symptom": entry.symptom.value,
-        "endpoints": list(entry.endpoints),
-        "reason": entry.reason,
-    }
+        return {"key": None, "symptom": None, **common}
+    return {"key": _key(entry.key), "symptom": entry.symptom.value, **common}
 
 
 def _endpoint(endpoint: EndpointResult) -> dict[str, Any]:

@@ -16,12 +16,12 @@ class Scope:
     is_finished: bool = True
     """False after Ctrl-C, ``-x`` or an error during collection."""
 
-    @property
-    def is_whole_suite(self) -> bool:
-        return self.has_all_files and self.has_whole_files and all(self.outcomes.values())
-
-    def has_passed(self, test: str) -> bool:
-        return self.outcomes.get(test, False)
+    def covers(self, test: str) -> bool:
+        """Return whether the test has passed, or else is gone, and the tests that may have replaced it have run."""
+        if test in self.outcomes:
+            return self.outcomes[test]
+        file, _, _ = test.partition("::")
+        return self.is_gone(test) and self.has_whole_files and (self.has_all_files or (self.root / file).exists())
 
     def is_gone(self, test: str) -> bool:
         """Return whether the test is known to have been deleted or renamed."""
