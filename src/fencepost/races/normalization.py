@@ -5,13 +5,14 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import NamedTuple
 
 from fencepost.backends.database import Seed
 from fencepost.backends.sql.dialects import SQLITE
 from fencepost.races.observations import Observation, TableRow
 from fencepost.races.rowids import Rowids
-from fencepost.races.values import leaves_of
+from fencepost.races.values import Leaf, leaves_of
 from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous
 from fencepost.schedules.executions import ACTOR_NAMES
 
@@ -118,7 +119,7 @@ class Normalizer:
 
     def _row_samples(self, row: TableRow, time: float) -> Iterator[Sample]:
         for column, value in zip(self._tables[row.table].stored_columns, row.values, strict=True):
-            for leaf in leaves_of("NULL" if value is None else value):
+            for leaf in _stored_leaves(value):
                 yield Sample(Place(row.table, column + leaf.path), leaf.text, time)
 
     def _masked_row(self, row: TableRow, time: float, name: Namer) -> MaskedRow:
@@ -149,6 +150,11 @@ class Normalizer:
             return f"<{names.get(identifier)}>"
 
         return self._masked_row(row, time, name), identifiers
+
+
+@lru_cache(maxsize=4096)  # most values are the same in every execution
+def _stored_leaves(value: str | None) -> tuple[Leaf, ...]:
+    return leaves_of("NULL" if value is None else value)
 
 
 def _result_samples(observation: Observation, actor: int) -> list[Sample]:

@@ -123,11 +123,12 @@ def _finding(
     *,
     is_harmful: bool,
 ) -> Finding:
+    is_lookup = recordings[0].is_get and harm.symptom is Symptom.EFFECT_TWICE  # a client may repeat any GET
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
         subject=harm.subject,
-        is_harmful=is_harmful and not harm.is_statistic,
+        is_harmful=is_harmful and not (harm.is_statistic or is_lookup),
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
         diagnostic=diagnostic.printable(),
