@@ -18,7 +18,7 @@ from fencepost.web.replay.messages import EffectKind
 UNSAFE_METHODS = frozenset({"POST", "PUT", "PATCH", "DELETE"})
 
 _IDEMPOTENT_METHODS = frozenset({"PUT", "DELETE"})
-_QUERY_PATH = re.compile(r"(token|verify|validate|introspect|search|query|lookup)/?$", re.IGNORECASE)
+_QUERY_PATH = re.compile(r"(token|verify|validate|introspect(ion)?|search|query|lookup)/?$", re.IGNORECASE)
 """By convention, a POST to such a path only asks a question."""
 _IN_PROCESS_TRANSPORTS = frozenset({"ASGITransport", "WSGITransport", "_TestClientTransport", "DjangoTestAdapter"})
 
