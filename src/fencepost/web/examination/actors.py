@@ -4,6 +4,7 @@ import time
 from dataclasses import dataclass, field
 from typing import assert_never
 
+from fencepost.backends.sql.queries.parameters import parameter_columns
 from fencepost.program.call_sites import CallStack
 from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Response as StepResponse
@@ -20,7 +21,9 @@ from fencepost.web.replay.messages import (
     Executing,
     Responded,
     Sleeping,
+    Translating,
 )
+from fencepost.web.translation import Translation
 
 CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
@@ -38,6 +41,8 @@ class Part:
     """The number of steps after which its process dies."""
     delay_s: float = 0
     """How much later than in the test it happens."""
+    translation: Translation = field(default_factory=dict, hash=False)
+    """Unless it is empty, the request is that of a twin of the test's user."""
 
 
 @dataclass(frozen=True)
@@ -92,7 +97,7 @@ class Relay:
     def _relay(self) -> Response | None:
         part = self._part
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
-        with part.replayer.replay(elapsed_s) as channel:
+        with part.replayer.replay(elapsed_s, part.translation) as channel:
             while True:
                 message = receive(channel)
                 if isinstance(message, Responded):
@@ -107,12 +112,14 @@ class Relay:
         limit = self._part.crashes_after
         return limit is not None and self._actor.step_count >= limit and not isinstance(message, CacheChange)
 
-    def _handle(self, message: Executing | Effect | CacheAccess | CacheChange | Sleeping) -> object:
+    def _handle(self, message: Executing | Effect | CacheAccess | CacheChange | Sleeping | Translating) -> object:
         """Return the reply."""
         actor = self._actor
         match message:
             case Executing():
                 actor.remote_stack = message.stack
+            case Translating():
+                return parameter_columns(message.sql)
             case Effect():
                 self._take_step(str(message.call), message.stack, details=message)
                 self._effects.append(message)

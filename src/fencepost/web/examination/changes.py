@@ -65,7 +65,7 @@ def changes_of(state: State, catalog: Catalog) -> Changes:
     for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
         added = [_cells(row) for row in state.added.elements() if row.table == name]
         removed = [_cells(row) for row in state.removed.elements() if row.table == name]
-        changes.update(_table_changes(name, _row_key(catalog.tables[name]), added, removed))
+        changes.update(_table_changes(name, row_key(catalog.tables[name]), added, removed))
     return changes
 
 
@@ -85,7 +85,7 @@ def _cells(row: MaskedRow) -> dict[str, str]:
     return {path: _TIME.sub(TIME, text) for path, text in row.cells}
 
 
-def _row_key(table: Table) -> tuple[str, ...]:
+def row_key(table: Table) -> tuple[str, ...]:
     """Return the unique key that comes first in the table, which is nearly always the primary key."""
     columns = table.stored_columns
     keys = [key.columns for key in table.unique_keys if key.is_exact and set(key.columns) <= set(columns)]

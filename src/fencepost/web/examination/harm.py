@@ -79,13 +79,21 @@ def harm_of_race(race: Run, baseline: Baseline, scenario: Scenario) -> Harm | No
     return min(filter(None, harms), key=lambda harm: harm.symptom.rank, default=None)
 
 
+def depends_on_user(alone: Sequence[Run]) -> bool:
+    """Return whether the rows show which of two users has made a request."""
+    one, other = (run.changes for run in alone)
+    return not all(change.is_timestamp for change in (one - other) + (other - one))
+
+
 def _both_gain(race: Run, baseline: Baseline, scenario: Scenario) -> bool:
     """Return whether it matters that two requests were accepted, of which a serial run refuses one."""
     changes = race.changes
     if not changes:
         return False
-    if scenario is Scenario.TWO_USERS:
+    if scenario is Scenario.TWO_USERS and depends_on_user(baseline.alone):
         return True
+    if scenario is Scenario.DOUBLE_SUBMIT and race.stage.contested:
+        return True  # there was enough for only one
     if scenario is Scenario.PAIR:
         return False
     serial = baseline.serial[0]
@@ -238,7 +246,8 @@ def _effect_of(run: Run, discrepancy: Discrepancy) -> Effect:
 
 
 def _first_written(run: Run, changes: Changes, among: set[str] | None = None) -> str:
-    """Return the table of these changes that the run writes first."""
+    """Return the table of these changes that the run writes first. One that is contested goes before any other."""
     tables = among or {change.table for change in changes}
+    tables = (tables & run.stage.contested) or tables
     written = [region.name for statement in run.statements for region in sorted(statement.effects.writes)]
     return next((table for table in written if table in tables), min(tables, default=""))

@@ -8,6 +8,7 @@ from fencepost.web.channel import Channel
 from fencepost.web.records import NotExamined, Recording
 from fencepost.web.replay.messages import CreateTables, Prepare, Replay, Target
 from fencepost.web.replay.warmup import Loadable
+from fencepost.web.translation import Translation
 
 
 class Replayer:
@@ -32,10 +33,10 @@ class Replayer:
         elif target != self._target:
             raise NotExamined("changes its tables in the middle of a test")
 
-    def replay(self, elapsed_s: float) -> contextlib.AbstractContextManager[Channel]:
+    def replay(self, elapsed_s: float, translation: Translation) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        return self._fork(Replay(elapsed_s, warm_up))
+        return self._fork(Replay(elapsed_s, warm_up, translation))
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables

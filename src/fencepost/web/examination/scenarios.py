@@ -9,11 +9,14 @@ from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
 from fencepost.web.examination.explanation import explain_crash, explain_race
 from fencepost.web.examination.harm import Baseline
-from fencepost.web.examination.races import RequestRace
+from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
+from fencepost.web.examination.rivals.agenda import Agenda
+from fencepost.web.examination.rivals.contests import Contest, UnfitContest, plan_contests, staged_contest
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, stage_with, usual_stage
 from fencepost.web.options import Options
+from fencepost.web.records import NotExamined
 from fencepost.web.results import Results, Scenario
 
 
@@ -28,9 +31,11 @@ class Examination:
     def examine(self, replayer: Replayer) -> None:
         part = Part(replayer)
         with usual_stage(self._copy, part) as (stage, once):
-            baseline = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+            baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+            self._report(races, Scenario.DOUBLE_SUBMIT, [part, part])
             self._crash(stage, part, once, baseline.serial[0])
         self._results.endpoint(replayer.recording.endpoint).examined_requests += 1
+        self._compete(part, once, Agenda(baseline, races))
 
     def examine_pair(self, later: Replayer, earlier: Replayer) -> None:
         """Race two requests on the rows that the later one has found, or else on those that the earlier one has."""
@@ -40,18 +45,39 @@ class Examination:
                 alone = [stage.run(part) for part in parts]
                 if all(obstacle_of(run, part) is None for run, part in zip(alone, parts, strict=True)):
                     if _may_overwrite(*alone) or _may_overwrite(*reversed(alone)):
-                        self._race(stage, parts, alone, Scenario.PAIR)
+                        _, races = self._race(stage, parts, alone, Scenario.PAIR)
+                        self._report(races, Scenario.PAIR, parts)
                     return
 
-    def _race(self, stage: Stage, parts: Sequence[Part], alone: Sequence[Run], scenario: Scenario) -> Baseline:
-        recordings = [part.replayer.recording for part in parts]
+    def _compete(self, part: Part, once: Run, agenda: Agenda) -> None:
+        """Let two users make the request, and let there be enough for only one request."""
+        for contest in filter(agenda.needs, plan_contests(once)):
+            try:
+                with staged_contest(self._copy, part, contest) as staged:
+                    if agenda.admits(contest, staged):
+                        _, races = self._race(*staged, contest.scenario)
+                        self._report(agenda.news(contest, races), contest.scenario, staged.parts, contest)
+            except UnfitContest as reason:
+                if not contest.is_guess:
+                    obstacle = NotExamined(f"was not tried with two users, because {reason}")
+                    self._results.endpoint(part.replayer.recording.endpoint).add_obstacle(obstacle)
+
+    def _race(
+        self, stage: Stage, parts: Sequence[Part], alone: Sequence[Run], scenario: Scenario
+    ) -> tuple[Baseline, list[HarmfulRace]]:
         with stage.executor(parts) as executor:
             race = RequestRace(stage, parts, executor, scenario)
             baseline = race.calibrate(alone)
             found, exploration = race.explore(baseline, self._options.budget)
-        self._results.endpoint(recordings[0].endpoint).explorations.append(exploration)
-        self._results.findings += [explain_race(each, scenario, recordings) for each in found]
-        return baseline
+        self._results.endpoint(parts[0].replayer.recording.endpoint).explorations.append(exploration)
+        return baseline, found
+
+    def _report(
+        self, races: Sequence[HarmfulRace], scenario: Scenario, parts: Sequence[Part], contest: Contest | None = None
+    ) -> None:
+        for race in races:
+            finding = explain_race(race, scenario, [part.replayer.recording for part in parts])
+            self._results.findings.append(contest.annotated(finding) if contest else finding)
 
     def _crash(self, stage: Stage, part: Part, once: Run, twice: Run) -> None:
         recording = part.replayer.recording

@@ -29,6 +29,8 @@ class Stage:
         self.seed = seed
         self.normalizer = Normalizer(seed)
         self.effect_rules = EffectRules()
+        self.contested: frozenset[str] = frozenset()
+        """If its rows were arranged so that two requests compete: the tables for which they do."""
 
     @contextlib.contextmanager
     def executor(self, parts: Sequence[Part], invariant: Invariant | None = None) -> Iterator[Executor]:

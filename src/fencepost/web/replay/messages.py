@@ -9,6 +9,7 @@ from fencepost.traces import EffectCall
 from fencepost.web.orms.base import Address
 from fencepost.web.records import OrmName, Response, Snapshot
 from fencepost.web.replay.warmup import Loadable
+from fencepost.web.translation import Translation
 
 # To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the attached channel.
 
@@ -45,6 +46,7 @@ class Replay:
     """The clock of the replay starts this long after the time of the test's request."""
     warm_up: Sequence[Loadable] = ()
     """What an earlier replay had to load."""
+    translation: Translation = field(default_factory=dict)
 
 
 # From a replay. It waits for a reply to each but `Responded`. In place of any message, `NotExamined` may come.
@@ -55,6 +57,13 @@ class Executing:
     """The next statement comes from here."""
 
     stack: CallStack
+
+
+@dataclass(frozen=True)
+class Translating:
+    """The reply tells the columns of this statement's parameters. The examiner parses it once for all replays."""
+
+    sql: str
 
 
 class EffectKind(Enum):

@@ -18,6 +18,7 @@ from fencepost.web.frameworks.base import Request, server_error
 from fencepost.web.orms.base import Redirect, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
+from fencepost.web.orms.translating import translating
 from fencepost.web.records import NotExamined, OrmName, Response
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
@@ -26,15 +27,26 @@ from fencepost.web.replay.descriptors import detach_descriptors
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.link import Link
-from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Responded, Sleeping, Target
+from fencepost.web.replay.messages import (
+    CreateTables,
+    Executing,
+    Prepare,
+    Replay,
+    Responded,
+    Sleeping,
+    Target,
+    Translating,
+)
 from fencepost.web.replay.sandbox import Sandbox
 from fencepost.web.stacks import request_stack
+from fencepost.web.translation import Translation, Translator
 
 _REDIRECTS: dict[OrmName, Redirect] = {OrmName.DJANGO: DjangoRedirection, OrmName.SQLALCHEMY: SqlAlchemyRedirection}
 
 
 class ForkServer:
     _orm: Redirection
+    _orm_name: OrmName
 
     def __init__(self, request: Request, request_time: float, channel: Channel) -> None:
         self._request = request
@@ -81,6 +93,7 @@ class ForkServer:
         for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
             del os.environ[name]
         self._sandbox = Sandbox(target.address, target.scratch, self._link.give_up)
+        self._orm_name = target.orm
         self._orm = _REDIRECTS[target.orm](target.address, target.settings, before_statement)
 
     def _create_tables(self, message: CreateTables) -> object:
@@ -105,12 +118,18 @@ class ForkServer:
         watch = warmup.Watch()
         start_clock(self._request_time, message.elapsed_s)
         try:
-            response = self._serve_request()
+            with self._as_user(message.translation):
+                response = self._serve_request()
         except NotExamined as obstacle:
             return obstacle
         except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
             response = server_error(error)
         return Responded(response, watch.loaded())
+
+    def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
+        if not translation:
+            return contextlib.nullcontext()
+        return translating(self._orm_name, Translator(translation, lambda sql: self._link.ask(Translating(sql))))
 
     def _serve_request(self) -> Response:
         self._orm.begin_request()

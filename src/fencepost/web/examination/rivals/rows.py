@@ -1,0 +1,145 @@
+"""The rows of a seed as a graph, and what one request has done with them."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Self
+
+from fencepost.backends.database import Contents, Row
+from fencepost.backends.sql.catalog import ForeignKey, Table
+from fencepost.backends.sql.effects import Effects
+from fencepost.backends.sql.queries.values import NULL
+from fencepost.races.observations import TableRow
+from fencepost.schedules.footprints import Region
+from fencepost.web.examination.changes import row_key
+from fencepost.web.examination.stage import Run
+from fencepost.web.records import TableRows
+
+Cells = dict[str, str | None]
+
+
+class Rows:
+    def __init__(self, tables: Mapping[str, Table], contents: Contents) -> None:
+        self.tables = tables
+        self._contents = contents
+        self._indexes: dict[tuple[str, tuple[str, ...]], dict[Row, list[TableRow]]] = {}
+
+    @classmethod
+    def before(cls, run: Run) -> Self:
+        seed = run.stage.seed
+        return cls(seed.catalog.tables, seed.contents)
+
+    def with_added(self, added: Sequence[TableRow]) -> "Rows":
+        contents = {name: list(rows) for name, rows in self._contents.items()}
+        for row in added:
+            contents[row.table].append(row.values)
+        return Rows(self.tables, contents)
+
+    def with_value(self, row: TableRow, column: str, value: str) -> "Rows":
+        changed = tuple((self.cells(row) | {column: value}).values())
+        rows = [changed if values == row.values else values for values in self._contents[row.table]]
+        return Rows(self.tables, self._contents | {row.table: rows})
+
+    def as_tables(self) -> dict[str, TableRows]:
+        return {name: TableRows(table.stored_columns, self._contents[name]) for name, table in self.tables.items()}
+
+    def of(self, table: str) -> list[TableRow]:
+        return [TableRow(table, values) for values in self._contents[table]]
+
+    def cells(self, row: TableRow) -> Cells:
+        return dict(zip(self.tables[row.table].stored_columns, row.values, strict=True))
+
+    def values(self, row: TableRow, columns: Sequence[str]) -> Row:
+        return tuple(map(self.cells(row).get, columns))
+
+    def key(self, row: TableRow) -> Cells:
+        cells = self.cells(row)
+        return {column: cells[column] for column in row_key(self.tables[row.table])}
+
+    def references(self, table: str) -> set[str]:
+        """Return the columns that are part of a foreign key."""
+        return {column for key in self.tables[table].foreign_keys for column in key.columns}
+
+    def parents(self, row: TableRow) -> Iterator[tuple[ForeignKey, TableRow]]:
+        """Yield the rows of the seed that a row refers to. It may be a new one."""
+        for key in self.tables[row.table].foreign_keys:
+            for parent in self._find(key.parent, key.parent_columns, self.values(row, key.columns)):
+                yield key, parent
+
+    def children(self, row: TableRow, table: str, key: ForeignKey) -> list[TableRow]:
+        """Return the rows that refer to a row through this foreign key of that table."""
+        if key.parent != row.table:
+            return []
+        return self._find(table, key.columns, self.values(row, key.parent_columns))
+
+    def within(self, region: Region) -> list[TableRow]:
+        return [row for row in self.of(region.name) if self.is_within(row, region)]
+
+    def is_within(self, row: TableRow, region: Region) -> bool:
+        if row.table != region.name:
+            return False
+        cells = self.cells(row)
+        return all(is_spelled(cells.get(column), text) for column, text in region.where)
+
+    def _find(self, table: str, columns: tuple[str, ...], values: Row) -> list[TableRow]:
+        if (table, columns) not in self._indexes:
+            index = self._indexes[table, columns] = defaultdict(list)
+            for row in self.of(table):
+                index[self.values(row, columns)].append(row)
+        return [] if None in values else self._indexes[table, columns].get(values, [])
+
+
+def is_spelled(value: str | None, text: str) -> bool:
+    """Return whether a region has this text for a value. It quotes a string, and writes a UUID without hyphens."""
+    return text == NULL if value is None else text in (value, f"'{value}'", value.replace("-", ""))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Usage:
+    """What a request does when it runs by itself. Changes that cannot matter, as to a session, are left out."""
+
+    statements: Sequence[Effects]
+    inserted: Sequence[TableRow] = ()
+    changed: Mapping[TableRow, TableRow | None] = field(default_factory=dict)
+    """For rows of the seed, what has become of them. None if they were deleted."""
+
+    @classmethod
+    def of(cls, run: Run, rows: Rows) -> Self:
+        tables = {change.table for change in run.changes if not change.is_timestamp}
+        added = [row for row in run.observation.added if row.table in tables]
+        changed = {
+            old: next((new for new in added if new.table == old.table and rows.key(new) == rows.key(old)), None)
+            for old in run.observation.removed
+            if old.table in tables
+        }
+        return cls(
+            statements=[statement.effects for statement in run.statements if statement.effects.regions],
+            inserted=[row for row in added if row not in changed.values()],
+            changed=changed,
+        )
+
+    @property
+    def regions(self) -> list[Region]:
+        """All that it touches, in order."""
+        return [region for effects in self.statements for region in sorted(effects.regions, key=_region_order)]
+
+    @property
+    def reads(self) -> set[Region]:
+        """What its queries read. A write by itself is atomic, whatever condition it has."""
+        queries = [effects for effects in self.statements if not effects.writes]
+        return {region for effects in queries for region in effects.regions}.union(
+            *(effects.reads for effects in self.statements)
+        )
+
+    @property
+    def read_tables(self) -> set[str]:
+        return {region.name for region in self.reads}
+
+    @property
+    def written(self) -> list[TableRow]:
+        """The new rows, and the new versions of others."""
+        return [*self.inserted, *filter(None, self.changed.values())]
+
+
+def _region_order(region: Region) -> tuple[str, list[tuple[str, str]]]:
+    return region.name, sorted(region.where)

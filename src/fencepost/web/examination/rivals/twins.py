@@ -1,0 +1,192 @@
+"""Copies a user, and the rows that belong to that user, under new keys."""
+
+import itertools
+import re
+import string
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from fencepost.backends.database import GENERATED_IDS
+from fencepost.backends.sql.catalog import Comparison, UniqueKey
+from fencepost.races.observations import TableRow
+from fencepost.schedules.footprints import Region
+from fencepost.web.examination.rivals.rows import Rows, Usage, is_spelled
+from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
+from fencepost.web.records import NotExamined
+from fencepost.web.translation import Translation
+
+_IDENTITY = re.compile(r"(e_?mail(_address)?|user_?name|login|sub|uuid|\w*token|\w*key)", re.IGNORECASE)
+_ALPHABETS = (string.digits, "abcdef", "ABCDEF", string.ascii_lowercase[6:], string.ascii_uppercase[6:])
+"""A character is replaced within its alphabet, so that a number, a UUID or an address keeps its form and length."""
+
+
+@dataclass(frozen=True)
+class Twin:
+    originals: frozenset[TableRow]
+    """The rows of the test's user. All others are shared."""
+    copies: Sequence[TableRow]
+    translation: Translation
+
+    def contested_tables(self, rows: Rows, usage: Usage) -> set[str]:
+        """Return the tables in which one of the two users would read what the other one writes."""
+        changed = {row.table for row in usage.changed if row not in self.originals} & usage.read_tables
+        shared_reads = [region for region in usage.reads if not self._is_private(region)]
+        seen = {row.table for row in usage.inserted for region in shared_reads if rows.is_within(row, region)}
+        return changed | seen
+
+    def _is_private(self, region: Region) -> bool:
+        for column, text in region.where:
+            originals = self.translation.get(f"{region.name}.{column}", {})
+            is_new = text.isdecimal() and int(text) in GENERATED_IDS
+            if is_new or any(is_spelled(original, text) for original in originals):
+                return True
+        return False
+
+
+def make_twin(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Twin:
+    """Raise ``NotExamined`` if some key has no unused value."""
+    originals = _belongings(rows, usage, user, follows)
+    keys = _Keys(rows)
+    for row in originals:
+        for column in _identifying_columns(rows, usage, row, user):
+            keys.renew(row, column)
+        for unique in rows.tables[row.table].unique_keys:
+            if _is_bound_to(rows, row, unique, originals) or keys.differs(row, unique.columns):
+                continue
+            if renewable := _renewable_column(rows, row.table, unique):
+                keys.renew(row, renewable)
+    keys.spread()
+    copies = [TableRow(row.table, keys.translated(row)) for row in originals]
+    return Twin(frozenset(originals), copies, keys.translation)
+
+
+def _belongings(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> list[TableRow]:
+    """Return the user, the sessions, and what refers to the user, directly or not, as far as the request needs it."""
+    tables = sorted(_with_ancestors(rows, {region.name for region in usage.regions}) - {user.table})
+    references = [(table, key) for table in tables for key in rows.tables[table].foreign_keys]
+    excluded: set[TableRow] = set()
+    while True:
+        found = dict.fromkeys([user, *sessions(rows, usage)])
+        pending = list(found)
+        for parent in pending:
+            for table, key in references:
+                if parent != user or follows(table, key):
+                    children = [row for row in rows.children(parent, table, key) if row not in found]
+                    children = [row for row in children if row not in excluded]
+                    found.update(dict.fromkeys(children))
+                    pending += children
+        exclusive = {row for row in found if row != user and not _can_be_copied(rows, row, found)}
+        if not exclusive:
+            return list(found)
+        excluded |= exclusive
+
+
+def _with_ancestors(rows: Rows, tables: set[str]) -> set[str]:
+    found = [table for table in tables if table in rows.tables]
+    for table in found:
+        found += {key.parent for key in rows.tables[table].foreign_keys}.difference(found)
+    return set(found)
+
+
+def _can_be_copied(rows: Rows, row: TableRow, copied: Collection[TableRow]) -> bool:
+    """There cannot be a second ticket for the same seat."""
+    return all(
+        not unique.columns
+        or None in rows.values(row, unique.columns)
+        or _is_bound_to(rows, row, unique, copied)
+        or _renewable_column(rows, row.table, unique)
+        for unique in rows.tables[row.table].unique_keys
+    )
+
+
+def _is_bound_to(rows: Rows, row: TableRow, unique: UniqueKey, copied: Collection[TableRow]) -> bool:
+    """Return whether a unique key includes a reference to another row that is copied, and so will differ anyway."""
+    return any(
+        parent in copied and parent != row and set(key.columns) <= set(unique.columns)
+        for key, parent in rows.parents(row)
+    )
+
+
+def _renewable_column(rows: Rows, table: str, unique: UniqueKey) -> str | None:
+    """Prefer an integer, a string or a UUID, since another digit may make a date invalid."""
+    free = set(unique.columns) - rows.references(table)
+    columns = [column for column in rows.tables[table].columns if column.name in free and not column.is_computed]
+    return min(columns, key=lambda column: column.comparison is None).name if columns else None
+
+
+def _identifying_columns(rows: Rows, usage: Usage, row: TableRow, user: TableRow) -> Iterator[str]:
+    """Yield the columns by which an application may look up a user or a token, even if they are not declared unique."""
+    if row != user and not is_credential(row.table):
+        return
+    lookups = [region for region in usage.reads if len(region.where) == 1 and rows.within(region) == [row]]
+    named = {column for region in lookups for column, _ in region.where}
+    for column in rows.tables[row.table].columns:
+        is_identity = column.comparison is not None and _IDENTITY.fullmatch(column.name)
+        if (is_identity or column.name in named) and column.name not in rows.references(row.table):
+            yield column.name
+
+
+class _Keys:
+    """The new values. Within a column, equal values stay equal."""
+
+    def __init__(self, rows: Rows) -> None:
+        self._rows = rows
+        self._taken: dict[str, set[str]] = {}
+        self.translation: dict[str, dict[str, str]] = {}
+
+    def renew(self, row: TableRow, column: str) -> None:
+        value = self._rows.cells(row).get(column)
+        name = f"{row.table}.{column}"
+        if not value or self.differs(row, [column]):
+            return
+        if name not in self._taken:
+            self._taken[name] = {str(self._rows.cells(each)[column]).lower() for each in self._rows.of(row.table)}
+        taken = self._taken[name]
+        fresh = next((each for each in self._candidates(row.table, column, value) if each.lower() not in taken), None)
+        if fresh is None:
+            raise NotExamined(f"has no unused value for {name}")
+        taken.add(fresh.lower())
+        self.translation.setdefault(name, {})[value] = fresh
+
+    def differs(self, row: TableRow, columns: Collection[str]) -> bool:
+        cells = self._rows.cells(row)
+        return any(cells.get(column) in self.translation.get(f"{row.table}.{column}", {}) for column in columns)
+
+    def spread(self) -> None:
+        """Translate each foreign key like the column that it refers to, which may itself be a foreign key."""
+        links = [
+            (f"{name}.{column}", f"{key.parent}.{parent_column}")
+            for name, table in self._rows.tables.items()
+            for key in table.foreign_keys
+            for column, parent_column in zip(key.columns, key.parent_columns, strict=True)
+        ]
+        is_growing = True
+        while is_growing:
+            is_growing = False
+            for child, parent in links:
+                inherited, own = self.translation.get(parent, {}), self.translation.get(child, {})
+                if inherited.keys() - own.keys():
+                    self.translation[child] = inherited | own
+                    is_growing = True
+
+    def translated(self, row: TableRow) -> tuple[str | None, ...]:
+        return tuple(
+            value and self.translation.get(f"{row.table}.{column}", {}).get(value, value)
+            for column, value in self._rows.cells(row).items()
+        )
+
+    def _candidates(self, table: str, name: str, value: str) -> Iterator[str]:
+        column = self._rows.tables[table].column(name)
+        if column is not None and column.comparison is Comparison.INTEGER:
+            numbers = [int(text) for text in self._taken[f"{table}.{name}"] if text.lstrip("-").isdecimal()]
+            return map(str, itertools.count(max(numbers) + 1))
+        return _variants(value)
+
+
+def _variants(text: str) -> Iterator[str]:
+    """Yield the text with one other character, from the end. The domain of an address stays."""
+    end = text.index("@") if "@" in text[1:] else len(text)
+    for index in reversed(range(end)):
+        alphabet = next((each for each in _ALPHABETS if text[index] in each), "x")
+        for character in alphabet:
+            yield text[:index] + character + text[index + 1 :]

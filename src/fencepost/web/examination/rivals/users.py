@@ -1,0 +1,105 @@
+"""Finds the user who makes a request, and the rows that belong to that user."""
+
+import re
+from collections.abc import Callable, Iterator
+
+from fencepost.backends.sql.catalog import ForeignKey
+from fencepost.races.observations import TableRow
+from fencepost.schedules.footprints import Region
+from fencepost.web.examination.rivals.rows import Rows, Usage
+from fencepost.web.records import SESSION_TABLES
+
+_PASSWORD = re.compile(r"(hashed_|encrypted_|_)?password(_hash|_digest)?|pw_?hash", re.IGNORECASE)
+_USERS = re.compile(r"users?$", re.IGNORECASE)
+_PEOPLE = re.compile(
+    r"(account|buyer|client|customer|employee|member|patient|people|person|player|profile|student)s?$", re.IGNORECASE
+)
+_CREDENTIALS = re.compile(r"token|session|credential|keys?$", re.IGNORECASE)
+_PERSONAL = re.compile(r"(user|customer|buyer|account|member)(_id)?")
+_PROVIDER = re.compile(r"(^|_)(by|author|creator|host|instructor|merchant|organi[sz]er|seller|vendor)(_|$)")
+
+Follows = Callable[[str, ForeignKey], bool]
+"""Whether the rows that refer to the user through this foreign key of that table belong to the user."""
+
+
+def requesting_user(rows: Rows, usage: Usage) -> TableRow | None:
+    """Return the row of the user. Of several, prefer the one that is looked up first, and else one that is stored."""
+    tables = _user_tables(rows)
+    named = [user for region in usage.regions for user in _named_users(rows, region, tables)]
+    stored = {parent for row in usage.written for _, parent in rows.parents(row)}
+    return min(named, key=lambda user: (not is_loaded_first(rows, usage, user), user not in stored), default=None)
+
+
+def is_loaded_first(rows: Rows, usage: Usage, user: TableRow) -> bool:
+    """Return whether the request begins as authentication does. Otherwise the test may have handed it the user."""
+    first = next((effects for effects in usage.statements if not _is_about_sessions(effects.regions)), None)
+    if first is None or first.locks or first.writes:
+        return False
+    return any(user in _named_users(rows, region, {user.table}) for region in first.regions)
+
+
+def is_credential(table: str) -> bool:
+    return bool(_CREDENTIALS.search(table))
+
+
+def sessions(rows: Rows, usage: Usage) -> list[TableRow]:
+    """Return the sessions that the request names. They refer to their user only within their encoded data."""
+    regions = [region for region in usage.regions if region.name in SESSION_TABLES and region.where]
+    return list(dict.fromkeys(row for region in regions for row in rows.within(region)))
+
+
+def presumably_owns(usage: Usage) -> Follows:
+    """Everything but what the user offers to others. A test often lets one user create a product, and then buy it."""
+
+    def follows(table: str, key: ForeignKey) -> bool:
+        return _is_looked_up_by(usage, table, key) or not any(map(_PROVIDER.search, key.columns))
+
+    return follows
+
+
+def evidently_owns(rows: Rows, usage: Usage) -> Follows:
+    """Only what is plainly personal. An event may have an ``owner``, and still be open to everyone."""
+
+    def follows(table: str, key: ForeignKey) -> bool:
+        is_one_to_one = any(unique.columns == key.columns for unique in rows.tables[table].unique_keys)
+        is_personal = is_credential(table) or any(map(_PERSONAL.fullmatch, key.columns))
+        return is_one_to_one or is_personal or _is_looked_up_by(usage, table, key)
+
+    return follows
+
+
+def _is_looked_up_by(usage: Usage, table: str, key: ForeignKey) -> bool:
+    updated = {region for effects in usage.statements for region in effects.writes - effects.inserts}
+    regions = [region for region in usage.reads | updated if region.name == table]
+    return any(set(key.columns) <= dict(region.where).keys() for region in regions)
+
+
+def _user_tables(rows: Rows) -> set[str]:
+    """Go by the strongest sign that any table with rows has. Django's user model has a password, whatever its name."""
+    tables = {name: table for name, table in rows.tables.items() if rows.of(name)}
+    with_password = {name for name, table in tables.items() if any(map(_PASSWORD.fullmatch, table.stored_columns))}
+    users = set(filter(_USERS.search, tables))
+    found = (users & with_password) or (users | with_password) or set(filter(_PEOPLE.search, tables))
+    # What refers to a user, like a table `project_users`, is not one.
+    return {name for name in found if not any(key.parent in found - {name} for key in tables[name].foreign_keys)}
+
+
+def _named_users(rows: Rows, region: Region, tables: set[str]) -> Iterator[TableRow]:
+    """Yield the users that a region names: by their key, by a foreign key, or by a token of theirs."""
+    where = dict(region.where)
+    if not where or region.name not in rows.tables:
+        return
+    if region.name in tables or is_credential(region.name):
+        found = rows.within(region)
+        if len(found) == 1 and region.name in tables:
+            yield found[0]
+        elif len(found) == 1:
+            yield from (parent for _, parent in rows.parents(found[0]) if parent.table in tables)
+    for key in rows.tables[region.name].foreign_keys:
+        if key.parent in tables and set(key.columns) <= where.keys():
+            pairs = zip(key.parent_columns, (where[column] for column in key.columns), strict=True)
+            yield from rows.within(Region(key.parent, frozenset(pairs)))
+
+
+def _is_about_sessions(regions: frozenset[Region]) -> bool:
+    return all(region.name in SESSION_TABLES for region in regions)

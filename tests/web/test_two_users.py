@@ -1,0 +1,47 @@
+"""Projects whose tests have one user, and plenty of everything."""
+
+
+def contests(outcome):
+    """Return what each finding and each note is about. A list would show one that is reported twice."""
+    found = [
+        (finding["endpoints"][0], finding["symptom"], finding["subject"], finding["contest"])
+        for finding in outcome.report["findings"]
+    ]
+    return sorted(found)
+
+
+def scenarios(outcome, endpoint):
+    return {exploration["scenario"] for exploration in outcome.report["endpoints"][endpoint]["explorations"]}
+
+
+def test_django_users_compete_whichever_way_they_log_in(project):
+    outcome = project("django_market").run()
+    assert contests(outcome) == [
+        ("POST /wrong/book", "accepted-twice", "market_booking", "two users with market_event.capacity set to 1"),
+        ("POST /wrong/checkout", "accepted-twice", "market_product", "two users with market_product.stock set to 2"),
+        ("POST /wrong/redeem", "accepted-twice", "market_redemption", "two users"),
+        ("POST /wrong/seat", "accepted-twice", "market_seat", "two users"),
+        ("POST /wrong/withdraw", "accepted-twice", "market_wallet", "one user with market_wallet.balance set to 12.50"),
+    ]
+    assert "with market_product.stock set to 2, there is enough for only one request" in outcome.output
+    for name in ("checkout", "redeem", "seat"):
+        assert "two_users" in scenarios(outcome, f"POST /right/{name}")
+    for name in ("withdraw", "remove_product"):
+        assert "two_users" not in scenarios(outcome, f"POST /right/{name}")
+    assert not any(map(outcome.obstacles, outcome.examined))
+    assert "10 passed" in outcome.output
+
+
+def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
+    outcome = project("sqlalchemy_tickets").run()
+    assert contests(outcome) == [
+        ("POST /wrong/book", "accepted-twice", "tickets", "two users with shows.capacity set to 3"),
+        ("POST /wrong/buy", "accepted-twice", "shows", "two users with shows.capacity set to 1"),
+        ("POST /wrong/rush", "lost-update", "shows", None),
+    ]
+    for endpoint in ("POST /right/book", "POST /right/buy/<uuid:user_id>"):
+        assert "two_users" in scenarios(outcome, endpoint)
+    assert outcome.obstacles("POST /right/host/<uuid:user_id>") == [
+        "was not tried with two users, because a copy of its user gets the response 403 instead of 200"
+    ]
+    assert "6 passed" in outcome.output
