@@ -59,10 +59,12 @@ def test_a_helper_that_commits_is_a_cause_for_each_table():
 
 def test_crashes_with_one_remedy_are_folded():
     findings = [crash("a", line=1), crash("b", line=2), crash("long", Symptom.BROKEN, line=3)]
+    findings.append(crash("long", line=3, endpoints=["PUT /alias"]))
     text = text_of(report_of(results_of(*findings, crash("pay", line=4, remedy="pass an idempotency key"))))
-    assert "error[partial-write]: 3 endpoints are not atomic; for example, POST /long shows broken" in text
+    assert "error[partial-write]: 4 endpoints are not atomic; for example, POST /long shows broken" in text
     assert "\n    POST /a  half-done  shop/views.py:1 in a\n    POST /b  half-done  shop/views.py:2 in b\n" in text
     assert text.count("error[") == text.count("request A") == 2
+    assert "the same line is also reached from PUT /alias" in text
     assert "4 new findings" in text
 
 

@@ -32,8 +32,7 @@ def diagnostic_of(group: Group) -> Diagnostic:
 def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
     finding = group.worst
     notes = list(finding.diagnostic.notes)
-    others = [name for name in group.endpoints if name not in finding.endpoints]
-    if others and not group.is_folded:
+    if others := [name for name in group.causes[0].endpoints if name not in finding.endpoints]:
         notes.append(f"the same line is also reached from {abridged(others, verbose=verbose)}")
     if entry := report.acceptance.entry_at(finding):
         if not report.acceptance.accepts(finding):

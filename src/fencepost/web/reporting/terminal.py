@@ -61,7 +61,8 @@ def _group_lines(report: Report, group: Group, level: Level, width: int | None) 
     lines = diagnostic_lines(diagnostic_of(group), level, width=width, remarks=remarks)
     lines += _reproduction_lines(report, group.causes[0])
     if group.is_folded:
-        lines += [Text(), Text(f"{INDENT}the same fix applies to:", styles.STRONG)]
+        hint = "" if report.options.verbose else " (-v shows their tests)"
+        lines += [Text(), Text.assemble((f"{INDENT}the same fix applies to", styles.STRONG), hint, ":")]
         lines += _member_lines(report, group.causes[1:])
     return lines
 
