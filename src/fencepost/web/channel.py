@@ -5,6 +5,7 @@ import array
 import pickle
 import struct
 from collections.abc import Sequence
+from select import POLLIN, poll
 from typing import Any, Self
 
 MAX_ATTACHMENTS = 64
@@ -16,7 +17,7 @@ _DESCRIPTOR_TYPE = "i"
 class Channel:
     """One end of a connection. ``receive`` raises ``EOFError`` once the other end is closed.
 
-    This uses ``_socket`` because tests replace or forbid ``socket``, and no timeout because they freeze the clock.
+    This uses ``_socket`` because tests replace or forbid ``socket``.
     """
 
     def __init__(self, descriptor: int) -> None:
@@ -69,6 +70,12 @@ class Channel:
             raise EOFError from None
         message = pickle.loads(payload)  # noqa: S301 - only the processes of this run can reach a channel
         return message, [Channel(descriptor) for descriptor in descriptors]
+
+    def is_ready(self, timeout_s: float) -> bool:
+        """Wait until a message arrives or the other end is closed. The kernel measures the time."""
+        waiting = poll()
+        waiting.register(self.fileno(), POLLIN)
+        return bool(waiting.poll(timeout_s * 1000))
 
     def ask(self, message: object, attachments: Sequence["Channel"] = ()) -> Any:
         self.send(message, attachments)

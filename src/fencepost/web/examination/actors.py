@@ -1,6 +1,7 @@
 """Lets a replay take part in a schedule. Its statements become steps in the proxy, and everything else does here."""
 
 import time
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import assert_never
 
@@ -15,6 +16,7 @@ from fencepost.web.replay.messages import (
     CacheAccess,
     CacheChange,
     CacheEntry,
+    CacheKey,
     Crash,
     Effect,
     EffectKind,
@@ -67,7 +69,7 @@ class SharedState:
     """What the replays of one execution share, apart from the database."""
 
     started: float = field(default_factory=time.monotonic)
-    cache: dict[str, CacheEntry] = field(default_factory=dict)
+    cache: dict[CacheKey, CacheEntry] = field(default_factory=dict)
     """The entries that have changed."""
 
 
@@ -81,7 +83,7 @@ class Relay:
         self._part = part
         self._shared = shared
         self._effects: list[Effect] = []
-        self._cache_keys: set[str] = set()
+        self._cache_keys: set[CacheKey] = set()
 
     def run(self) -> Served:
         response = self._relay()
@@ -124,15 +126,13 @@ class Relay:
                 self._take_step(str(message.call), message.stack, details=message)
                 self._effects.append(message)
             case CacheAccess():
-                self._take_step(f"cache.{message.operation}({message.key!r})", message.stack)
-                actor.touch([_cache_access(message.key, writes=False)])
-                return self._shared.cache.get(message.key)
+                self._take_step(f"cache.{message.operation}({', '.join(map(repr, message.keys))})", message.stack)
+                regions = [Region.of(_CACHE, location=message.location, key=key) for key in message.keys]
+                regions = regions or [Region.of(_CACHE, location=message.location)]
+                actor.touch(_cache_access(region, writes=not message.keys) for region in regions)
+                return self._shared.cache
             case CacheChange():
-                actor.touch([_cache_access(message.key, writes=True)])
-                self._shared.cache[message.key] = message.entry
-                self._cache_keys.add(message.key)
-                if message.entry.value is not None and message.entry.expires_at is None:
-                    actor.mark(CACHED_FOR_GOOD)
+                self._change_cache(message.entries)
             case Sleeping():
                 actor.note_sleep()
             case _:
@@ -144,6 +144,14 @@ class Relay:
         with self._actor.step(text):
             self._actor.respond(StepResponse(details=details))
 
+    def _change_cache(self, entries: Mapping[CacheKey, CacheEntry]) -> None:
+        regions = [Region.of(_CACHE, location=key.location, key=key.name) for key in entries]
+        self._actor.touch(_cache_access(region, writes=True) for region in regions)
+        self._shared.cache.update(entries)
+        self._cache_keys.update(entries)
+        if any(entry.value is not None and entry.expires_at is None for entry in entries.values()):
+            self._actor.mark(CACHED_FOR_GOOD)
+
     def _expire_cache_entries(self) -> None:
         """A lock with a timeout outlasts its holder only for a while, so let the retry come after that."""
         for key in self._cache_keys:
@@ -151,6 +159,6 @@ class Relay:
                 self._shared.cache[key] = CacheEntry(None)
 
 
-def _cache_access(key: str, *, writes: bool) -> Access:
+def _cache_access(region: Region, *, writes: bool) -> Access:
     # In the space of data, a write to anything but a table would make the executor read all tables.
-    return Access(Space.LOCK, Region.of(_CACHE, key=key), writes)
+    return Access(Space.LOCK, region, writes)

@@ -1,7 +1,9 @@
 """The process that examines one job after the other."""
 
 import contextlib
+import signal
 import sys
+import tempfile
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,9 +12,11 @@ from fencepost.errors import ConfigError
 from fencepost.races.servers import Server
 from fencepost.races.values import error_text
 from fencepost.schedules.executions import Diverged, Inconclusive
+from fencepost.storage.directory import remove_tree
 from fencepost.text import add_secret
 from fencepost.web.channel import Channel
 from fencepost.web.examination.copies import Copies
+from fencepost.web.examination.processes import end_with_parent
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.scenarios import Examination
 from fencepost.web.jobs import Done, Job, Task
@@ -34,29 +38,30 @@ class Examiner:
         with contextlib.closing(Copies(self.server, self.directory)) as copies, contextlib.suppress(EOFError):
             while True:
                 job, checkpoints = channel.receive_with_attachments()
-                try:
-                    done = self._examine(job, checkpoints, copies)
-                finally:
-                    for checkpoint in checkpoints:
-                        checkpoint.close()
-                channel.send(done)
+                channel.send(self._examine(job, checkpoints, copies))
 
     def _examine(self, job: Job, checkpoints: list[Channel], copies: Copies) -> Done:
         recordings = job.recordings.items()
         replayers = {key: Replayer(each, channel) for (key, each), channel in zip(recordings, checkpoints, strict=True)}
         done = Done(Results(), [])
-        for task in job.tasks:
-            try:
-                self._run(task, replayers, copies, done.results)
-            except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
-                done.fail(job, task, _as_obstacle(error))
+        with contextlib.ExitStack() as resources:
+            scratch = tempfile.mkdtemp(dir=self.directory)
+            resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
+            for replayer in replayers.values():
+                resources.callback(replayer.close)
+            for task in job.tasks:
+                try:
+                    self._run(task, replayers, copies, scratch, done.results)
+                except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
+                    done.fail(job, task, _as_obstacle(error))
         return done
 
-    def _run(self, task: Task, replayers: Mapping[int, Replayer], copies: Copies, results: Results) -> None:
+    def _run(
+        self, task: Task, replayers: Mapping[int, Replayer], copies: Copies, scratch: str, results: Results
+    ) -> None:
         first, *others = [replayers[key] for key in task.requests]
 
         def target(address: Address) -> Target:
-            scratch = str(self.directory / "scratch")
             return Target(first.recording.orm, address, self.options.settings, scratch, self.options.effects)
 
         copy = copies.copy_for(first.recording.snapshot, lambda address: first.create_tables(target(address)))
@@ -83,5 +88,6 @@ def _as_obstacle(error: Exception) -> NotExamined:
 
 
 def main() -> None:
+    end_with_parent(signal.SIGKILL)
     channel = Channel(int(sys.argv[1]))
     Examiner(*channel.receive()).serve(channel)

@@ -6,29 +6,55 @@ from typing import Any
 
 from fencepost.web.channel import Channel
 from fencepost.web.records import NotExamined, Recording
-from fencepost.web.replay.messages import CreateTables, Prepare, Replay, Target
+from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Target
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
 
+SILENCE_TIMEOUT_S = 120.0
+"""How long a checkpoint may take to prepare itself, or a migration to get to its next statement."""
+
 
 class Replayer:
-    """Can make one recorded request any number of times. Closing the channel ends the checkpoint and its forks."""
+    """Can make one recorded request any number of times. ``close`` ends the checkpoint and its forks."""
 
     def __init__(self, recording: Recording, channel: Channel) -> None:
         self.recording = recording
         self._channel = channel
         self._target: Target | None = None
         self._warm_up: list[Loadable] = []
+        self._obstacle: NotExamined | None = None
+        self._replay_lifelines: set[Channel] = set()
+        self._lifeline, theirs = Channel.pair()
+        with contextlib.closing(theirs), contextlib.suppress(OSError):  # the next message fails, too
+            channel.send(None, [theirs])
+
+    def close(self) -> None:
+        self._lifeline.close()
+        self._channel.close()
+
+    def end_replays(self) -> None:
+        """Kill those that are still running. Any thread may call this."""
+        for lifeline in list(self._replay_lifelines):
+            lifeline.close()
 
     def create_tables(self, target: Target) -> list[str]:
         with self._fork(CreateTables(target, self.recording.snapshot)) as fork:
-            return list(receive(fork))
+            while isinstance(message := _receive_in_time(fork), Executing):
+                fork.send(None)
+            return list(message)
 
     def prepare(self, target: Target) -> None:
         """Point the checkpoint at a copy. That is possible only once."""
+        if self._obstacle is not None:
+            raise self._obstacle
         if self._target is None:
-            _send(self._channel, Prepare(target))
-            receive(self._channel)
+            try:
+                _send(self._channel, Prepare(target))
+                _receive_in_time(self._channel)
+            except NotExamined as obstacle:
+                self._obstacle = obstacle
+                self.close()
+                raise
             self._target = target
         elif target != self._target:
             raise NotExamined("changes its tables in the middle of a test")
@@ -44,10 +70,23 @@ class Replayer:
     @contextlib.contextmanager
     def _fork(self, message: object) -> Iterator[Channel]:
         ours, theirs = Channel.pair()
-        with contextlib.closing(ours):
-            with contextlib.closing(theirs):
-                _send(self._channel, message, [theirs])
+        lifeline, their_lifeline = Channel.pair()
+        self._replay_lifelines.add(lifeline)
+        try:
+            with contextlib.closing(theirs), contextlib.closing(their_lifeline):
+                _send(self._channel, message, [theirs, their_lifeline])
             yield ours
+        finally:
+            self._replay_lifelines.remove(lifeline)
+            lifeline.close()
+            ours.close()
+
+
+def _receive_in_time(channel: Channel) -> Any:
+    """A replay needs no such timeout, since the scheduler has its own."""
+    if not channel.is_ready(SILENCE_TIMEOUT_S):
+        raise NotExamined("hangs in a fork of the test process, perhaps in a lock that another thread has held")
+    return receive(channel)
 
 
 def receive(channel: Channel) -> Any:

@@ -1,11 +1,12 @@
 """The process that owns the PostgreSQL server and the examiners, and hands each job to one of them.
 
-It ends, and leaves nothing behind, when the channel to the pytest process that has started it is closed.
+It ends, and leaves nothing behind, when the pytest process that has started it says so, or has ended.
 """
 
 import contextlib
 import os
 import queue
+import signal
 import socket
 import subprocess
 import sys
@@ -17,9 +18,11 @@ from pathlib import Path
 from fencepost.backends.postgres.client import QueryFailed
 from fencepost.errors import ConfigError
 from fencepost.races.servers import Server, choose_server
+from fencepost.races.values import error_text
+from fencepost.storage.directory import remove_tree
 from fencepost.storage.postgres.databases import Databases
 from fencepost.web.channel import Channel
-from fencepost.web.examination.processes import start_module
+from fencepost.web.examination.processes import end_with_parent, start_module
 from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job, Progress
 from fencepost.web.options import Options
 from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
@@ -134,8 +137,12 @@ class Service:
             except ConfigError as error:
                 done = _failure(job, UnsupportedStack(f"has no server for its copy ({error})"))
             except (EOFError, OSError):
+                if examiner is not None:
+                    examiner.close()
                 examiner = None
                 done = _failure(job, InternalFailure("was being examined by a process that has died"))
+            except Exception as error:  # noqa: BLE001 - pytest would wait for this job forever
+                done = _failure(job, InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})"))
             for checkpoint in checkpoints:
                 checkpoint.close()
             self._ledger.end_job(done)
@@ -157,8 +164,9 @@ class Service:
         for process in self._examiners:
             process.kill()
             process.wait()
+        remove_tree(self._directory)  # pytest may have been killed
         if self._server is not None:
-            with contextlib.suppress(QueryFailed):  # then no database could be created, either
+            with contextlib.suppress(QueryFailed, ConfigError):  # then no database could be created, either
                 Databases(self._server).drop_all()
 
 
@@ -172,6 +180,19 @@ def _failure(job: Job, obstacle: NotExamined) -> Done:
 def main() -> None:
     os.nice(NICENESS)
     owner, listener = Channel(int(sys.argv[1])), socket.socket(fileno=int(sys.argv[2]))
-    service = Service(*owner.receive())
-    with service.running(listener), contextlib.suppress(EOFError):
-        owner.receive()
+    is_over = threading.Event()
+
+    def wait_for_owner() -> None:
+        with contextlib.suppress(EOFError):
+            owner.receive()
+        is_over.set()
+
+    # A CI runner may signal all processes of a job. And a fork that a test has left behind keeps the channel open.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: threading.Thread(target=is_over.set).start())  # `set` is not reentrant
+    end_with_parent(signal.SIGTERM)
+    with contextlib.suppress(EOFError):
+        service = Service(*owner.receive())
+        threading.Thread(target=wait_for_owner, daemon=True).start()
+        with service.running(listener):
+            is_over.wait()

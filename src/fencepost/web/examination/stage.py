@@ -39,6 +39,8 @@ class Stage:
         try:
             yield executor
         finally:
+            for part in parts:
+                part.replayer.end_replays()  # one that hangs would keep its locks
             executor.close()
 
     def run(self, *parts: Part, schedule: Schedule = ()) -> "Run":

@@ -2,10 +2,12 @@
 
 import contextlib
 import functools
-import os
+import threading
 from collections import Counter
 from collections.abc import Hashable, Iterator
+from contextvars import ContextVar
 from dataclasses import dataclass
+from posix import getpid  # tests may replace that of `os`
 
 from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
@@ -16,7 +18,7 @@ from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import Statement
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import NotExamined, Recording
+from fencepost.web.records import InternalFailure, NotExamined, Recording
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.results import Results
 
@@ -41,8 +43,10 @@ class Recorder:
         self.results = Results()
         self.test = ""
         """The node id of the test that is running."""
-        self._pid = os.getpid()
-        self._trace: RequestTrace | None = None
+        self._pid = getpid()
+        self._lock = threading.Lock()
+        self._active: list[RequestTrace] = []
+        self._own_trace: ContextVar[RequestTrace | None] = ContextVar("own_trace", default=None)
         self._candidates: list[Candidate] = []
         self._ordinals: Counter[str] = Counter()
 
@@ -58,38 +62,68 @@ class Recorder:
 
     def take_candidates(self) -> list[Candidate]:
         """Return those since the last call. The caller must close their checkpoints."""
-        candidates, self._candidates = self._candidates, []
-        self._ordinals.clear()
+        with self._lock:
+            candidates, self._candidates = self._candidates, []
+            self._ordinals.clear()
         return candidates
 
     def trace(self, statement: Statement) -> None:
-        if self._trace is not None and os.getpid() == self._pid:
-            self._trace.add(statement)
+        trace = self._current_trace()
+        if trace is None or getpid() != self._pid:
+            return
+        try:
+            trace.add(statement)
+        except Exception as error:  # noqa: BLE001 - the test must not see it
+            trace.obstacle = InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})")
 
     @contextlib.contextmanager
     def record(self, request: Request) -> Iterator[None]:
-        """A request that begins during another one, as in a mounted application, counts as a part of that."""
-        if self._trace is not None or os.getpid() != self._pid:
+        """A request that another one makes, as to a mounted application, counts as a part of that."""
+        if getpid() != self._pid or self._own_trace.get() in self._active:
             yield
             return
-        trace = self._trace = RequestTrace()
-        self.results.requests += 1
-        checkpoint = None
-        try:
-            checkpoint = Checkpoint(request)
-        except OSError as error:
-            trace.obstacle = NotExamined(f"cannot be forked ({error_text(error)})")
+        trace = RequestTrace()
+        checkpoint = self._begin(request, trace)
+        self._own_trace.set(trace)
         try:
             yield
         finally:
-            self._trace = None
-            if not self._keep(request, trace, checkpoint) and checkpoint is not None:
-                checkpoint.close()
+            self._own_trace.set(None)
+            self._end(request, trace, checkpoint)
+
+    def _current_trace(self) -> RequestTrace | None:
+        """A thread that works for a request may lack its context. That is no problem unless requests overlap."""
+        own, active = self._own_trace.get(), list(self._active)
+        if own in active:
+            return own
+        return active[0] if len(active) == 1 else None
+
+    def _begin(self, request: Request, trace: RequestTrace) -> Checkpoint | None:
+        with self._lock:
+            self._active.append(trace)
+            self.results.requests += 1
+            try:
+                return Checkpoint(request)
+            except Exception as error:  # noqa: BLE001 - the test must not see it
+                trace.obstacle = NotExamined(f"cannot be forked ({error_text(error)})")
+                return None
+
+    def _end(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
+        is_kept = False
+        with self._lock:
+            self._active.remove(trace)
+            try:
+                is_kept = self._keep(request, trace, checkpoint)
+            except Exception as error:  # noqa: BLE001 - the test must not see it
+                self.results.failures.append(f"a request of {self.test} was not recorded ({error_text(error)})")
+            finally:
+                if checkpoint is not None and not is_kept:
+                    checkpoint.close()
 
     def _keep(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals[endpoint] += 1
-        if not trace.writes:
+        if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405):
                 self.results.endpoint(endpoint)
             return False

@@ -6,58 +6,71 @@ nothing has to be serialized, and no test has to run twice.
 
 import contextlib
 import gc
-import os
 import signal
-import time
 import warnings
-from posix import _exit, fork, kill, setsid, waitpid  # tests may replace those of `os`
+from collections.abc import Mapping
+from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may replace those of `os`
+from time import time  # a mock of `time.time` may return anything
 
 from fencepost.web.channel import Channel
 from fencepost.web.frameworks.base import Request
 from fencepost.web.records import NotExamined
-from fencepost.web.replay.descriptors import detach_descriptors
+from fencepost.web.replay.descriptors import detach_descriptors, file_positions
+from fencepost.web.replay.limits import limit_resources, tether
 from fencepost.web.replay.server import ForkServer
 
 NICENESS = 5
 """The tests go first, since some of them measure time."""
+DETACH_TIMEOUT_S = 10.0
+"""A fork hangs if a handler of ``os.register_at_fork`` needs a lock that another thread has held."""
+
+_INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGALRM)
 
 
 class Checkpoint:
     """The test process's side of a checkpoint. Call ``close`` in any case."""
 
     def __init__(self, request: Request) -> None:
+        self._pid = 0
+        positions = file_positions()
         self._channel, theirs = Channel.pair()
-        with contextlib.closing(theirs):
-            try:
-                with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about other threads
-                    self._pid = fork()
-            except OSError:
-                self._channel.close()
-                raise
+        # An exception from a signal handler would let the fork return into the test.
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
+        try:
+            self._pid = _fork_quietly()
             if self._pid == 0:
                 try:
-                    _wait_for_examiner(request, theirs)
+                    _wait_for_examiner(request, theirs, positions)
                 finally:
-                    _exit(0)  # never return into the test, and run no finalizer
+                    _exit(0)  # run no finalizer
+        except OSError:
+            self._channel.close()
+            raise
+        finally:
+            theirs.close()
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
     def wait_until_detached(self) -> None:
-        """Return once the fork holds no lock and no connection of the test any more."""
+        """Return once the checkpoint holds no lock and no connection of the test, and is no longer its child."""
         try:
+            self._channel.send(None)
+            if not self._channel.is_ready(DETACH_TIMEOUT_S):
+                raise NotExamined("cannot be forked: the new process hangs, perhaps in a lock of another thread")
             self._channel.receive()
-        except EOFError:
+        except (EOFError, OSError):
             raise NotExamined("cannot be forked: the new process has exited") from None
+        self._reap()
 
     def release(self) -> Channel:
-        """Let the checkpoint outlive the test process. It ends when all copies of the returned channel are closed."""
-        self._channel.send(None)
-        self._reap()
+        """Return the channel to a detached checkpoint, which ends when all copies of that are closed."""
         return self._channel
 
     def close(self) -> None:
         self._channel.close()
         if self._pid:
-            with contextlib.suppress(ProcessLookupError):
-                kill(self._pid, signal.SIGKILL)
+            for target in (self._pid, -self._pid):  # the group may not exist yet, and the process no longer
+                with contextlib.suppress(ProcessLookupError):
+                    kill(target, signal.SIGKILL)
             self._reap()
 
     def _reap(self) -> None:
@@ -66,16 +79,23 @@ class Checkpoint:
         self._pid = 0
 
 
-def _wait_for_examiner(request: Request, channel: Channel) -> None:
+def _fork_quietly() -> int:
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # about other threads
+        return fork()
+
+
+def _wait_for_examiner(request: Request, channel: Channel, positions: Mapping[int, int]) -> None:
     gc.disable()  # a collection would copy every page, and might close a connection of the test
     setsid()
-    request_time = time.time()
-    detach_descriptors(keep={channel.fileno()})
-    channel.ask(None)
-    if fork() != 0:  # so that the test process has no child to wait for
+    request_time = time()
+    inherited = detach_descriptors({channel.fileno()}, positions)
+    channel.receive()
+    if _fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
         return
-    try:
-        os.nice(NICENESS)
-        ForkServer(request, request_time, channel).serve()
-    finally:
-        os.killpg(0, signal.SIGKILL)  # including any replay that hangs
+    channel.send(None)
+    _, (lifeline,) = channel.receive_with_attachments()
+    tether(lifeline, -getpgrp())
+    nice(NICENESS)
+    limit_resources()
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
+    ForkServer(request, request_time, channel, inherited).serve()

@@ -2,7 +2,7 @@
 
 import datetime as dt
 import sys
-import time
+from time import time  # a mock of `time.time` may have no result left
 
 import time_machine
 
@@ -13,4 +13,4 @@ def start_clock(request_time: float, elapsed_s: float) -> None:
         freezegun.freeze_factories[-1].tick(dt.timedelta(seconds=int(elapsed_s)))
         return
     time_machine.travel(request_time + elapsed_s).start()
-    time.time()  # it ticks from the first call on
+    time()  # it ticks from the first call on

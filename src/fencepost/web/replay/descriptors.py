@@ -1,41 +1,117 @@
-"""Cuts a fork off from the files and the connections that it shares with its parent."""
+"""Cuts a fork off from the files and the connections that it shares with its parent.
 
+This uses ``posix`` and ``_socket``, because tests replace the functions of ``os`` and ``socket``.
+"""
+
+import _socket
 import contextlib
 import os
+import posix
 import stat
-from collections.abc import Collection
-from posix import close, dup2, fstat, listdir, lseek  # tests may replace those of `os`, as pyfakefs does
-from posix import open as open_descriptor
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
 
-_DIRECTORY = "/dev/fd"
-_OUTPUTS = (1, 2)
+_DIRECTORY = "/proc/self/fd"
+_NULL_DEVICE = os.makedev(1, 3)
+_STANDARD_STREAMS = (0, 1, 2)
 
 
-def detach_descriptors(keep: Collection[int]) -> None:
+@dataclass(frozen=True)
+class Inherited:
+    """A descriptor through which the test process can change something."""
+
+    number: int
+    name: str
+    """The path of a file, or the other end of a connection."""
+    is_file: bool
+    is_readable: bool = True
+    is_deleted: bool = False
+
+
+def path_of(descriptor: int) -> str:
+    """Return a path that leads to an open file, even if that was deleted."""
+    return f"{_DIRECTORY}/{descriptor}"
+
+
+def file_positions() -> dict[int, int]:
+    """Call this before a fork. Both processes share each position, and the parent may soon read an upload."""
+    positions = {}
+    for descriptor in map(int, posix.listdir(_DIRECTORY)):
+        with contextlib.suppress(OSError):
+            positions[descriptor] = posix.lseek(descriptor, 0, os.SEEK_CUR)
+    return positions
+
+
+def detach_descriptors(keep: Collection[int], positions: Mapping[int, int]) -> list[Inherited]:
     """Give each open file a private, read-only descriptor under the same number, and disconnect everything else.
 
     Otherwise a fork could write to the test's database or talk to its servers. It would also move the position in each
     file that it reads, and keep the test's locks and ports in use. The numbers stay taken, so nothing new gets one.
     """
-    for descriptor in map(int, listdir(_DIRECTORY)):
-        if descriptor in keep:
-            continue
+    inherited = []
+    for descriptor in map(int, posix.listdir(_DIRECTORY)):
         try:
-            is_file = stat.S_ISREG(fstat(descriptor).st_mode)
+            status = posix.fstat(descriptor)
         except OSError:  # it was that of the directory
             continue
-        if descriptor in _OUTPUTS:
-            replacement = open_descriptor(os.devnull, os.O_WRONLY)
-        else:
-            replacement = _reopen(descriptor) if is_file else open_descriptor(os.devnull, os.O_RDONLY)
-        dup2(replacement, descriptor)
-        close(replacement)
+        if descriptor in keep or (status.st_rdev == _NULL_DEVICE and descriptor not in _STANDARD_STREAMS):
+            continue
+        if descriptor in _STANDARD_STREAMS:
+            replace_descriptor(descriptor, posix.open(os.devnull, os.O_RDWR))
+            continue
+        if described := _describe(descriptor, status):
+            inherited.append(described)
+        replace_descriptor(descriptor, _harmless_copy(descriptor, status, positions.get(descriptor, 0)))
+    return inherited
 
 
-def _reopen(descriptor: int) -> int:
-    with contextlib.suppress(OSError):
-        position = lseek(descriptor, 0, os.SEEK_CUR)
-        private = open_descriptor(f"/proc/self/fd/{descriptor}", os.O_RDONLY)  # this also works if it was deleted
-        lseek(private, position, os.SEEK_SET)
-        return private
-    return open_descriptor(os.devnull, os.O_RDONLY)
+def replace_descriptor(descriptor: int, replacement: int) -> None:
+    """Move ``replacement`` to the number of ``descriptor``."""
+    posix.dup2(replacement, descriptor)
+    posix.close(replacement)
+
+
+def _harmless_copy(descriptor: int, status: os.stat_result, position: int) -> int:
+    is_file = stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode)
+    if is_file or posix.readlink(path_of(descriptor)).endswith("random"):
+        with contextlib.suppress(OSError):
+            private = posix.open(path_of(descriptor), os.O_RDONLY)
+            posix.lseek(private, position, os.SEEK_SET)
+            return private
+    return posix.open(os.devnull, os.O_RDWR)
+
+
+def _describe(descriptor: int, status: os.stat_result) -> Inherited | None:
+    if stat.S_ISSOCK(status.st_mode):
+        return Inherited(descriptor, _peer_of(descriptor), is_file=False)
+    access = posix.lstat(path_of(descriptor)).st_mode  # the permissions of this link tell how the file was opened
+    if not access & stat.S_IWUSR:
+        return None
+    if stat.S_ISFIFO(status.st_mode):
+        return Inherited(descriptor, "a pipe", is_file=False)
+    if stat.S_ISREG(status.st_mode):
+        name = posix.readlink(path_of(descriptor))
+        is_readable = bool(access & stat.S_IRUSR)
+        return Inherited(descriptor, name, is_file=True, is_readable=is_readable, is_deleted=not status.st_nlink)
+    return None
+
+
+def _peer_of(descriptor: int) -> str:
+    # With a default timeout, the new object would make the socket nonblocking, also for the test process.
+    timeout = _socket.getdefaulttimeout()
+    _socket.setdefaulttimeout(None)
+    connection = _socket.socket(fileno=descriptor)
+    _socket.setdefaulttimeout(timeout)
+    try:
+        return address_text(connection.getpeername()) or "a socket"
+    except OSError:
+        return "a socket"
+    finally:
+        connection.detach()
+
+
+def address_text(address: object) -> str:
+    """Write the address of a socket, or a host and a port."""
+    if isinstance(address, tuple):
+        return ":".join(address_text(part) for part in address[:2] if part)
+    return address.decode(errors="replace") if isinstance(address, bytes) else str(address)

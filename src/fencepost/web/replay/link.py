@@ -1,12 +1,16 @@
 """The connection from a replay to its examiner."""
 
-import os
 import threading
+from collections.abc import Sequence
+from posix import _exit, closerange, getcwd  # tests may replace those of `os`
 from typing import Any, NoReturn
 
+from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.web.channel import Channel
 from fencepost.web.records import NotExamined
 from fencepost.web.replay.messages import Crash
+from fencepost.web.replay.tripwires import Tripwire
+from fencepost.web.stacks import request_stack
 
 MAX_DESCRIPTOR = 4096
 
@@ -16,14 +20,13 @@ class Link:
 
     def __init__(self) -> None:
         self._channel: Channel | None = None
+        self._tripwires: Sequence[Tripwire] = ()
         self._lock = threading.RLock()
+        self._project = f"{getcwd()}/"
 
-    @property
-    def is_connected(self) -> bool:
-        return self._channel is not None
-
-    def connect(self, channel: Channel) -> None:
+    def connect(self, channel: Channel, tripwires: Sequence[Tripwire] = ()) -> None:
         self._channel = channel
+        self._tripwires = tripwires
 
     def ask(self, message: object) -> Any:
         """Send a message, and wait until the examiner lets the replay continue. Outside of a replay, do nothing."""
@@ -33,13 +36,17 @@ class Link:
             try:
                 reply = self._channel.ask(message)
             except (EOFError, OSError):
-                os._exit(1)
+                _exit(1)
             if isinstance(reply, Crash):
                 self.end(reply)
             return reply
 
     def give_up(self, reason: str) -> NoReturn:
         """End the replay before it does harm. The application could catch an exception, and try another way."""
+        sites = sorted(request_stack(), key=lambda site: INSTALLED_PACKAGES in site.path)
+        if sites:
+            path = sites[0].path.rpartition(INSTALLED_PACKAGES)[2].removeprefix(self._project)
+            reason = f"{reason} ({path}:{sites[0].line})"
         if self._channel is None:
             raise NotExamined(reason)
         self.end(NotExamined(reason))
@@ -49,9 +56,12 @@ class Link:
         assert self._channel is not None  # noqa: S101 - only a replay may end
         try:
             with self._lock:
+                for tripwire in self._tripwires:
+                    if reason := tripwire.breach():
+                        message = NotExamined(reason)
                 own = self._channel.fileno()
-                os.closerange(0, own)
-                os.closerange(own + 1, MAX_DESCRIPTOR)
+                closerange(0, own)
+                closerange(own + 1, MAX_DESCRIPTOR)
                 self._channel.send(message)
         finally:
-            os._exit(0)
+            _exit(0)

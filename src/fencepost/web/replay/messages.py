@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from typing import NamedTuple
 
 from fencepost.program.call_sites import CallStack
 from fencepost.traces import EffectCall
@@ -11,7 +12,8 @@ from fencepost.web.records import OrmName, Response, Snapshot
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
 
-# To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the attached channel.
+# To a checkpoint. Except for `Prepare`, each is run by a new fork, which talks through the first attached channel.
+# The second is its lifeline; see `limits.tether`. That of the checkpoint itself comes before any of these messages.
 
 
 @dataclass(frozen=True)
@@ -90,21 +92,27 @@ class CacheEntry:
     expires_at: float | None = None
 
 
+class CacheKey(NamedTuple):
+    location: str
+    name: str
+
+
 @dataclass(frozen=True)
 class CacheAccess:
-    """The reply is the entry if a replay has changed it, or else None."""
+    """One atomic operation. The reply has all entries that replays have changed, by their ``CacheKey``."""
 
     operation: str
-    key: str
+    location: str
+    keys: tuple[str, ...]
+    """Empty if it affects all."""
     stack: CallStack
 
 
 @dataclass(frozen=True)
 class CacheChange:
-    """The last access has changed its entry."""
+    """The last access has changed these entries."""
 
-    key: str
-    entry: CacheEntry
+    entries: Mapping[CacheKey, CacheEntry]
 
 
 @dataclass(frozen=True)

@@ -1,26 +1,48 @@
-"""Stops a replay before it writes a file, starts a process or connects to anything but the copy.
+"""Stops a replay before it writes a file, starts or signals a process, or connects to anything but the copy.
 
-This guards against mistakes. An audit hook does not see what a C extension does by itself.
+This guards against mistakes, not against malice. An audit hook sees what Python code is about to do, and can say
+exactly what that is. Behind it, ``kernel`` stops what a C extension does by itself.
 """
 
+import _posixsubprocess
+import contextlib
+import functools
+import gc
 import os
+import posix
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.web.orms.base import Address
-
-WRITES_FILES = "writes files"
-STARTS_PROCESS = "starts a process"
-CONNECTS = "opens a network connection"
+from fencepost.web.replay import kernel
+from fencepost.web.replay.descriptors import address_text, path_of
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
-_FILE_EVENTS = frozenset({"os.remove", "os.rmdir", "os.truncate", "os.chmod", "os.chown", "os.utime", "shutil.rmtree"})
-_TWO_FILE_EVENTS = frozenset({"os.rename", "os.link", "os.symlink"})
-_PROCESS_EVENTS = frozenset({"subprocess.Popen", "os.system", "os.exec", "os.posix_spawn", "os.fork", "os.forkpty"})
-_NETWORK_EVENTS = frozenset({"socket.sendto", "socket.getaddrinfo", "socket.gethostbyname"})
+
+# For each event, the position of each path among its arguments, and that of the path's `dir_fd`.
+_CONTENT_EVENTS: dict[str, Sequence[tuple[int, int | None]]] = {
+    "os.chmod": [(0, 2)],
+    "os.chown": [(0, 3)],
+    "os.removexattr": [(0, None)],
+    "os.setxattr": [(0, None)],
+    "os.truncate": [(0, None)],
+    "os.utime": [(0, 3)],
+}
+_ENTRY_EVENTS: dict[str, Sequence[tuple[int, int | None]]] = {  # these change a symbolic link itself
+    "os.link": [(0, 2), (1, 3)],
+    "os.mkdir": [(0, 2)],
+    "os.remove": [(0, 1)],
+    "os.rename": [(0, 2), (1, 3)],
+    "os.rmdir": [(0, 1)],
+    "os.symlink": [(1, 2)],
+    "shutil.rmtree": [(0, 1)],
+}
+_PROGRAM_EVENTS = frozenset({"subprocess.Popen", "os.system", "os.exec", "os.posix_spawn"})
+_LOOKUP_EVENTS = frozenset({"socket.gethostbyname", "socket.gethostbyaddr", "socket.getnameinfo"})
+_SENDING_EVENTS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
 
 
 class Sandbox:
@@ -32,36 +54,110 @@ class Sandbox:
         self._scratch = scratch
         self._give_up = give_up
         sys.dont_write_bytecode = True
-        tempfile.tempdir = scratch
+        tempfile.tempdir = os.environ["TMPDIR"] = scratch
         self._drivers = intercept_connects(self._check_postgres)
         self._drivers.__enter__()
+        self._guard_sqlite_connections()
+        self._complete_audit_events()
+        kernel.trap_shared_memory(lambda names: give_up(f"writes to shared memory, such as {', '.join(names)}"))
+        kernel.trap_connections(lambda: give_up("connects to the network through a library written in C"))
+        kernel.restrict(scratch=scratch, sockets=address.host)
         sys.addaudithook(self._audit)
+
+    def _guard_sqlite_connections(self) -> None:
+        """Even a reader would lock the test's database, and see other rows than those of the copy."""
+        sqlite = sys.modules.get("_sqlite3")
+        if sqlite is None:
+            return
+
+        def refuse(*_: object) -> NoReturn:
+            self._give_up("uses an SQLite connection that was open before the request")
+
+        for referrer in gc.get_referrers(sqlite.Connection, *sqlite.Connection.__subclasses__()):
+            if issubclass(type(referrer), sqlite.Connection):
+                with contextlib.suppress(sqlite.ProgrammingError):  # it is closed, or belongs to another thread
+                    referrer.set_authorizer(refuse)
+
+    def _complete_audit_events(self) -> None:
+        """The event of ``os.open`` lacks its ``dir_fd``, and ``multiprocessing`` starts a process without any."""
+        open_descriptor = os.open
+
+        @functools.wraps(open_descriptor)
+        def open_by_full_path(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+            return open_descriptor(_joined(dir_fd, path), flags, mode)
+
+        if open_descriptor is posix.open:
+            os.open = open_by_full_path
+        _posixsubprocess.fork_exec = lambda *_: self._give_up("starts a process")
 
     def _check_postgres(self, destination: Destination) -> None:
         address = self._address
-        is_copy = destination.host == address.host or destination.socket_path == address.socket_path
-        if not is_copy or destination.hostaddr or destination.service:
-            self._give_up(CONNECTS)
+        is_proxy = destination.host == address.host or destination.socket_path == address.socket_path
+        if not is_proxy or destination.hostaddr or destination.service:
+            server = destination.hostaddr or destination.host or destination.socket_path or "the default address"
+            self._give_up(f"connects to PostgreSQL at {address_text((server, destination.port))}")
+        if destination.database != address.database:  # the server may be the user's
+            self._give_up(f"connects to the database {destination.database}, which is not the copy")
 
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event == "open":
-            if arguments[2] & _WRITING_FLAGS:
-                self._check_paths(arguments[0])
-        elif event in _FILE_EVENTS or (event == "os.mkdir" and not os.path.isdir(arguments[0])):
-            self._check_paths(arguments[0])
-        elif event in _TWO_FILE_EVENTS:
-            self._check_paths(*arguments[:2])
-        elif event == "sqlite3.connect" and arguments[0] != ":memory:":
-            self._check_paths(arguments[0])
-        elif event in _PROCESS_EVENTS and not (event == "os.fork" and self.allows_forks):
-            self._give_up(STARTS_PROCESS)
-        elif event in _NETWORK_EVENTS or (event == "socket.connect" and arguments[1] != self._address.socket_path):
-            self._give_up(CONNECTS)
+            if arguments[2] & _WRITING_FLAGS and not isinstance(arguments[0], int):
+                self._check_file(os.path.realpath(os.fsdecode(arguments[0])))
+        elif event in _CONTENT_EVENTS or event in _ENTRY_EVENTS:
+            self._check_file_event(event, arguments)
+        elif event in ("fcntl.flock", "fcntl.lockf"):
+            self._check_file(os.path.realpath(path_of(arguments[0])), "locks")
+        elif event == "sqlite3.connect":
+            self._check_sqlite(os.fsdecode(arguments[0]))
+        elif event.startswith("socket."):
+            self._check_socket_event(event, arguments)
+        elif event.startswith(("os.", "subprocess.")):
+            self._check_process_event(event, arguments)
 
-    def _check_paths(self, *paths: Any) -> None:
-        for path in paths:
-            if isinstance(path, int):  # the descriptors that the test has opened are read-only by now
+    def _check_file_event(self, event: str, arguments: Sequence[Any]) -> None:
+        for path_index, directory_index in _CONTENT_EVENTS.get(event) or _ENTRY_EVENTS[event]:
+            path = _joined(None if directory_index is None else arguments[directory_index], arguments[path_index])
+            if event == "os.mkdir" and os.path.isdir(path):  # as in `makedirs(exist_ok=True)`
                 continue
-            real = os.path.realpath(os.fsdecode(path))
-            if real != os.devnull and os.path.commonpath([real, self._scratch]) != self._scratch:
-                self._give_up(WRITES_FILES)
+            if event in _ENTRY_EVENTS:
+                parent, name = os.path.split(path.rstrip("/"))
+                self._check_file(os.path.normpath(os.path.join(os.path.realpath(parent), name)))
+            else:
+                self._check_file(os.path.realpath(path))
+
+    def _check_sqlite(self, database: str) -> None:
+        path, _, options = database.removeprefix("file:").partition("?")
+        if path not in ("", ":memory:") and "mode=memory" not in options:
+            self._check_file(os.path.realpath(path), "opens the SQLite database in")
+
+    def _check_file(self, real_path: str, verb: str = "writes") -> None:
+        if real_path != os.devnull and not f"{real_path}/".startswith((f"{self._scratch}/", "/memfd:")):
+            self._give_up(f"{verb} the file {real_path}")
+
+    def _check_socket_event(self, event: str, arguments: Sequence[Any]) -> None:
+        if event == "socket.getaddrinfo":
+            self._give_up(f"connects to {address_text(tuple(arguments))}")
+        elif event in _LOOKUP_EVENTS:
+            self._give_up(f"looks up the host {address_text(arguments[0])}")
+        elif event in _SENDING_EVENTS and arguments[1] not in (None, self._address.socket_path):
+            self._give_up(f"connects to {address_text(arguments[1])}")
+        elif event == "socket.bind" and isinstance(arguments[1], str):
+            self._check_file(os.path.realpath(arguments[1].replace("\0", "@")))
+
+    def _check_process_event(self, event: str, arguments: Sequence[Any]) -> None:
+        if event in _PROGRAM_EVENTS:
+            program, _, _ = os.fsdecode(arguments[0]).partition(" ")  # the rest of a command may hold a secret
+            self._give_up(f"starts the program {program}")
+        elif event == "os.forkpty" or (event == "os.fork" and not self.allows_forks):
+            self._give_up("starts a process")
+        elif event == "os.killpg" or (event == "os.kill" and arguments[1] and arguments[0] != posix.getpid()):
+            self._give_up("sends a signal to another process")
+
+
+def _joined(directory: int | None, path: Any) -> str:
+    """Return one path for the arguments of a function in ``os``. Audit events have -1 for no directory."""
+    if isinstance(path, int):
+        return path_of(path)
+    if directory is None or directory < 0:
+        return os.fsdecode(path)
+    return os.path.join(path_of(directory), os.fsdecode(path))

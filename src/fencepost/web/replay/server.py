@@ -7,9 +7,10 @@ import logging
 import os
 import signal
 import sys
+import threading
 import time
-from collections.abc import Callable
-from posix import _exit, fork  # tests may replace those of `os`
+from collections.abc import Callable, Sequence
+from posix import _exit, fork, getpid  # tests may replace those of `os`
 from typing import NoReturn
 
 from fencepost.races.values import error_text
@@ -23,9 +24,10 @@ from fencepost.web.records import NotExamined, OrmName, Response
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import start_clock
-from fencepost.web.replay.descriptors import detach_descriptors
+from fencepost.web.replay.descriptors import Inherited, detach_descriptors, file_positions
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.hashes import remember_hashes
+from fencepost.web.replay.limits import tether
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import (
     CreateTables,
@@ -38,6 +40,7 @@ from fencepost.web.replay.messages import (
     Translating,
 )
 from fencepost.web.replay.sandbox import Sandbox
+from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.stacks import request_stack
 from fencepost.web.translation import Translation, Translator
 
@@ -48,10 +51,11 @@ class ForkServer:
     _orm: Redirection
     _orm_name: OrmName
 
-    def __init__(self, request: Request, request_time: float, channel: Channel) -> None:
+    def __init__(self, request: Request, request_time: float, channel: Channel, inherited: Sequence[Inherited]) -> None:
         self._request = request
         self._request_time = request_time
         self._channel = channel
+        self._inherited = inherited
         self._link = Link()
         self._sandbox: Sandbox | None = None
 
@@ -64,23 +68,27 @@ class ForkServer:
                 case Prepare():
                     self._channel.send(_attempt("cannot be pointed at the copy", self._prepare, message.target))
                 case CreateTables():
-                    self._in_fork(attachments[0], functools.partial(self._create_tables, message))
+                    self._in_fork(attachments, functools.partial(self._create_tables, message))
                 case Replay():
                     warmup.load(message.warm_up)
-                    self._in_fork(attachments[0], functools.partial(self._replay, message))
+                    self._in_fork(attachments, functools.partial(self._replay, message))
 
-    def _in_fork(self, channel: Channel, function: Callable[[], object]) -> None:
+    def _in_fork(self, attachments: Sequence[Channel], function: Callable[[], object]) -> None:
         """Run a function in a new process, and send its result through the channel."""
+        channel, lifeline = attachments
         _reap_children()
         self._allow_forks(allowed=True)
         pid = fork()
         self._allow_forks(allowed=False)
         if pid != 0:
             channel.close()
+            lifeline.close()
             return
         try:
-            detach_descriptors(keep={channel.fileno()})
-            self._link.connect(channel)
+            tether(lifeline, getpid())
+            own = {channel.fileno(), lifeline.fileno()}
+            detach_descriptors(own, file_positions())
+            self._link.connect(channel, set_tripwires(each for each in self._inherited if each.number not in own))
             self._link.end(function())
         finally:
             _exit(1)
@@ -98,7 +106,7 @@ class ForkServer:
 
     def _create_tables(self, message: CreateTables) -> object:
         def create(target: Target) -> list[str]:
-            self._redirect(target, lambda: None)
+            self._redirect(target, lambda *_: self._link.ask(Executing(())))  # a sign of life
             return self._orm.create_tables(message.snapshot)
 
         gc.freeze()
@@ -109,7 +117,7 @@ class ForkServer:
         link = self._link
         self._redirect(target, lambda: link.ask(Executing(request_stack())))
         report_effects(link, target.effects)
-        share_caches(link)
+        share_caches(link, self._request_time)
         time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
         remember_hashes()
         warmup.load_django_routes()
@@ -141,6 +149,7 @@ class ForkServer:
 def _isolate() -> None:
     """Undo what the test process has set up for itself."""
     sys.settrace(None)  # a coverage tool
+    threading.settrace(None)
     sys.stdout = sys.stderr = open(1, "w", errors="replace", closefd=False)  # noqa: SIM115 - it leads nowhere by now
     logging.disable(logging.CRITICAL)  # a handler may write a file, or send a mail
     signal.set_wakeup_fd(-1)
