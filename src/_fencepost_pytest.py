@@ -1,10 +1,10 @@
-"""The pytest plugin that provides the option ``--fencepost`` and the fixture ``fencepost_postgres``.
+"""The pytest plugin that provides the option ``--fencepost`` and the fixtures of Fencepost.
 
 pytest loads it in every project that has Fencepost installed. So it is outside of the package, which is imported only
-if the option is given or a test uses the fixture.
+if the option is given or a test uses a fixture.
 """
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
@@ -55,6 +55,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line(
+        "markers", "fencepost_replay(test, settings=None): run that test first, and replay its requests in this one"
+    )
     if not config.getoption("fencepost"):
         _reject_other_options(config)
     elif not (config.getoption("collectonly") or config.getoption("help")):
@@ -77,3 +80,21 @@ def fencepost_postgres() -> Iterator[str]:
 
     with postgres() as url:
         yield url
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None, None, None]:
+    if any(item.get_closest_marker("fencepost_replay") for item in items):
+        from fencepost.web.regression.plugin import prepare  # noqa: PLC0415 - see above
+
+        prepare(config, items)
+    return (yield)
+
+
+@pytest.fixture
+def fencepost_replay(request: pytest.FixtureRequest) -> Iterator[object]:
+    """The requests of the test that the marker of this name refers to, as actors for ``fencepost.race``."""
+    from fencepost.web.regression.plugin import replay_for  # noqa: PLC0415 - see above
+
+    with replay_for(request.node) as replay:
+        yield replay

@@ -2,10 +2,12 @@
 
 import json
 import os
+import re
 import shutil
 import socket
 import subprocess
 import sys
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -49,10 +51,15 @@ class Project:
     def run(self, *arguments: str) -> Outcome:
         report = self.directory / "results" / "web.json"
         report.unlink(missing_ok=True)
+        process = self.run_plain("--fencepost", f"--fencepost-results={report.parent}", *arguments)
+        content = json.loads(report.read_text()) if report.exists() else {}
+        return Outcome(self.directory, process.returncode, process.stdout, content)
+
+    def run_plain(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
         environment[SERVER_VARIABLE] = choose_server(None).url.text  # one server for all runs
         process = subprocess.run(  # noqa: S603 - our own command
-            [sys.executable, "-m", "pytest", "--fencepost", f"--fencepost-results={report.parent}", *arguments],
+            [sys.executable, "-m", "pytest", *arguments],
             cwd=self.directory,
             env=environment,
             stdout=subprocess.PIPE,
@@ -61,8 +68,26 @@ class Project:
             check=False,
         )
         print(process.stdout)  # pytest shows it if the test fails
-        content = json.loads(report.read_text()) if report.exists() else {}
-        return Outcome(self.directory, process.returncode, process.stdout, content)
+        return process
+
+    def keep_regression_tests(self, outcome: Outcome) -> None:
+        """Copy those of a run into the tests of the project."""
+        for path in {finding["regression_test"] for finding in outcome.report["findings"] if finding["harmful"]}:
+            shutil.copy(self.directory / path, self.directory / f"test_{Path(path).name}")
+
+    def run_regression_tests(self, *arguments: str) -> tuple[list[str], int]:
+        """Return the messages of those whose check fails, and the number of those that pass."""
+        output = self.run_plain("--tb=short", "-rp", "-k", "test_regression_", *arguments).stdout
+        messages = re.findall(r"^E +note: check raised AssertionError: (.*)", output, re.MULTILINE)
+        return sorted(messages), len(re.findall(r"^PASSED ", output, re.MULTILINE))
+
+    def edit(self, edits: Sequence[tuple[str, str, str]]) -> None:
+        """Each edit has a file, an old text, and what replaces its first occurrence."""
+        for name, old, new in edits:
+            before, found, after = (self.directory / name).read_text().partition(old)
+            if not found:
+                pytest.fail(f"{name} does not contain {old!r}")
+            (self.directory / name).write_text(before + new + after)
 
 
 @pytest.fixture

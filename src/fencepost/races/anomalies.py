@@ -34,6 +34,7 @@ class Anomaly(StrEnum):
     SWALLOWED_ERROR = "swallowed error"
     UNHANDLED_REFUSAL = "unhandled refusal"
     DEADLOCK = "undetected deadlock"
+    FAILED_RECOVERY = "failed recovery"
     SERIAL_FAILURE = "not a race"
     UNKNOWN = "race condition"
 
@@ -54,6 +55,7 @@ _KINDS = {
     Anomaly.PARTIAL_COMMIT: Kind.PARTIAL_WRITE,
     Anomaly.SWALLOWED_ERROR: Kind.ACKNOWLEDGED_WRITE_LOST,
     Anomaly.DEADLOCK: Kind.HANG,
+    Anomaly.FAILED_RECOVERY: Kind.FAILED_RECOVERY,
     Anomaly.SERIAL_FAILURE: Kind.WRONG_RESULT,
 }
 
@@ -100,6 +102,13 @@ def conclude(observation: Observation, verdict: Verdict) -> Conclusion:
             if conclusion := rule(mine, theirs):
                 return conclusion
     return _interruption(by_actor)
+
+
+def conclude_retry(observation: Observation) -> Conclusion:
+    """Point to the last write that the first actor has made before it failed."""
+    writes = [statement for statement in statements_of(observation.execution, 0) if statement.effects.writes]
+    sentence = "the outcome is incorrect if A fails halfway, and B tries again"
+    return Conclusion(Anomaly.FAILED_RECOVERY, sentence, writes[-1:])
 
 
 def _interruption(by_actor: list[list[Statement]]) -> Conclusion:

@@ -27,6 +27,11 @@ def validate_actors(actors: Sequence[object]) -> None:
         _require_arguments(f"actor {name}", _function(f"actor {name}", actor), 0, "pass `lambda: f(...)`")
 
 
+def validate_retry(actors: Sequence[object], check: object, schedule: object) -> None:
+    if len(actors) != 1 or check is None or schedule is not None:
+        raise TypeError("retry goes with one actor and a check, and no schedule: write race(f, retry=g, check=...)")
+
+
 def validate_check(check: object, actor_count: int) -> None:
     function = _function("check", check)
     count = actor_count if takes_arguments(function) else 0

@@ -4,7 +4,7 @@ from fencepost.backends.sql.dialects import SQLITE, Dialect
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Trigger
 from fencepost.program.call_sites import raising_stack
-from fencepost.races.anomalies import Anomaly, Conclusion, conclude
+from fencepost.races.anomalies import Anomaly, Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
@@ -18,7 +18,8 @@ from fencepost.text import shorten
 
 NOTE_WIDTH = 300
 
-_NAMED_BY_KIND = frozenset({Anomaly.CHECK_THEN_ACT, Anomaly.UNKNOWN})
+_NAMED_BY_KIND = frozenset({Anomaly.CHECK_THEN_ACT, Anomaly.FAILED_RECOVERY, Anomaly.UNKNOWN})
+_SERIAL_TRIGGERS = {Anomaly.SERIAL_FAILURE: Trigger.NONE, Anomaly.FAILED_RECOVERY: Trigger.KILL}
 _HELP = {
     Anomaly.LOST_UPDATE: "read the row with SELECT ... FOR UPDATE, or compute the new value in the UPDATE itself",
     Anomaly.STALE_SUBQUERY: "add FOR UPDATE SKIP LOCKED to the subquery, or repeat its condition in the outer WHERE",
@@ -32,6 +33,7 @@ _HELP = {
     Anomaly.SWALLOWED_ERROR: "retry the whole transaction, or let the caller know that it has failed",
     Anomaly.UNHANDLED_REFUSAL: "catch the error and retry the transaction, or take locks first, and in one order",
     Anomaly.DEADLOCK: "take all locks in the same order, also those in memory, and end every transaction",
+    Anomaly.FAILED_RECOVERY: "write in one transaction, and cause effects after its commit or with an idempotency key",
     Anomaly.SERIAL_FAILURE: "fix the code, the seed or the check, so that every serial order passes",
     Anomaly.UNKNOWN: "make each actor atomic, with one transaction and a lock, or state what must hold with check=",
 }
@@ -47,10 +49,10 @@ _HELP_FOR_SQLITE = {
 }
 
 
-def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failure:
+def explain(observation: Observation, oracle: Oracle, dialect: Dialect, *, is_retry: bool = False) -> Failure:
     execution = observation.execution
     verdict = oracle.verdict(observation)
-    conclusion = conclude(observation, verdict)
+    conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict)
     anomaly = conclusion.anomaly
     timeline = Timeline(observation)
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
@@ -64,12 +66,12 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect) -> Failu
             notes.append("if the results differ only in who got which new id, this is no race: use check= instead")
         if oracle.masked:
             notes.append(f"masked as volatile: {', '.join(oracle.masked)}")
-    if anomaly is not Anomaly.SERIAL_FAILURE:
+    if anomaly not in _SERIAL_TRIGGERS:
         notes.append(f'to run this schedule first, pass schedule="{schedule}"')
 
     diagnostic = Diagnostic(
         kind=anomaly.kind,
-        trigger=Trigger.NONE if anomaly is Anomaly.SERIAL_FAILURE else Trigger.CONCURRENCY,
+        trigger=_SERIAL_TRIGGERS.get(anomaly, Trigger.CONCURRENCY),
         message=conclusion.sentence if anomaly in _NAMED_BY_KIND else f"{anomaly}: {conclusion.sentence}",
         location=_location(observation, verdict, conclusion, timeline),
         actors=[f"actor {ACTOR_NAMES[actor]}" for actor in observation.results],

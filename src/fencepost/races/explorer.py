@@ -16,7 +16,7 @@ from fencepost.races.reports import Failure, Report
 from fencepost.schedules.executions import Diverged, Execution, Inconclusive, Refusal, Schedule
 from fencepost.schedules.hosts import Host
 from fencepost.schedules.independence import Independence
-from fencepost.schedules.search import Search, simplest
+from fencepost.schedules.search import Coverage, Search, simplest
 from fencepost.schedules.strategies import replay
 
 DEFAULT_BUDGET = 2_000
@@ -34,6 +34,8 @@ class Options:
     budget: int = DEFAULT_BUDGET
     max_preemptions: int | None = None
     schedule: Schedule | None = None
+    is_retry: bool = False
+    """Whether the second actor retries the first one, and so begins only when that has ended."""
 
 
 def explore(database: Database, hosts: Sequence[Host], options: Options) -> Report | Failure:
@@ -46,7 +48,8 @@ def explore(database: Database, hosts: Sequence[Host], options: Options) -> Repo
             oracle = InvariantOracle(options.tolerate)
         else:
             oracle = SerialOracle(Normalizer(seed), executor.observe_serially, options.tolerate)
-        result = _Explorer(executor, oracle, options).explore()
+        explorer = _Explorer(executor, oracle, options)
+        result = explorer.check_retry() if options.is_retry else explorer.explore()
         executor.require_no_unseen_writes()
         return result
 
@@ -80,6 +83,15 @@ class _Explorer:
             restarts += 1
             calibration.require_steady()
 
+    def check_retry(self) -> Report | Failure:
+        """There is only one schedule. The first actor is meant to fail, so it may raise."""
+        order = tuple(self._executor.actors)
+        observation = self._executor.observe_serially(order)
+        self._oracle.calibrate(order, observation, observation)
+        if failure := self._confirmed(observation):
+            return self._explain(failure)
+        return Report.of(Coverage(schedules=1, complete=True), refusals={}, masked=[], warnings=[])
+
     def _search(self, warnings: Sequence[str]) -> Report | Failure:
         executor = self._executor
         options = self._options
@@ -101,7 +113,7 @@ class _Explorer:
     def _explain(self, failure: Observation) -> Failure:
         from fencepost.races.explanation import explain  # noqa: PLC0415 - slow to import, and most races pass
 
-        return explain(failure, self._oracle, self._executor.seed.catalog.dialect)
+        return explain(failure, self._oracle, self._executor.seed.catalog.dialect, is_retry=self._options.is_retry)
 
     def _fails(self, observation: Observation) -> bool:
         return self._oracle.verdict(observation).problem is not None

@@ -43,6 +43,7 @@ class RaceWarning(UserWarning):
 def race(
     *actors: Callable[[], object],
     check: Callable[..., object] | None = None,
+    retry: Callable[[], object] | None = None,
     reset: Callable[[], object] | None = None,
     tolerate: Collection[Reason] = tuple(Refusal),
     budget: int = DEFAULT_BUDGET,
@@ -59,6 +60,8 @@ def race(
         actors: Functions or coroutine functions without parameters. Each is called many times, outside of this thread.
         check: An invariant to check after each schedule, in place of the comparison with serial orders. It takes
             nothing, or what each actor returned or raised. It fails by returning False, or with an assertion.
+        retry: For a single actor that fails halfway, as by a crash: the function that runs after it has ended. It
+            counts as a second actor, but the two never overlap. This needs a ``check``.
         reset: Called before each schedule, to clear state outside of the database, such as a cache.
         tolerate: The errors with which an actor may give up, if it leaves nothing behind: members of ``Refusal``, and
             exception classes.
@@ -76,6 +79,9 @@ def race(
         RaceWarning: Not all schedules were explored, or a write could not take part in any.
     """
     __tracebackhide__ = True
+    if retry is not None:
+        arguments.validate_retry(actors, check, schedule)
+        actors = (*actors, retry)
     arguments.validate_actors(actors)
     if loop is not None:
         arguments.validate_loop(loop)
@@ -91,7 +97,13 @@ def race(
         arguments.validate_count("max_preemptions", max_preemptions, minimum=0)
     pinned = None if schedule is None else parse_schedule(schedule, len(actors))
     options = Options(
-        check=check, reset=reset, tolerate=tolerate, budget=budget, max_preemptions=max_preemptions, schedule=pinned
+        check=check,
+        reset=reset,
+        tolerate=tolerate,
+        budget=budget,
+        max_preemptions=max_preemptions,
+        schedule=pinned,
+        is_retry=retry is not None,
     )
 
     try:

@@ -45,13 +45,15 @@ def docstring(draft: Draft, message: str, python_path: Sequence[str]) -> list[st
     if python_path:
         notes.append(f"Run it with PYTHONPATH={':'.join(python_path)} from the directory in which the check was run.")
 
-    lines = paragraphs(_wrapped(f"Reproduces a bug: {message}."), _wrapped(" ".join(notes)), draft.server_instructions)
+    lines = paragraphs(
+        docstring_lines(f"Reproduces a bug: {message}."), docstring_lines(" ".join(notes)), draft.server_instructions
+    )
     if len(lines) == 1:
         return [f'"""{lines[0]}"""']
     return [f'"""{lines[0]}', *lines[1:], '"""']
 
 
-def _wrapped(text: str) -> list[str]:
+def docstring_lines(text: str) -> list[str]:
     """Return untrusted text as lines of a docstring."""
     escaped = one_line(text).replace("\\", r"\\").replace('"""', r"\"\"\"")
     return textwrap.wrap(escaped, LINE_LENGTH - len('"""'), break_long_words=False, break_on_hyphens=False)

@@ -34,8 +34,11 @@ def parse_settings(texts: Iterable[str]) -> dict[str, object]:
 
 
 def shown_value(name: str, value: object) -> str:
-    is_secret = _SECRET_NAME.search(name) and not isinstance(value, bool | None)
-    return MASK if is_secret or _has_secret_key(value) else one_line(repr(value))
+    return MASK if is_secret(name, value) else one_line(repr(value))
+
+
+def is_secret(name: str, value: object) -> bool:
+    return bool(_SECRET_NAME.search(name) and not isinstance(value, bool | None)) or _has_secret_key(value)
 
 
 def ineffective_settings(settings: Mapping[str, object], orm: OrmName) -> list[str]:

@@ -21,6 +21,8 @@ class HarmfulCrash:
     """The request that crashes, and its retry."""
     once: Run
     twice: Run
+    parts: tuple[Part, Part]
+    """Those of ``run``."""
 
 
 def explore_crashes(stage: Stage, part: Part, once: Run, twice: Run) -> tuple[list[HarmfulCrash], Exploration]:
@@ -76,6 +78,7 @@ def _crash(stage: Stage, crashing: Part, once: Run, twice: Run) -> HarmfulCrash 
     if retried.outlines[-1] != once.outlines[0]:
         later = replace(retry, delay_s=LEASE_S)
         if stage.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
-            retried = stage.run(crashing, later)
+            retry = later
+            retried = stage.run(crashing, retry)
     harm = harm_of(retried)
-    return HarmfulCrash(harm, retried, once, twice) if harm else None
+    return HarmfulCrash(harm, retried, once, twice, (crashing, retry)) if harm else None

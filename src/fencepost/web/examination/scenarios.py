@@ -12,11 +12,12 @@ from fencepost.web.examination.harm import Baseline
 from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.agenda import Agenda
-from fencepost.web.examination.rivals.contests import Contest, UnfitContest, plan_contests, staged_contest
+from fencepost.web.examination.rivals.contests import UnfitContest, plan_contests, staged_contest
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, stage_with, usual_stage
 from fencepost.web.options import Options
 from fencepost.web.records import NotExamined
+from fencepost.web.regression.writer import Lineup, Writer
 from fencepost.web.results import Results, Scenario
 
 
@@ -27,12 +28,13 @@ class Examination:
         self._copy = copy
         self._options = options
         self._results = results
+        self._tests = Writer(copy, options, results)
 
     def examine(self, replayer: Replayer) -> None:
         part = Part(replayer)
         with usual_stage(self._copy, part) as (stage, once):
             baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-            self._report(races, Scenario.DOUBLE_SUBMIT, [part, part])
+            self._report(races, Scenario.DOUBLE_SUBMIT, Lineup([part, part], replayer))
             self._crash(stage, part, once, baseline.serial[0])
         self._results.endpoint(replayer.recording.endpoint).examined_requests += 1
         self._compete(part, once, Agenda(baseline, races))
@@ -46,7 +48,7 @@ class Examination:
                 if all(obstacle_of(run, part) is None for run, part in zip(alone, parts, strict=True)):
                     if _may_overwrite(*alone) or _may_overwrite(*reversed(alone)):
                         _, races = self._race(stage, parts, alone, Scenario.PAIR)
-                        self._report(races, Scenario.PAIR, parts)
+                        self._report(races, Scenario.PAIR, Lineup(parts, replayer))
                     return
 
     def _compete(self, part: Part, once: Run, agenda: Agenda) -> None:
@@ -56,7 +58,8 @@ class Examination:
                 with staged_contest(self._copy, part, contest) as staged:
                     if agenda.admits(contest, staged):
                         _, races = self._race(*staged, contest.scenario)
-                        self._report(agenda.news(contest, races), contest.scenario, staged.parts, contest)
+                        lineup = Lineup(staged.parts, part.replayer, contest)
+                        self._report(agenda.news(contest, races), contest.scenario, lineup)
             except UnfitContest as reason:
                 if not contest.is_guess:
                     obstacle = NotExamined(f"was not tried with two users, because {reason}")
@@ -72,18 +75,18 @@ class Examination:
         self._results.endpoint(parts[0].replayer.recording.endpoint).explorations.append(exploration)
         return baseline, found
 
-    def _report(
-        self, races: Sequence[HarmfulRace], scenario: Scenario, parts: Sequence[Part], contest: Contest | None = None
-    ) -> None:
+    def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, lineup: Lineup) -> None:
         for race in races:
-            finding = explain_race(race, scenario, [part.replayer.recording for part in parts])
-            self._results.findings.append(contest.annotated(finding) if contest else finding)
+            finding = explain_race(race, scenario, [part.replayer.recording for part in lineup.parts])
+            if lineup.contest:
+                finding = lineup.contest.annotated(finding)
+            self._results.findings.append(self._tests.for_race(finding, race, lineup))
 
     def _crash(self, stage: Stage, part: Part, once: Run, twice: Run) -> None:
         recording = part.replayer.recording
         found, exploration = explore_crashes(stage, part, once, twice)
         self._results.endpoint(recording.endpoint).explorations.append(exploration)
-        self._results.findings += [explain_crash(each, recording) for each in found]
+        self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
 
 
 def _may_overwrite(writer: Run, victim: Run) -> bool:

@@ -10,6 +10,7 @@ from fencepost.web.channel import Channel
 from fencepost.web.options import Options
 from fencepost.web.recording.recorder import Recorder
 from fencepost.web.recording.selection import submit_new
+from fencepost.web.regression.originals import own_node_id
 from fencepost.web.results import Results
 from fencepost.web.settings import ineffective_settings
 
@@ -35,7 +36,7 @@ class Recording:
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
-        self._recorder.test = item.nodeid
+        self._recorder.test = own_node_id(item)
         result = yield
         if self._service is None:
             self._discard_candidates()

@@ -27,14 +27,14 @@ class Agenda:
         if contest.scarcity is None:
             return True
         plain = self._plain.get(contest.scenario)
-        return plain is not None and not _refuses_second(*plain, contest.contested)
+        return plain is not None and not refuses_second(*plain, contest.contested)
 
     def admits(self, contest: Contest, staged: StagedContest) -> bool:
         """Return whether to race a contest that is needed. This runs its requests one after the other."""
         if contest.scenario is Scenario.TWO_USERS and not depends_on_user(staged.alone):
             return False  # it is a double submit by another name
         serial = staged.stage.run(*staged.parts)
-        is_refused = _refuses_second(serial, staged.alone[1], contest.contested)
+        is_refused = refuses_second(serial, staged.alone[1], contest.contested)
         if contest.scarcity is not None:
             return is_refused
         self._plain[contest.scenario] = (serial, staged.alone[1])
@@ -59,10 +59,10 @@ class Agenda:
         for race in races:
             if race.harm.symptom.is_harmful:
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
-                self._settled.update(table for table in tables if not _refuses_second(*self._plain[scenario], {table}))
+                self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
 
 
-def _refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:
+def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:
     """A refusal may also look like success, as with a flash message. The request then leaves the tables alone."""
     if serial.outlines[1] != second_alone.outlines[0]:
         return True

@@ -63,10 +63,12 @@ class StagedContest(NamedTuple):
     alone: Sequence[Run]
 
 
-def plan_contests(once: Run) -> list[Contest]:
+def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Contest]:
     """Return first the contests of two users, beginning with the plain one, and then those of a double submit."""
     rows = Rows.before(once)
     usage = Usage.of(once, rows)
+    if includes_blind_writes:
+        usage = replace(usage, statements=[replace(each, reads=each.regions) for each in usage.statements])
     contests = []
     for twin, is_guess in _twins(rows, usage):
         if contested := frozenset(twin.contested_tables(rows, usage)):

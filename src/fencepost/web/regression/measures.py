@@ -1,0 +1,48 @@
+"""What the invariant of a regression test can refer to. The examiner evaluates it in the same way as the test."""
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
+
+from fencepost.races.callbacks import Invariant
+from fencepost.schedules.executions import Schedule
+from fencepost.schedules.strategies import replay
+from fencepost.traces import EffectCall
+from fencepost.web.examination.actors import Part
+from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.records import SESSION_TABLES
+
+ValueT = TypeVar("ValueT")
+
+
+def read_after(stage: Stage, parts: Sequence[Part], read: Callable[[], ValueT], schedule: Schedule = ()) -> ValueT:
+    """Like ``Stage.run``, but return what a function reads before the rows are restored."""
+    if not parts:
+        return read()
+    values = []
+    with stage.executor(parts, Invariant(lambda: values.append(read()))) as executor:
+        executor.observe(replay(schedule))
+    return values[-1]
+
+
+def value_of(rows: Sequence[tuple[object, ...]]) -> object:
+    values = [row[0] if len(row) == 1 else row for row in rows]
+    return values[0] if len(values) == 1 else values
+
+
+def count_effects(name: str, by_request: Iterable[Sequence[EffectCall]]) -> int:
+    calls = [call for calls in by_request for call in calls if call.name == name]
+    return len({call.idempotency_key or index for index, call in enumerate(calls)})
+
+
+def has_uncommitted_writes(alone: Run, steps: int) -> bool:
+    """Return whether a crash after so many steps of a request rolls something back."""
+    return any(each.effects.writes and each.began < steps <= each.committed for each in alone.statements)
+
+
+def has_committed_all(alone: Run, steps: int) -> bool:
+    """Return whether a request has committed all of its writes within so many steps."""
+    for statement in alone.statements:
+        tables = {region.name for region in statement.effects.writes} - SESSION_TABLES
+        if tables and statement.has_committed_writes and statement.committed >= steps:
+            return False
+    return True

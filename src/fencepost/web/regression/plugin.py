@@ -1,0 +1,127 @@
+"""The pytest hooks for regression tests. ``_fencepost_pytest`` registers them only if it has collected such a test."""
+
+import contextlib
+from collections.abc import Generator, Iterator
+from dataclasses import replace
+from functools import cached_property
+
+import pytest
+from _pytest.runner import runtestprotocol
+
+from fencepost.errors import ConfigError
+from fencepost.host import require_linux
+from fencepost.races.servers import choose_server
+from fencepost.schedules.executions import Inconclusive
+from fencepost.storage.postgres.databases import Databases
+from fencepost.storage.scratch import scratch_directory
+from fencepost.web.configuration import options_of
+from fencepost.web.examination.copies import Copies
+from fencepost.web.recording.recorder import Recorder
+from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, copy_node_id, stand_in_for
+from fencepost.web.regression.replays import OriginalRun, Replay, Workspace
+from fencepost.web.settings import parse_settings
+
+PLUGIN_NAME = "fencepost-regression"
+
+_ORIGINAL_RUN = pytest.StashKey[OriginalRun | Inconclusive]()
+_REPLAY = pytest.StashKey[Replay]()
+
+
+def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Replace each regression test by its original. One that has none stays, and fails with the reason."""
+    if not config.pluginmanager.has_plugin(PLUGIN_NAME):
+        config.pluginmanager.register(RegressionTests(config), PLUGIN_NAME)
+    for index, item in enumerate(items):
+        if item.get_closest_marker(MARKER):
+            try:
+                require_linux()
+                items[index] = stand_in_for(item, items)
+            except ConfigError as error:
+                item.add_marker(pytest.mark.skip(reason=str(error)))
+            except Inconclusive as error:
+                item.stash[_ORIGINAL_RUN] = error
+
+
+@contextlib.contextmanager
+def replay_for(test: pytest.Item) -> Iterator[Replay]:
+    __tracebackhide__ = True
+    marked = Marked.on(test)
+    original = test.stash[_ORIGINAL_RUN]
+    if isinstance(original, Inconclusive):
+        raise original.with_traceback(None)
+    if original.skip_reason is not None:
+        pytest.skip(f"{marked.test} is skipped: {original.skip_reason}")
+    plugin = test.config.pluginmanager.get_plugin(PLUGIN_NAME)
+    assert isinstance(plugin, RegressionTests)  # noqa: S101 - it has run the original
+    try:
+        options = options_of(test.config)
+        own_settings = parse_settings(f"{name}={value!r}" for name, value in marked.settings.items())
+        options = replace(options, settings={**options.settings, **own_settings})
+        workspace = plugin.workspace
+    except ConfigError as error:
+        raise Inconclusive(str(error)) from None
+    with contextlib.closing(Replay(original, workspace, options)) as replay:
+        test.stash[_REPLAY] = replay
+        yield replay
+
+
+class RegressionTests:
+    def __init__(self, config: pytest.Config) -> None:
+        self._resources = contextlib.ExitStack()
+        config.add_cleanup(self._resources.close)
+
+    @cached_property
+    def workspace(self) -> Workspace:
+        """It lasts for the session, so that the tables are created only once."""
+        server = choose_server(None)
+        self._resources.callback(Databases(server).drop_all)
+        directory = self._resources.enter_context(scratch_directory()).resolve()
+        (directory / "scratch").mkdir()
+        copies = self._resources.enter_context(contextlib.closing(Copies(server, directory)))
+        return Workspace(copies, str(directory / "scratch"))
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+        """Run the original without a report. The regression test follows when its mocks and clocks are gone."""
+        test = item.stash.get(REGRESSION_TEST, None)
+        if test is None:
+            return None
+        copy_node_id(item, test)  # pytest-xdist may have added a group
+        test.ihook.pytest_runtest_logstart(nodeid=test.nodeid, location=test.location)
+        with _running(item, test) as original:
+            test.stash[_ORIGINAL_RUN] = original
+            runtestprotocol(test, nextitem=nextitem)
+        test.ihook.pytest_runtest_logfinish(nodeid=test.nodeid, location=test.location)
+        return True
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+        """To ``race``, a replay that gives up looks like an actor that fails. But it says nothing about the bug."""
+        __tracebackhide__ = True
+        try:
+            return (yield)
+        finally:
+            if (replay := item.stash.get(_REPLAY, None)) and replay.obstacle:
+                raise replay.obstacle from None
+
+
+@contextlib.contextmanager
+def _running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
+    """Run the original, and keep the checkpoints of its requests within the context."""
+    recorder = Recorder()
+    recorder.test = Marked.on(test).test
+    candidates = []
+    try:
+        with recorder.installed():
+            reports = runtestprotocol(original, log=False, nextitem=test)
+        candidates = recorder.take_candidates()
+        yield OriginalRun(
+            test=recorder.test,
+            candidates=candidates,
+            results=recorder.results,
+            failure=next((report.longreprtext for report in reports if report.failed), None),
+            skip_reason=next((each.longrepr[2] for each in reports if isinstance(each.longrepr, tuple)), None),
+        )
+    finally:
+        for candidate in [*candidates, *recorder.take_candidates()]:
+            candidate.checkpoint.close()

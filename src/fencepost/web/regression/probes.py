@@ -1,0 +1,128 @@
+"""Finds a simple query whose result tells a harmful run from the correct ones, by trying candidates on the copy."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import combinations
+
+from fencepost.backends.postgres.client import QueryFailed, literal
+from fencepost.schedules.executions import Schedule
+from fencepost.web.examination.actors import Part
+from fencepost.web.examination.changes import Change, Verb
+from fencepost.web.examination.copies import Copy
+from fencepost.web.examination.harm import Harm
+from fencepost.web.examination.stage import Run
+from fencepost.web.regression.measures import read_after, value_of
+
+# ruff: noqa: S608 - the server quotes all names
+
+_MASK = re.compile(r"<[^<>]+>")
+_JSON_STEP = re.compile(r"[^.\[\]]+")
+
+
+@dataclass(frozen=True)
+class Probe:
+    name: str
+    """For a variable."""
+    sql: str
+    is_aggregate: bool = False
+    is_volatile: bool = False
+    """Whether it only counts that the result has changed, since the new value is random."""
+
+
+@dataclass(frozen=True)
+class Trial:
+    """Requests that follow a schedule, or else run one after the other."""
+
+    parts: Sequence[Part]
+    schedule: Schedule = ()
+
+
+def find_probe(copy: Copy, harm: Harm, run: Run, harmful: Trial, correct: Sequence[Trial]) -> Probe | None:
+    """Return a probe that has the same value each time that a correct trial runs, and another in the harmful one."""
+    before = dict(_readable(copy, _Candidates(copy, run).for_harm(harm)))
+
+    def read() -> dict[Probe, object]:
+        values = {probe: value_of(copy.query(probe.sql)) for probe in before}
+        return {probe: value != before[probe] if probe.is_volatile else value for probe, value in values.items()}
+
+    def values_after(trial: Trial) -> dict[Probe, object]:
+        return read_after(run.stage, trial.parts, read, trial.schedule)
+
+    actual = values_after(harmful)
+    allowed = [values_after(trial) for trial in correct]
+    again = [values_after(trial) for trial in correct]
+    stable = [probe for probe in before if [each[probe] for each in allowed] == [each[probe] for each in again]]
+
+    def tells_apart(*probes: Probe) -> bool:
+        return all(any(values[probe] != actual[probe] for probe in probes) for values in allowed)
+
+    for probe in stable:
+        if tells_apart(probe):
+            return probe
+    for one, other in combinations([probe for probe in stable if probe.is_aggregate], 2):
+        if tells_apart(one, other):
+            return Probe(f"{one.name}_and_{other.name}", f"SELECT ({one.sql}), ({other.sql})")
+    return None
+
+
+def _readable(copy: Copy, probes: Sequence[Probe]) -> Iterator[tuple[Probe, object]]:
+    for probe in probes:
+        try:
+            yield probe, value_of(copy.query(probe.sql))
+        except QueryFailed:  # not every type can be added up, or sorted
+            continue
+
+
+class _Candidates:
+    def __init__(self, copy: Copy, run: Run) -> None:
+        self._copy = copy
+        self._run = run
+
+    def for_harm(self, harm: Harm) -> list[Probe]:
+        """Return the most telling ones first: numbers before other values, and the subject before other tables."""
+        changes = sorted(harm.extra + harm.missing + self._run.changes)
+        changes.sort(key=lambda change: (change.table != harm.subject, not change.is_numeric))
+        probes = [probe for change in changes for probe in self._for_change(change)]
+        probes.sort(key=lambda probe: (probe.is_volatile, not probe.is_aggregate))
+        probes += self._for_new_rows(harm.subject)
+        return list(dict.fromkeys(probes))
+
+    def _for_change(self, change: Change) -> Iterator[Probe]:
+        table = self._quoted(change.table)
+        if change.verb is not Verb.UPDATE:
+            noun = change.table.rpartition("_")[2]  # without the name of a Django app
+            yield Probe(f"{noun}_count", f"SELECT count(*) FROM {table}", is_aggregate=True)
+            return
+        name, cell = self._cell(change.column)
+        if change.is_timestamp:
+            yield Probe(f"{name}_count", f"SELECT count({cell}) FROM {table}", is_aggregate=True)
+            return
+        if change.is_numeric:
+            yield Probe(name, f"SELECT sum({cell}) FROM {table}", is_aggregate=True)
+        values = f"SELECT {cell} FROM {table} ORDER BY 1"
+        if not _MASK.search(change.after):
+            yield Probe(name, values)
+        yield Probe(f"{name}_has_changed", values, is_volatile=True)
+
+    def _for_new_rows(self, table: str) -> Iterator[Probe]:
+        """Leave out generated ids and times, which may differ between two schedules without any harm."""
+        run = self._run
+        state = run.stage.normalizer.state(run.observation, (), names_identifiers=False)
+        cells = [cell for row in state.added if row.table == table for cell in row.cells]
+        masked = {path for path, text in cells if _MASK.search(text)}
+        for path in dict.fromkeys(path for path, _ in cells if path not in masked):
+            name, cell = self._cell(path)
+            yield Probe(name, f"SELECT {cell} FROM {self._quoted(table)} ORDER BY 1")
+
+    def _cell(self, path: str) -> tuple[str, str]:
+        """Return a name and an expression for a column, or for a part of the JSON in one."""
+        column, *steps = _JSON_STEP.findall(path)
+        if not steps:
+            return column, self._quoted(column)
+        return steps[-1], f"{self._quoted(column)}::jsonb #>> '{{{','.join(steps)}}}'"
+
+    def _quoted(self, name: str) -> str:
+        """Only the server knows which names need quotes."""
+        ((quoted,),) = self._copy.query(f"SELECT quote_ident({literal(name)})")
+        return str(quoted)

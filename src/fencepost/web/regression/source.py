@@ -1,0 +1,128 @@
+"""Lays out the source of a regression test."""
+
+import keyword
+import re
+from collections.abc import Mapping, Sequence
+
+from fencepost.reproducer.formatting import docstring_lines, formatted
+from fencepost.web.records import Recording
+from fencepost.web.regression.probes import Probe
+from fencepost.web.results import Finding, Scenario, Symptom
+from fencepost.web.settings import is_secret
+
+FIXTURE = "fencepost_replay"
+INDENT = "    "
+
+_RESERVED = frozenset(
+    {"actual", "allowed", "check", "crash", "crashed", "expected", "fencepost", "first", "retried", "retry", "second"}
+)
+_FIXED_SEGMENT = re.compile(r"(?<=/)[A-Za-z][\w.-]*(?=/|$)")
+_PROMISES = {
+    Symptom.BROKEN: "keeps_working",
+    Symptom.ACCEPTED_TWICE: "is_accepted_once",
+    Symptom.EFFECT_TWICE: "has_its_effect_once",
+    Symptom.LOST_UPDATE: "loses_no_update",
+    Symptom.APPLIED_TWICE: "is_applied_once",
+    Symptom.HALF_DONE: "is_atomic",
+    Symptom.EFFECT_BEFORE_COMMIT: "commits_before_its_effect",
+}
+_OCCASIONS = {
+    Scenario.DOUBLE_SUBMIT: "if_sent_twice",
+    Scenario.TWO_USERS: "with_two_users",
+    Scenario.PAIR: "during_another_request",
+    Scenario.CRASH: "despite_a_crash",
+}
+_USAGE = (
+    "Copy this file into your tests as test_NAME.py, and run it with plain pytest. The test that the marker names runs"
+    " first, with its fixtures and mocks. Its requests are then replayed on a copy of its database, in PostgreSQL."
+)
+
+
+class Source:
+    """Collects the statements of the test function."""
+
+    def __init__(self, finding: Finding, settings: Mapping[str, object]) -> None:
+        self._finding = finding
+        self._settings = settings
+        self._names = set(_RESERVED)
+        self._body: list[str] = []
+
+    def add(self, *lines: str) -> None:
+        self._body += lines
+
+    def add_request(self, recording: Recording, scarce: str | None = None) -> str:
+        """Return the name of its variable."""
+        method = recording.endpoint.partition(" ")[0]
+        name = self._new_name("_".join([method, *_FIXED_SEGMENT.findall(recording.endpoint)[-1:]]))
+        self._add_lookup(name, "request", recording, scarce)
+        return name
+
+    def add_two_users(self, recording: Recording, scarce: str | None) -> list[str]:
+        """Return the names of their variables."""
+        names = [self._new_name("user_a"), self._new_name("user_b")]
+        self.add("# User B is a copy of the user in the test.")
+        self._add_lookup(", ".join(names), "two_users", recording, scarce)
+        return names
+
+    def add_probe(self, probe: Probe) -> str:
+        """Return the name of its variable."""
+        name = self._new_name(probe.name)
+        self.add(f"{name} = {FIXTURE}.{'has_changed' if probe.is_volatile else 'query'}({probe.sql!r})")
+        return name
+
+    def add_check(self, parameters: str, statements: Sequence[str], condition: str = "") -> None:
+        if condition:
+            statements = [f"if {condition}:", *_indented(statements)]
+        self.add("", f"def check({parameters}):", *_indented(statements), "")
+
+    def text(self) -> str:
+        finding = self._finding
+        marker = [repr(finding.test)]
+        secrets = [name for name, value in self._settings.items() if is_secret(name, value)]
+        if settings := {name: value for name, value in self._settings.items() if name not in secrets}:
+            marker.append(f"settings={settings!r}")
+        endpoint = finding.endpoints[0]
+        words = [endpoint.partition(" ")[0], *_FIXED_SEGMENT.findall(endpoint)[-2:]]
+        words += [_PROMISES.get(finding.symptom, "is_serializable"), _OCCASIONS[finding.scenario]]
+        summary, *more = docstring_lines(f"Regression test for this bug: {finding.diagnostic.message}.")
+        lines = [
+            f'"""{summary}',
+            *more,
+            "",
+            *docstring_lines(_USAGE),
+            '"""',
+            "import pytest",
+            "",
+            "import fencepost",
+            *(f"# The setting {name} may be secret, so it is taken from fencepost_settings." for name in secrets),
+            f"@pytest.mark.{FIXTURE}({', '.join(marker)})",
+            f"def test_{_identifier('_'.join(words))}({FIXTURE}):",
+            *_indented(self._body),
+        ]
+        return "\n".join(formatted(lines)) + "\n"
+
+    def _add_lookup(self, target: str, method: str, recording: Recording, scarce: str | None) -> None:
+        arguments = [repr(recording.endpoint), f"status={recording.status}"]
+        if recording.ordinal > 1:
+            arguments.append(f"ordinal={recording.ordinal}")
+        if scarce:
+            self.add("# The scarce column is set so that there is enough for only one request.")
+            arguments.append(f"scarce={scarce!r}")
+        self.add(f"{target} = {FIXTURE}.{method}({', '.join(arguments)})")
+
+    def _new_name(self, wanted: str) -> str:
+        name = _identifier(wanted)
+        if not name.isidentifier() or keyword.iskeyword(name):
+            name = f"value_{name}"
+        while name in self._names:
+            name = f"other_{name}"
+        self._names.add(name)
+        return name
+
+
+def _identifier(text: str) -> str:
+    return re.sub(r"[^a-z0-9]+", "_", text.lower()).strip("_")
+
+
+def _indented(lines: Sequence[str]) -> list[str]:
+    return [INDENT + line if line else line for line in lines]
