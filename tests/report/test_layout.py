@@ -152,7 +152,7 @@ def test_files_with_the_same_name_are_told_apart():
     other = replace(READ, path="/venv/lib/site-packages/django/conf/settings.py")
     timeline = [Entry(Role.ACCESS, "read", 0, other), Entry(Role.ACCESS, "read", 0, READ)]
     assert timeline_of(replace(LOST_UPDATE, timeline=timeline)).splitlines()[1:] == [
-        "      read  django/conf/settings.py:12",
+        "      read  conf/settings.py:12",
         "      read  settings.py:12",
     ]
 

@@ -8,6 +8,7 @@ There are three arrangements, and the first one that fits is used:
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -62,16 +63,23 @@ class _Column:
 
 
 def timeline_cells(diagnostic: Diagnostic) -> list[Cell]:
-    """Return the entries of the timeline. A location has only the base name of its file, unless that is ambiguous."""
+    """Return the entries of the timeline. A location has only as much of its path as tells it from the others."""
     locations = [diagnostic.location, *(entry.location for entry in diagnostic.timeline)]
     paths = {location.path for location in locations if location}
-    base_names = [Path(path).name for path in paths]
-    names = {path: Path(path).name if base_names.count(Path(path).name) == 1 else short_path(path) for path in paths}
+    names = {path: _distinct_end(path, paths - {path}) for path in paths}
     cells = []
     for entry in diagnostic.timeline:
         location = f"{names[entry.location.path]}:{entry.location.line}" if entry.location else ""
         cells.append(Cell(entry.role, entry.actor, _marked_text(entry), location))
     return cells
+
+
+def _distinct_end(path: str, others: AbstractSet[str]) -> str:
+    parts = Path(short_path(path)).parts
+    for length in range(1, len(parts)):
+        if all(Path(other).parts[-length:] != parts[-length:] for other in others):
+            return str(Path(*parts[-length:]))
+    return short_path(path)
 
 
 def timeline_headings(diagnostic: Diagnostic) -> dict[int, str]:

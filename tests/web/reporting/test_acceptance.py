@@ -64,7 +64,7 @@ def test_a_key_does_not_depend_on_how_the_code_was_reached():
     )
     with_reason(race())
     FILE.write_text(before := FILE.read_text() + "# a comment\n")
-    assert accept(results_of(other), whole_suite(outcomes={TEST: True, OTHER_TEST: True})).accepted
+    assert accept(results_of(other), whole_suite(outcomes={OTHER_TEST: True}, has_whole_files=False)).accepted
     assert FILE.read_text() == before
 
 

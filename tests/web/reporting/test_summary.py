@@ -68,6 +68,18 @@ def test_crashes_with_one_remedy_are_folded():
     assert "4 new findings" in text
 
 
+def test_all_the_harm_of_one_race_is_one_entry():
+    findings = [
+        race("buy", Symptom.BROKEN),
+        race("save", Symptom.HALF_DONE, subject="basket", endpoints=["POST /buy"]),
+        race("take", scenario=Scenario.TWO_USERS, endpoints=["POST /buy"]),
+    ]
+    text = text_of(report_of(results_of(*findings)))
+    assert text.startswith("error[lost-update]: POST /buy shows broken")
+    assert "the same race also causes (-v shows their tests):\n    half-done  basket  shop/views.py:17 in save" in text
+    assert text.count("error[") == 2
+
+
 def test_notes_are_counted_unless_they_are_asked_for():
     notes = [race("a", Symptom.SERVER_ERROR, line=1), race("b", Symptom.SERVER_ERROR), crash("c", Symptom.MAIL_TWICE)]
     quiet, verbose, strict = (

@@ -1,4 +1,4 @@
-"""Merges the findings that have the same cause, and folds the crashes that have the same remedy."""
+"""Merges the findings that have the same cause, and folds the causes that one fix is likely to remove."""
 
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ class Cause:
 
 @dataclass(frozen=True, eq=False)
 class Group:
-    """One entry of a report. Only crashes have several causes in one."""
+    """One entry of a report. It has the crashes with one remedy, or all the harm of one race."""
 
     causes: Sequence[Cause]
     """The first one is shown in full."""
@@ -32,6 +32,10 @@ class Group:
     @property
     def worst(self) -> Finding:
         return self.causes[0].worst
+
+    @property
+    def is_crash(self) -> bool:
+        return self.worst.scenario is Scenario.CRASH
 
     @property
     def is_folded(self) -> bool:
@@ -53,10 +57,14 @@ def find_causes(findings: Iterable[Finding]) -> list[Cause]:
 def fold(causes: Iterable[Cause]) -> list[Group]:
     members: dict[Hashable, list[Cause]] = {}
     for cause in causes:
-        finding = cause.worst
-        remedy = (finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help)
-        members.setdefault(remedy if finding.scenario is Scenario.CRASH else cause, []).append(cause)
+        members.setdefault(_group_of(cause.worst), []).append(cause)
     return [Group(each) for each in members.values()]
+
+
+def _group_of(finding: Finding) -> Hashable:
+    if finding.scenario is Scenario.CRASH:
+        return finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help
+    return finding.is_harmful, finding.scenario, tuple(finding.endpoints)
 
 
 def _cause_of(finding: Finding) -> Hashable:

@@ -23,6 +23,7 @@ from fencepost.web.reporting.terminal import summary_lines
 from fencepost.web.results import Results
 
 REDRAW_INTERVAL_S = 1
+LOG_INTERVAL_S = 30
 SERVICE_DIED = "the process that examines requests has died, so this report is incomplete; the tests were not affected"
 
 
@@ -98,13 +99,14 @@ class Reporting:
     ) -> None:
         failing = self._current_report().failing
         found = counted(len(failing), "new finding") if failing else ""
+        interval_s = LOG_INTERVAL_S if display.width is None else REDRAW_INTERVAL_S
         poller = select.poll()
         poller.register(service, select.POLLIN)
         while True:
             elapsed_s = time.monotonic() - started
             text = f"fencepost: examined the requests of {state.done} of {state.total} tests ({elapsed_s:.0f} s)"
             display.show_progress(progress.Progress(text, state.done / state.total, found))
-            if poller.poll(REDRAW_INTERVAL_S * 1000):
+            if poller.poll(interval_s * 1000):
                 return
 
     def _finish(self) -> Report:

@@ -12,6 +12,8 @@ from fencepost.web.reporting.presentation import (
     describe_found,
     describe_settings,
     diagnostic_of,
+    member_label,
+    members_heading,
     place_of,
     remarks_of,
 )
@@ -26,6 +28,8 @@ _TEMPLATE_FUNCTIONS = (
     describe_settings,
     diagnostic_of,
     fold,
+    member_label,
+    members_heading,
     one_line,
     place_of,
     relative_path,

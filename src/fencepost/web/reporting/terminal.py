@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from rich.cells import cell_len, set_cell_size
 from rich.text import Text
 
 from fencepost.report import styles
@@ -17,12 +16,15 @@ from fencepost.web.reporting.presentation import (
     describe_found,
     describe_settings,
     diagnostic_of,
+    member_label,
+    members_heading,
     place_of,
     remarks_of,
 )
 from fencepost.web.reporting.report import Report, abridged
 
 MAX_REASONS = 8
+MAX_COLUMN_WIDTH = 40
 LABEL_WIDTH = len("examined: ")
 
 
@@ -61,9 +63,7 @@ def _group_lines(report: Report, group: Group, level: Level, width: int | None) 
     lines = diagnostic_lines(diagnostic_of(group), level, width=width, remarks=remarks)
     lines += _reproduction_lines(report, group.causes[0])
     if group.is_folded:
-        hint = "" if report.options.verbose else " (-v shows their tests)"
-        lines += [Text(), Text.assemble((f"{INDENT}the same fix applies to", styles.STRONG), hint, ":")]
-        lines += _member_lines(report, group.causes[1:])
+        lines += [Text(), *_member_lines(report, group)]
     return lines
 
 
@@ -75,15 +75,15 @@ def _reproduction_lines(report: Report, cause: Cause) -> list[Text]:
     return lines + Remark("reproduce", report.rerun_command(cause.worst)).lines()
 
 
-def _member_lines(report: Report, causes: Sequence[Cause]) -> list[Text]:
+def _member_lines(report: Report, group: Group) -> list[Text]:
     verbose = report.options.verbose
-    names = [one_line(abridged(cause.endpoints, verbose=verbose)) for cause in causes]
-    name_width = max(cell_len(one_line(cause.worst.endpoints[0])) for cause in causes)
-    symptom_width = max(len(cause.worst.symptom) for cause in causes)
-    lines = []
-    for name, cause in zip(names, causes, strict=True):
-        padded = set_cell_size(name, max(name_width, cell_len(name)))
-        lines.append(Text(f"{INDENT * 2}{padded}  {cause.worst.symptom:<{symptom_width}}  {place_of(cause)}".rstrip()))
+    hint = "" if verbose else " (-v shows their tests)"
+    lines = [Text.assemble(INDENT, (members_heading(group), styles.STRONG), hint, ":")]
+    labels = {cause: member_label(group, cause, verbose=verbose) for cause in group.causes[1:]}
+    widths = [min(max(map(len, column)), MAX_COLUMN_WIDTH) for column in zip(*labels.values(), strict=True)]
+    for cause, label in labels.items():
+        cells = [text.ljust(width) for text, width in zip(label, widths, strict=True)]
+        lines.append(Text(INDENT * 2 + "  ".join([*cells, place_of(cause)]).rstrip()))
         if verbose:
             lines += [Text.assemble(INDENT * 2, line) for line in _reproduction_lines(report, cause)]
     return lines
