@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Sequence
 
-from fencepost.web.examination.harm import Baseline, depends_on_user
+from fencepost.web.examination.harm import Baseline, Harm, depends_on_user
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.rivals.contests import Contest, StagedContest
 from fencepost.web.examination.stage import Run
@@ -42,17 +42,18 @@ class Agenda:
 
     def news(self, contest: Contest, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
         """Take note of the races of a contest, and return those that no earlier one has shown."""
+        new = [race for race in races if self._is_new(contest, race.harm)]
+        self._causes.update(race.harm.cause for race in races)
         if contest.scarcity is None:
-            new = [race for race in races if race.harm.cause not in self._causes]
-            new = [race for race in new if race.harm.subject not in self._settled]
             self._settle(contest.scenario, races)
         else:
-            # Any other harm does not depend on the scarcity, and a race without it has shown that.
-            new = [race for race in races if race.harm.subject in contest.contested]
-            new = [race for race in new if race.harm.symptom.is_harmful or race.harm.cause not in self._causes]
             self._settled |= contest.contested
-        self._causes.update(race.harm.cause for race in races)
         return new
+
+    def _is_new(self, contest: Contest, harm: Harm) -> bool:
+        if contest.scarcity is not None and harm.subject in contest.contested and harm.symptom.is_harmful:
+            return True  # no earlier race has run into this limit
+        return harm.cause not in self._causes and harm.subject not in self._settled
 
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
         """If only one request should have written a table, the cause lies in the check that stops the other one."""

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Self
 
 from fencepost.backends.database import Contents, Row
@@ -52,9 +53,11 @@ class Rows:
     def values(self, row: TableRow, columns: Sequence[str]) -> Row:
         return tuple(map(self.cells(row).get, columns))
 
-    def key(self, row: TableRow) -> Cells:
-        cells = self.cells(row)
-        return {column: cells[column] for column in row_key(self.tables[row.table])}
+    def key(self, row: TableRow) -> tuple[str, Row]:
+        return row.table, self.values(row, row_key(self.tables[row.table]))
+
+    def is_one_to_one(self, table: str, key: ForeignKey) -> bool:
+        return any(unique.columns == key.columns for unique in self.tables[table].unique_keys)
 
     def references(self, table: str) -> set[str]:
         """Return the columns that are part of a foreign key."""
@@ -107,14 +110,12 @@ class Usage:
     def of(cls, run: Run, rows: Rows) -> Self:
         tables = {change.table for change in run.changes if not change.is_timestamp}
         added = [row for row in run.observation.added if row.table in tables]
-        changed = {
-            old: next((new for new in added if new.table == old.table and rows.key(new) == rows.key(old)), None)
-            for old in run.observation.removed
-            if old.table in tables
-        }
+        by_key = {rows.key(row): row for row in added}
+        changed = {old: by_key.get(rows.key(old)) for old in run.observation.removed if old.table in tables}
+        updated = set(changed.values())
         return cls(
             statements=[statement.effects for statement in run.statements if statement.effects.regions],
-            inserted=[row for row in added if row not in changed.values()],
+            inserted=[row for row in added if row not in updated],
             changed=changed,
         )
 
@@ -123,15 +124,12 @@ class Usage:
         """All that it touches, in order."""
         return [region for effects in self.statements for region in sorted(effects.regions, key=_region_order)]
 
-    @property
+    @cached_property
     def reads(self) -> set[Region]:
         """What its queries read. A write by itself is atomic, whatever condition it has."""
-        queries = [effects for effects in self.statements if not effects.writes]
-        return {region for effects in queries for region in effects.regions}.union(
-            *(effects.reads for effects in self.statements)
-        )
+        return {region for each in self.statements for region in (each.reads if each.writes else each.regions)}
 
-    @property
+    @cached_property
     def read_tables(self) -> set[str]:
         return {region.name for region in self.reads}
 

@@ -4,12 +4,13 @@ A guess is cheap to check, since a serial run must then accept one request and r
 """
 
 import re
-from collections.abc import Collection, Iterator
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
-from fencepost.backends.sql.catalog import Comparison, ForeignKey
+from fencepost.backends.sql.catalog import Comparison
 from fencepost.races.observations import TableRow
 from fencepost.web.examination.rivals.rows import Rows, Usage
 
@@ -82,11 +83,14 @@ def _limits_of_counter(rows: Rows, usage: Usage, step: _Step) -> Iterator[Scarci
 
 def _limits_of_children(rows: Rows, usage: Usage, private: Collection[TableRow]) -> Iterator[Scarcity]:
     """For a new row that the request counts with its siblings, like a booking."""
+    families = defaultdict(list)
     for child in usage.inserted:
         for key, parent in rows.parents(child):
-            if parent not in private and {child.table, parent.table} <= usage.read_tables:
-                for total in _totals(rows, usage, parent, child.table, key):
-                    yield from _limits(rows, usage, parent, total, child.table)
+            families[parent, child.table, key].append(child)
+    for (parent, table, key), added in families.items():
+        if parent not in private and {table, parent.table} <= usage.read_tables:
+            for total in _totals(rows, [*added, *rows.children(parent, table, key)]):
+                yield from _limits(rows, usage, parent, total, table)
 
 
 def _numbers(rows: Rows, row: TableRow) -> dict[str, Decimal]:
@@ -118,10 +122,9 @@ def _limits(rows: Rows, usage: Usage, row: TableRow, used: Decimal, table: str) 
             yield Scarcity(row, column, f"{used.normalize():f}", table)
 
 
-def _totals(rows: Rows, usage: Usage, parent: TableRow, table: str, key: ForeignKey) -> Iterator[Decimal]:
-    """Yield the number of the parent's children after the request, and the sum of each of their quantities."""
-    added = [row for row in usage.inserted if row.table == table and (key, parent) in rows.parents(row)]
-    children = [_numbers(rows, row) for row in [*added, *rows.children(parent, table, key)]]
+def _totals(rows: Rows, children: Sequence[TableRow]) -> Iterator[Decimal]:
+    """Yield the number of some rows, and the sum of each of their quantities."""
     yield Decimal(len(children))
-    for column in filter(_QUANTITY.search, children[0]):
-        yield sum((child.get(column, Decimal(0)) for child in children), Decimal(0))
+    numbers = [_numbers(rows, row) for row in children]
+    for column in filter(_QUANTITY.search, numbers[0]):
+        yield sum((each.get(column, Decimal(0)) for each in numbers), Decimal(0))

@@ -3,8 +3,9 @@
 import itertools
 import re
 import string
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from typing import TypeVar
 
 from fencepost.backends.database import GENERATED_IDS
 from fencepost.backends.sql.catalog import Comparison, UniqueKey
@@ -12,8 +13,9 @@ from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
 from fencepost.web.examination.rivals.rows import Rows, Usage, is_spelled
 from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
-from fencepost.web.records import NotExamined
 from fencepost.web.translation import Translation
+
+NodeT = TypeVar("NodeT")
 
 _IDENTITY = re.compile(r"(e_?mail(_address)?|user_?name|login|sub|uuid|\w*token|\w*key)", re.IGNORECASE)
 _ALPHABETS = (string.digits, "abcdef", "ABCDEF", string.ascii_lowercase[6:], string.ascii_uppercase[6:])
@@ -44,7 +46,6 @@ class Twin:
 
 
 def make_twin(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Twin:
-    """Raise ``NotExamined`` if some key has no unused value."""
     originals = _belongings(rows, usage, user, follows)
     keys = _Keys(rows)
     for row in originals:
@@ -60,32 +61,39 @@ def make_twin(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Twi
     return Twin(frozenset(originals), copies, keys.translation)
 
 
-def _belongings(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> list[TableRow]:
+def _belongings(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:
     """Return the user, the sessions, and what refers to the user, directly or not, as far as the request needs it."""
-    tables = sorted(_with_ancestors(rows, {region.name for region in usage.regions}) - {user.table})
-    references = [(table, key) for table in tables for key in rows.tables[table].foreign_keys]
+    touched = {region.name for region in usage.regions} & rows.tables.keys()
+    needed = _reachable(touched, lambda table: (key.parent for key in rows.tables[table].foreign_keys))
+    references = [
+        (table, key) for table in sorted(needed.keys() - {user.table}) for key in rows.tables[table].foreign_keys
+    ]
+    parts = [parent for key, parent in rows.parents(user) if rows.is_one_to_one(user.table, key)]
+    roots = list(dict.fromkeys([user, *parts, *sessions(rows, usage)]))
     excluded: set[TableRow] = set()
+
+    def children(parent: TableRow) -> Iterator[TableRow]:
+        for table, key in references:
+            if key.parent == parent.table and (parent != user or follows(table, key)):
+                yield from (row for row in rows.children(parent, table, key) if row not in excluded)
+
     while True:
-        found = dict.fromkeys([user, *sessions(rows, usage)])
-        pending = list(found)
-        for parent in pending:
-            for table, key in references:
-                if parent != user or follows(table, key):
-                    children = [row for row in rows.children(parent, table, key) if row not in found]
-                    children = [row for row in children if row not in excluded]
-                    found.update(dict.fromkeys(children))
-                    pending += children
-        exclusive = {row for row in found if row != user and not _can_be_copied(rows, row, found)}
+        found = _reachable(roots, children)
+        exclusive = {row for row in found if row not in roots and not _can_be_copied(rows, row, found)}
         if not exclusive:
-            return list(found)
+            return found
         excluded |= exclusive
 
 
-def _with_ancestors(rows: Rows, tables: set[str]) -> set[str]:
-    found = [table for table in tables if table in rows.tables]
-    for table in found:
-        found += {key.parent for key in rows.tables[table].foreign_keys}.difference(found)
-    return set(found)
+def _reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[NodeT]]) -> dict[NodeT, None]:
+    """The result is an ordered set."""
+    pending = list(roots)
+    found: dict[NodeT, None] = {}
+    for node in pending:
+        if node not in found:
+            found[node] = None
+            pending += neighbors(node)
+    return found
 
 
 def _can_be_copied(rows: Rows, row: TableRow, copied: Collection[TableRow]) -> bool:
@@ -118,11 +126,13 @@ def _identifying_columns(rows: Rows, usage: Usage, row: TableRow, user: TableRow
     """Yield the columns by which an application may look up a user or a token, even if they are not declared unique."""
     if row != user and not is_credential(row.table):
         return
-    lookups = [region for region in usage.reads if len(region.where) == 1 and rows.within(region) == [row]]
+    lookups = [region for region in usage.reads if len(region.where) == 1 and rows.is_within(row, region)]
     named = {column for region in lookups for column, _ in region.where}
+    cells = rows.cells(row)
     for column in rows.tables[row.table].columns:
         is_identity = column.comparison is not None and _IDENTITY.fullmatch(column.name)
-        if (is_identity or column.name in named) and column.name not in rows.references(row.table):
+        is_free = cells.get(column.name) and column.name not in rows.references(row.table)
+        if is_free and (is_identity or column.name in named):
             yield column.name
 
 
@@ -132,19 +142,18 @@ class _Keys:
     def __init__(self, rows: Rows) -> None:
         self._rows = rows
         self._taken: dict[str, set[str]] = {}
+        self._numbers: dict[tuple[str, str], Iterator[str]] = {}
         self.translation: dict[str, dict[str, str]] = {}
 
     def renew(self, row: TableRow, column: str) -> None:
         value = self._rows.cells(row).get(column)
         name = f"{row.table}.{column}"
-        if not value or self.differs(row, [column]):
+        if value is None or self.differs(row, [column]):
             return
         if name not in self._taken:
             self._taken[name] = {str(self._rows.cells(each)[column]).lower() for each in self._rows.of(row.table)}
         taken = self._taken[name]
-        fresh = next((each for each in self._candidates(row.table, column, value) if each.lower() not in taken), None)
-        if fresh is None:
-            raise NotExamined(f"has no unused value for {name}")
+        fresh = next(each for each in self._candidates(row.table, column, value) if each.lower() not in taken)
         taken.add(fresh.lower())
         self.translation.setdefault(name, {})[value] = fresh
 
@@ -171,22 +180,26 @@ class _Keys:
 
     def translated(self, row: TableRow) -> tuple[str | None, ...]:
         return tuple(
-            value and self.translation.get(f"{row.table}.{column}", {}).get(value, value)
+            None if value is None else self.translation.get(f"{row.table}.{column}", {}).get(value, value)
             for column, value in self._rows.cells(row).items()
         )
 
     def _candidates(self, table: str, name: str, value: str) -> Iterator[str]:
         column = self._rows.tables[table].column(name)
-        if column is not None and column.comparison is Comparison.INTEGER:
-            numbers = [int(text) for text in self._taken[f"{table}.{name}"] if text.lstrip("-").isdecimal()]
-            return map(str, itertools.count(max(numbers) + 1))
-        return _variants(value)
+        if column is None or column.comparison is not Comparison.INTEGER:
+            return _variants(value)
+        if (table, name) not in self._numbers:
+            used = [int(text) for row in self._rows.of(table) if (text := self._rows.cells(row)[name])]
+            self._numbers[table, name] = map(str, itertools.count(max(used) + 1))
+        return self._numbers[table, name]
 
 
 def _variants(text: str) -> Iterator[str]:
-    """Yield the text with one other character, from the end. The domain of an address stays."""
+    """Yield the text with one other character, from the end, or else longer. The domain of an address stays."""
     end = text.index("@") if "@" in text[1:] else len(text)
     for index in reversed(range(end)):
         alphabet = next((each for each in _ALPHABETS if text[index] in each), "x")
         for character in alphabet:
             yield text[:index] + character + text[index + 1 :]
+    for number in itertools.count():
+        yield f"{text[:end]}{number}{text[end:]}"

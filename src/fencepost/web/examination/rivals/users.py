@@ -14,6 +14,8 @@ _USERS = re.compile(r"users?$", re.IGNORECASE)
 _PEOPLE = re.compile(
     r"(account|buyer|client|customer|employee|member|patient|people|person|player|profile|student)s?$", re.IGNORECASE
 )
+_CARTS = re.compile(r"(cart|basket)s?$", re.IGNORECASE)
+"""A guest has no row but this one."""
 _CREDENTIALS = re.compile(r"token|session|credential|keys?$", re.IGNORECASE)
 _PERSONAL = re.compile(r"(user|customer|buyer|account|member)(_id)?")
 _PROVIDER = re.compile(r"(^|_)(by|author|creator|host|instructor|merchant|organi[sz]er|seller|vendor)(_|$)")
@@ -24,10 +26,12 @@ Follows = Callable[[str, ForeignKey], bool]
 
 def requesting_user(rows: Rows, usage: Usage) -> TableRow | None:
     """Return the row of the user. Of several, prefer the one that is looked up first, and else one that is stored."""
-    tables = _user_tables(rows)
-    named = [user for region in usage.regions for user in _named_users(rows, region, tables)]
     stored = {parent for row in usage.written for _, parent in rows.parents(row)}
-    return min(named, key=lambda user: (not is_loaded_first(rows, usage, user), user not in stored), default=None)
+    regions = dict.fromkeys(usage.regions)
+    for tables in _user_tables(rows):
+        if named := dict.fromkeys(user for region in regions for user in _named_users(rows, region, tables)):
+            return min(named, key=lambda user: (not is_loaded_first(rows, usage, user), user not in stored))
+    return None
 
 
 def is_loaded_first(rows: Rows, usage: Usage, user: TableRow) -> bool:
@@ -61,9 +65,8 @@ def evidently_owns(rows: Rows, usage: Usage) -> Follows:
     """Only what is plainly personal. An event may have an ``owner``, and still be open to everyone."""
 
     def follows(table: str, key: ForeignKey) -> bool:
-        is_one_to_one = any(unique.columns == key.columns for unique in rows.tables[table].unique_keys)
         is_personal = is_credential(table) or any(map(_PERSONAL.fullmatch, key.columns))
-        return is_one_to_one or is_personal or _is_looked_up_by(usage, table, key)
+        return is_personal or rows.is_one_to_one(table, key) or _is_looked_up_by(usage, table, key)
 
     return follows
 
@@ -74,14 +77,14 @@ def _is_looked_up_by(usage: Usage, table: str, key: ForeignKey) -> bool:
     return any(set(key.columns) <= dict(region.where).keys() for region in regions)
 
 
-def _user_tables(rows: Rows) -> set[str]:
-    """Go by the strongest sign that any table with rows has. Django's user model has a password, whatever its name."""
-    tables = {name: table for name, table in rows.tables.items() if rows.of(name)}
+def _user_tables(rows: Rows) -> Iterator[set[str]]:
+    """Yield the tables with the strongest sign first. Django's user model has a password, whatever its name is."""
+    tables = rows.tables
     with_password = {name for name, table in tables.items() if any(map(_PASSWORD.fullmatch, table.stored_columns))}
-    users = set(filter(_USERS.search, tables))
-    found = (users & with_password) or (users | with_password) or set(filter(_PEOPLE.search, tables))
-    # What refers to a user, like a table `project_users`, is not one.
-    return {name for name in found if not any(key.parent in found - {name} for key in tables[name].foreign_keys)}
+    users, people, carts = (set(filter(pattern.search, tables)) for pattern in (_USERS, _PEOPLE, _CARTS))
+    for found in (users & with_password, users | with_password, people, carts):
+        # What refers to a user, like a table `project_users`, is not one.
+        yield {name for name in found if not any(key.parent in found - {name} for key in tables[name].foreign_keys)}
 
 
 def _named_users(rows: Rows, region: Region, tables: set[str]) -> Iterator[TableRow]:
