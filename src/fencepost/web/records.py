@@ -2,12 +2,13 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import NamedTuple, Self
 from urllib.parse import urlsplit
 
 from fencepost.program.call_sites import CallStack
+from fencepost.web.schemas.base import PostgresSchema, Schema
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
 """Almost any request may write these, and the last one to do so wins by design."""
@@ -32,6 +33,7 @@ class Snapshot:
     """The test's database as a request has found it, including what the test has not committed."""
 
     tables: Mapping[str, TableRows]
+    schema: Schema = field(default_factory=PostgresSchema)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -1,14 +1,20 @@
 """Finds the lines of the application that lead to a statement or an effect, without those of the test."""
 
+import functools
+import importlib
 import sys
 from collections.abc import Iterator
+from contextvars import ContextVar
 from types import FrameType
+from typing import Any
 
+from fencepost.patching import patched
 from fencepost.program.call_sites import CallSite, CallStack, is_under_test
 
 _ENTRY_POINTS = "fencepost.web.frameworks."
 _VIEW_CALLERS = frozenset(
     {
+        ("asyncio.events", "_run"),
         ("django.core.handlers.base", "_get_response"),
         ("django.core.handlers.base", "_get_response_async"),
         ("fastapi.routing", "run_endpoint_function"),
@@ -17,18 +23,40 @@ _VIEW_CALLERS = frozenset(
 )
 """Further out, there is only middleware that has passed the request on."""
 _FRAMEWORKS = frozenset({"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"})
+_THREAD_ENTRY = ("asgiref.sync", "thread_handler")
+
+_awaiting_stack: ContextVar[CallStack] = ContextVar("awaiting_stack", default=())
+"""The lines that wait for ``sync_to_async``, through which Django's asynchronous methods execute their statements."""
 
 
 def request_stack() -> CallStack:
     """Return the call sites between the start of the current request and the caller."""
-    sites = []
+    sites: list[CallSite] = []
     for frame in _frames():
         module = str(frame.f_globals.get("__name__"))
+        if (module, frame.f_code.co_name) == _THREAD_ENTRY:
+            return (*sites, *_awaiting_stack.get())
         if module.startswith(_ENTRY_POINTS) or (module, frame.f_code.co_name) in _VIEW_CALLERS:
             break
         if is_under_test(frame) and module.partition(".")[0] not in _FRAMEWORKS:
             sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
     return tuple(sites)
+
+
+def tracking_awaits() -> patched:
+    """Return a context in which ``request_stack`` leads from a thread of asgiref to the coroutine that awaits it."""
+    adapters = importlib.import_module("asgiref.sync").SyncToAsync
+    call = adapters.__call__
+
+    @functools.wraps(call)
+    async def tracking(adapter: Any, /, *arguments: Any, **options: Any) -> Any:
+        token = _awaiting_stack.set(request_stack())
+        try:
+            return await call(adapter, *arguments, **options)
+        finally:
+            _awaiting_stack.reset(token)
+
+    return patched(adapters, "__call__", tracking)
 
 
 def _frames() -> Iterator[FrameType]:

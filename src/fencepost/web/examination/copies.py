@@ -8,28 +8,48 @@ import os
 import pickle
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, QueryFailed, identifier, literal
 from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.backends.postgres.rows import DISABLE_TRIGGERS, SETTINGS
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.servers import Server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.web.examination.literals import literal_for
+from fencepost.web.examination.templates import complete_schema
 from fencepost.web.orms.base import Address
-from fencepost.web.records import NotExamined, Snapshot, TableRows, Value
+from fencepost.web.records import NotExamined, Snapshot, TableRows, UnsupportedStack
+from fencepost.web.schemas.base import Declarations, PostgresSchema, Schema, SqliteSchema, TableName, table_keys
 
 # ruff: noqa: S608 - all names and values are quoted
 
-CreateTables = Callable[[Address], list[str]]
-"""Creates the tables at this address, and returns the caveats."""
+CreateTables = Callable[[Address], Declarations]
+"""Lets the ORM create its tables at this address."""
 
-_COLUMNS = """
-SELECT relname::text, attname::text, atttypid = 'interval'::regtype,
-       pg_get_serial_sequence(c.oid::regclass::text, attname)
-FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
-WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace = 'public'::regnamespace
-  AND attnum > 0 AND NOT attisdropped AND attgenerated = ''"""
+_COLUMNS = f"""
+SELECT nspname::text, relname::text, attname::text, format_type(atttypid, NULL), coalesce(
+  pg_get_serial_sequence(c.oid::regclass::text, attname),
+  (SELECT min(s.oid::regclass::text) FROM pg_attrdef d
+   JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid
+   JOIN pg_class s ON s.oid = refobjid AND s.relkind = 'S'
+   WHERE (adrelid, adnum) = (c.oid, attnum) AND atttypid IN ('int2'::regtype, 'int4'::regtype, 'int8'::regtype))
+)
+FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace IN ({USER_SCHEMAS})
+  AND attnum > 0 AND NOT attisdropped AND attgenerated = ''
+  AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')"""
+
+_FOREIGN_KEY_CHECKS = """
+SELECT nspname::text, relname::text, tgrelid::regclass::text, tgname::text
+FROM pg_trigger JOIN pg_class c ON c.oid = tgconstrrelid JOIN pg_namespace n ON n.oid = relnamespace
+WHERE tgfoid IN ('"RI_FKey_check_ins"'::regproc, '"RI_FKey_check_upd"'::regproc)"""
+
+
+class _Column(NamedTuple):
+    type: str
+    sequence: str | None
 
 
 class Copies:
@@ -47,37 +67,63 @@ class Copies:
 
     def copy_for(self, snapshot: Snapshot, create_tables: CreateTables) -> "Copy":
         """Return a database with the tables of the snapshot. Its rows are whatever was last loaded."""
-        schema = sorted((name, sorted(table.columns)) for name, table in snapshot.tables.items())
+        schema = snapshot.schema
         key = hashlib.blake2b(repr(schema).encode(), digest_size=6).hexdigest()
         if key not in self._copies:
             template = f"{self._server.run_name}_{key}"
-            caveats = self._provide_template(template, create_tables)
+            caveats = self._provide_template(template, schema, create_tables)
             name = f"{template}_{os.getpid()}"
             self._databases.create(name, template=template)
-            self._copies[key] = self._stack.enter_context(self._open(name, caveats))
+            self._copies[key] = self._stack.enter_context(self._open(name, schema, caveats))
         return self._copies[key]
 
-    def _provide_template(self, name: str, create_tables: CreateTables) -> list[str]:
+    def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> list[str]:
         """The first examiner that needs the template creates it, and leaves the caveats for the others."""
         with (self._directory / name).open("a+b") as record:
             fcntl.flock(record, fcntl.LOCK_EX)
             record.seek(0)
             if content := record.read():
                 return list(pickle.loads(content))  # noqa: S301 - the directory is private
-            self._databases.create(name, template=EMPTY_TEMPLATE)
-            with self._proxy() as proxy:
-                caveats = create_tables(self._address(proxy, name))
+            declarations = self._let_orm_begin(name, schema, create_tables)
+            with self._client(name, schema) as client:
+                caveats = complete_schema(client, schema, declarations)
             pickle.dump(caveats, record)
             return caveats
 
+    def _let_orm_begin(self, name: str, schema: Schema, create_tables: CreateTables) -> Declarations:
+        self._databases.create(name, template=EMPTY_TEMPLATE)
+        with self._client(name, schema) as client:
+            for namespace in {table.schema for table in schema.columns}:
+                client.query(f"CREATE SCHEMA IF NOT EXISTS {identifier(namespace)}")
+        try:
+            with self._proxy() as proxy:
+                return create_tables(self._address(proxy, name))
+        except UnsupportedStack:
+            raise
+        except NotExamined as obstacle:  # a migration may write a file, for example
+            self._databases.create(name, template=EMPTY_TEMPLATE)
+            return Declarations([f"the copy has only what the test database has, because the project {obstacle}"])
+
     @contextlib.contextmanager
-    def _open(self, name: str, caveats: list[str]) -> Iterator["Copy"]:
+    def _open(self, name: str, schema: Schema, caveats: list[str]) -> Iterator["Copy"]:
         connect = functools.partial(self._server.connect, name)
-        with self._proxy() as proxy, contextlib.closing(Client(connect, SETTINGS)) as client:
-            client.query(f"ALTER DATABASE {identifier(name)} SET timezone = 'UTC'; SET timezone = 'UTC'")
-            yield Copy(
-                PostgresDatabase(proxy, connect, commits_rows_at_once=True), self._address(proxy, name), client, caveats
-            )
+        with self._proxy() as proxy, self._client(name, schema) as client:
+            database = PostgresDatabase(proxy, connect, commits_rows_at_once=True)
+            copy = Copy(database, self._address(proxy, name), client, caveats)
+            if isinstance(schema, SqliteSchema) and not schema.enforces_foreign_keys:
+                copy.tolerate_missing_parents()
+            yield copy
+
+    @contextlib.contextmanager
+    def _client(self, name: str, schema: Schema) -> Iterator[Client]:
+        """Also configure the database, since it does not inherit the settings of its template."""
+        settings = ["SET timezone = 'UTC'"]
+        if isinstance(schema, PostgresSchema):
+            settings.append(f"SET search_path = {schema.search_path}")
+        connect = functools.partial(self._server.connect, name)
+        with contextlib.closing(Client(connect, "; ".join([SETTINGS, *settings]))) as client:
+            client.query("; ".join(f"ALTER DATABASE {identifier(name)} {setting}" for setting in settings))
+            yield client
 
     def _proxy(self) -> PostgresProxy:
         return PostgresProxy(self._server.address, directory=self._directory)
@@ -94,22 +140,29 @@ class Copy:
         self.address = address
         self.caveats = caveats
         self._client = client
-        self._columns: dict[str, set[str]] = {}
-        self._intervals: set[tuple[str, str]] = set()
-        self._sequences: dict[tuple[str, str], str] = {}
-        for table, column, is_interval, sequence in client.query(_COLUMNS):
-            self._columns.setdefault(table, set()).add(column)
-            if is_interval:
-                self._intervals.add((table, column))
-            if sequence:
-                self._sequences[table, column] = sequence
+        columns: dict[TableName, dict[str, _Column]] = {}
+        for schema, table, column, column_type, sequence in client.query(_COLUMNS):
+            columns.setdefault(TableName(schema, table), {})[column] = _Column(column_type, sequence)
+        self._keys = table_keys(columns)
+        self._names = {key: table.sql for table, key in self._keys.items()}
+        self._columns = {key: columns[table] for table, key in self._keys.items()}
+        self._optional_checks: dict[str, list[tuple[str, str]]] = {}
+        """The tables and the triggers that check references to a table."""
         self._loaded: dict[str, TableRows] = {}
+
+    def tolerate_missing_parents(self) -> None:
+        """Do not check references to an empty table. A test that has no foreign keys makes up ids for it."""
+        for schema, parent, child, trigger in self._client.query(_FOREIGN_KEY_CHECKS):
+            self._optional_checks.setdefault(self._keys[TableName(schema, parent)], []).append((child, trigger))
 
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""
+        if unknown := sorted(name for name, table in tables.items() if table.rows and name not in self._columns):
+            raise NotExamined(f"is tested with a table that the copy lacks: {unknown[0]}")
         wanted = {name: tables.get(name, TableRows((), [])) for name in self._columns}
         changed = {name: table for name, table in wanted.items() if table != self._loaded.get(name)}
-        statements = [statement for name, table in changed.items() for statement in self._replacement(name, table)]
+        statements = [statement for name, table in changed.items() for statement in self._switch_checks(name, table)]
+        statements += [statement for name, table in changed.items() for statement in self._replacement(name, table)]
         try:
             self._client.query("; ".join([DISABLE_TRIGGERS, *statements]))
         except QueryFailed as error:
@@ -120,25 +173,24 @@ class Copy:
         """Read what is committed, outside of any schedule."""
         return self._client.query(sql)
 
-    def _replacement(self, name: str, table: TableRows) -> Iterator[str]:
-        yield f"DELETE FROM {identifier(name)}"
+    def _switch_checks(self, name: str, table: TableRows) -> Iterator[str]:
+        are_enabled = name not in self._loaded or bool(self._loaded[name].rows)
+        if are_enabled != bool(table.rows):
+            for child, trigger in self._optional_checks.get(name, ()):
+                yield f"ALTER TABLE {child} {'DISABLE' if are_enabled else 'ENABLE'} TRIGGER {identifier(trigger)}"
+
+    def _replacement(self, key: str, table: TableRows) -> Iterator[str]:
+        name, columns = self._names[key], self._columns[key]
+        yield f"DELETE FROM {name}"
         if not table.rows:
             return
-        shared = {index: column for index, column in enumerate(table.columns) if column in self._columns[name]}
-        rows = [", ".join(self._literal(name, column, row[at]) for at, column in shared.items()) for row in table.rows]
+        stored = {place: column for place, column in enumerate(table.columns) if column in columns}
+        types = {place: columns[column].type for place, column in stored.items()}
+        rows = [", ".join(literal_for(row[place], types[place]) for place in stored) for row in table.rows]
         yield (
-            f"INSERT INTO {identifier(name)} ({', '.join(map(identifier, shared.values()))})"
+            f"INSERT INTO {name} ({', '.join(map(identifier, stored.values()))})"
             f" OVERRIDING SYSTEM VALUE VALUES ({'), ('.join(rows)})"
         )
-        for column in shared.values():
-            if sequence := self._sequences.get((name, column)):
-                last = f"greatest(max({identifier(column)}), 1)"
-                yield f"SELECT setval({literal(sequence)}, {last}) FROM {identifier(name)}"
-
-    def _literal(self, table: str, column: str, value: Value) -> str:
-        """PostgreSQL understands nearly all that SQLite stores."""
-        if isinstance(value, bytes):
-            return literal(f"\\x{value.hex()}")
-        if isinstance(value, int) and (table, column) in self._intervals:
-            return literal(f"{value} microseconds")
-        return literal(None if value is None else str(value))
+        for column in stored.values():
+            if sequence := columns[column].sequence:
+                yield f"SELECT setval({literal(sequence)}, greatest(max({identifier(column)}), 1)) FROM {name}"

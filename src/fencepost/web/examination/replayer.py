@@ -2,12 +2,13 @@
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, cast
 
 from fencepost.web.channel import Channel
 from fencepost.web.records import NotExamined, Recording
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Target
 from fencepost.web.replay.warmup import Loadable
+from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation
 
 SILENCE_TIMEOUT_S = 120.0
@@ -37,11 +38,11 @@ class Replayer:
         for lifeline in list(self._replay_lifelines):
             lifeline.close()
 
-    def create_tables(self, target: Target) -> list[str]:
+    def create_tables(self, target: Target) -> Declarations:
         with self._fork(CreateTables(target, self.recording.snapshot)) as fork:
             while isinstance(message := _receive_in_time(fork), Executing):
                 fork.send(None)
-            return list(message)
+            return cast("Declarations", message)
 
     def prepare(self, target: Target) -> None:
         """Point the checkpoint at a copy. That is possible only once."""

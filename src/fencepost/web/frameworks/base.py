@@ -1,9 +1,11 @@
 """The interface between the hook for a web framework and the recorder."""
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
+from contextvars import Context
+from dataclasses import dataclass
 from typing import Any, Protocol, TypeVar
 
 from fencepost.program.call_sites import raising_stack
@@ -11,6 +13,15 @@ from fencepost.races.values import error_text
 from fencepost.web.records import Response
 
 ResultT = TypeVar("ResultT")
+
+
+@dataclass(frozen=True)
+class Production:
+    """What a replay must do as in production, and unlike its test."""
+
+    settings: Mapping[str, object]
+    commit_injected: Callable[[], Awaitable[None]]
+    """For a framework whose tests replace the dependency that commits."""
 
 
 class Request(Protocol):
@@ -23,7 +34,7 @@ class Request(Protocol):
     def endpoint(self) -> str:
         """The method and the route. It is known once the request has been served."""
 
-    def replay(self) -> Response:
+    def replay(self, production: Production) -> Response:
         """Serve the request. This is called in a fork that was made before the application saw it."""
 
 
@@ -36,7 +47,7 @@ def server_error(error: BaseException) -> Response:
     return Response(500, error=error_text(error), error_stack=raising_stack(error))
 
 
-def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT]) -> ResultT:
+def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT], context: Context | None = None) -> ResultT:
     """Run a coroutine in a fork. It needs a new thread: the forking one may be in the middle of another event loop."""
     with ThreadPoolExecutor(max_workers=1) as thread:
-        return thread.submit(asyncio.run, coroutine).result()
+        return thread.submit((context or Context()).run, asyncio.run, coroutine).result()

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.frameworks.base import Record, run_in_new_loop, server_error
+from fencepost.web.frameworks.base import Production, Record, run_in_new_loop, server_error
 from fencepost.web.records import Response
+from fencepost.web.stacks import tracking_awaits
 
 MODULE = "django.core.handlers.base"
 
@@ -65,7 +66,8 @@ class _Request:
         route = _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
         return f"{self.request.method} /{route}"
 
-    def replay(self) -> Response:
+    def replay(self, _production: Production) -> Response:
+        """The settings have been applied along with those of the database."""
         errors = []
 
         def note_error(**_: object) -> None:
@@ -73,7 +75,8 @@ class _Request:
                 errors.append(server_error(error))
 
         importlib.import_module("django.core.signals").got_request_exception.connect(note_error)
-        response = self.serve()
+        with tracking_awaits():
+            response = self.serve()
         if errors:
             return errors[0]
         return Response.of(response.status_code, response.headers, b"" if response.streaming else response.content)

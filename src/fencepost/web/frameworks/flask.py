@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.frameworks.base import Record, server_error
+from fencepost.web.frameworks.base import Production, Record, server_error
 from fencepost.web.records import Response
 
 MODULE = "flask"
@@ -20,7 +20,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
 
     @functools.wraps(call)
     def recording(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
-        recorded = _Request(functools.partial(call, app), environ)
+        recorded = _Request(functools.partial(call, app), app.config, environ)
 
         def note_route(_sender: object, **_: object) -> None:
             if flask.request.url_rule is not None and recorded.route is None:
@@ -40,6 +40,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
 @dataclass
 class _Request:
     application: Callable[..., Any]
+    config: dict[str, object]
     environ: dict[str, Any]
     route: str | None = None
     status: int | None = None
@@ -48,7 +49,8 @@ class _Request:
     def endpoint(self) -> str:
         return f"{self.environ['REQUEST_METHOD']} {self.route or '(no route)'}"
 
-    def replay(self) -> Response:
+    def replay(self, production: Production) -> Response:
+        self.config.update({name: value for name, value in production.settings.items() if name.isupper()})
         errors = []
 
         def note_error(_sender: object, exception: BaseException, **_: object) -> None:

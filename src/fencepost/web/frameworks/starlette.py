@@ -3,13 +3,14 @@
 import asyncio
 import contextlib
 import functools
-import re
+import importlib
 from collections.abc import Awaitable, Callable, Iterator, MutableMapping
-from dataclasses import dataclass
+from contextvars import ContextVar, copy_context
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.frameworks.base import Record, run_in_new_loop
+from fencepost.web.frameworks.base import Production, Record, run_in_new_loop, server_error
 from fencepost.web.records import NotExamined, Response
 
 MODULE = "starlette.applications"
@@ -19,32 +20,46 @@ Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
-_IDENTIFIER = re.compile(r"\d+|[0-9a-f-]{32,36}")
+_current: "ContextVar[_Request | None]" = ContextVar("request", default=None)
 
 
 @contextlib.contextmanager
 def hook(record: Record, module: Any) -> Iterator[None]:
     call = module.Starlette.__call__
+    routers = importlib.import_module("starlette.routing").Router
+    call_router = routers.__call__
+
+    @functools.wraps(call_router)
+    async def routing(router: Any, scope: Scope, receive: Receive, send: Send) -> None:
+        """A middleware may have passed on a copy of the scope, to which the router then adds the route."""
+        recorded = _current.get()
+        if recorded is not None and scope.get("path") == recorded.path:
+            recorded.routed_scope = scope
+        await call_router(router, scope, receive, send)
 
     @functools.wraps(call)
     async def recording(app: Any, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http":
+        if scope["type"] != "http" or _current.get() is not None:  # a mounted application
             await call(app, scope, receive, send)
             return
         # The client cannot deliver the body to a fork, so fetch it beforehand. A stream might never end.
         is_streamed = any(name.lower() == b"transfer-encoding" for name, _ in scope["headers"])
         body = None if is_streamed else await _read_body(receive)
-        recorded = _Request(functools.partial(call, app), scope, body)
+        recorded = _Request(functools.partial(call, app), scope, scope["path"], body)
 
         async def note_status(message: Message) -> None:
             if message["type"] == "http.response.start":
                 recorded.status = message["status"]
             await send(message)
 
-        with record(recorded):
-            await call(app, scope, _beginning_with(body or [], receive), note_status)
+        token = _current.set(recorded)
+        try:
+            with record(recorded):
+                await call(app, scope, _beginning_with(body or [], receive), note_status)
+        finally:
+            _current.reset(token)
 
-    with patched(module.Starlette, "__call__", recording):
+    with patched(module.Starlette, "__call__", recording), patched(routers, "__call__", routing):
         yield
 
 
@@ -68,39 +83,87 @@ def _beginning_with(messages: list[Message], receive: Receive) -> Receive:
 class _Request:
     application: Callable[[Scope, Receive, Send], Awaitable[None]]
     scope: Scope
+    path: str
     body: list[Message] | None
+    routed_scope: Scope = field(default_factory=dict)
     status: int | None = None
 
     @property
     def endpoint(self) -> str:
-        """The router has added the parameters to the scope, unless a middleware has passed on a copy."""
-        names = {str(value): name for name, value in self.scope.get("path_params", {}).items()}
-        segments = []
-        for segment in self.scope["path"].split("/"):
-            name = names.get(segment, "id" if _IDENTIFIER.fullmatch(segment) else None)
-            segments.append(segment if name is None else f"{{{name}}}")
-        return f"{self.scope['method']} {'/'.join(segments)}"
+        return f"{self.scope['method']} {route_template(self.path, self.routed_scope)}"
 
-    def replay(self) -> Response:
+    def replay(self, production: Production) -> Response:
         if self.body is None:
             raise NotExamined("receives its body as a stream")
-        start, *rest = run_in_new_loop(self._serve(self.body))
-        headers = {name.decode().lower(): value.decode("latin-1") for name, value in start.get("headers", ())}
-        return Response.of(start["status"], headers, b"".join(message.get("body", b"") for message in rest))
+        client = _Client(self.body, production)
+        try:
+            run_in_new_loop(client.request(self.application, self.scope), copy_context())
+        except Exception as error:
+            if not client.is_complete.is_set():
+                raise
+            return replace(server_error(error), status=client.response().status)  # as after a background task
+        return client.response()
 
-    async def _serve(self, body: list[Message]) -> list[Message]:
-        sent = []
-        is_complete = asyncio.Event()
 
-        async def send(message: Message) -> None:
-            if message["type"] in ("http.response.start", "http.response.body"):
-                sent.append(message)
-            if message["type"] == "http.response.body" and not message.get("more_body"):
-                is_complete.set()
+class _Client:
+    def __init__(self, body: list[Message], production: Production) -> None:
+        self.is_complete = asyncio.Event()
+        self._body = body
+        self._production = production
+        self._start: Message = {}
+        self._chunks: list[bytes] = []
 
-        async def disconnect() -> Message:
-            await is_complete.wait()
-            return {"type": "http.disconnect"}
+    async def request(self, application: Callable[[Scope, Receive, Send], Awaitable[None]], scope: Scope) -> None:
+        await application(scope, _beginning_with(self._body, self._disconnect), self._send)
+        await self._commit()
 
-        await self.application(self.scope, _beginning_with(body, disconnect), send)
-        return sent
+    def response(self) -> Response:
+        headers = {name.decode().lower(): value.decode("latin-1") for name, value in self._start.get("headers", ())}
+        return Response.of(self._start["status"], headers, b"".join(self._chunks))
+
+    async def _send(self, message: Message) -> None:
+        if message["type"] == "http.response.start":
+            self._start = message
+            await self._commit()  # before the background tasks, which may wait for a lock of the session
+        elif message["type"] == "http.response.body":
+            self._chunks.append(message.get("body", b""))
+            if not message.get("more_body"):
+                self.is_complete.set()
+
+    async def _commit(self) -> None:
+        if self._start["status"] < 400:
+            await self._production.commit_injected()
+
+    async def _disconnect(self) -> Message:
+        await self.is_complete.wait()
+        return {"type": "http.disconnect"}
+
+
+def route_template(path: str, scope: Scope) -> str:
+    """Return the path with the names of its parameters. The route knows only the part after any mount or prefix."""
+    if "endpoint" not in scope:
+        return "(no route)"
+    parameters = dict(scope.get("path_params", {}))
+    route = scope.get("route")
+    start = _start_of_route(path, route, parameters) if hasattr(route, "endpoint") else None
+    if route is None or start is None:
+        return _with_names(path, parameters)
+    outer = {name: value for name, value in parameters.items() if name not in route.param_convertors}
+    return _with_names(path[:start], outer) + str(route.path_format)
+
+
+def _start_of_route(path: str, route: Any, parameters: dict[str, object]) -> int | None:
+    for start in range(len(path) + 1):
+        if match := route.path_regex.match(path[start:]):
+            values = {name: route.param_convertors[name].convert(text) for name, text in match.groupdict().items()}
+            if all(parameters.get(name) == value for name, value in values.items()):
+                return start
+    return None
+
+
+def _with_names(path: str, parameters: dict[str, object]) -> str:
+    segments = path.split("/")
+    for name, value in parameters.items():
+        if str(value) in segments:
+            segments[segments.index(str(value))] = f"{{{name}}}"
+    return "/".join(segments)

@@ -4,7 +4,9 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from fencepost.web.records import OrmName, Snapshot
+from fencepost.program.call_sites import CallStack
+from fencepost.web.records import NotExamined, OrmName, Snapshot
+from fencepost.web.schemas.base import Declarations
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -19,6 +21,8 @@ class Statement:
     """Such as ``sqlite`` or ``postgresql``."""
     connection: Any
     """The DB-API connection. What is executed on it directly is hidden from the ORM."""
+    obstacle: NotExamined | None = None
+    """Why a request that executes this statement cannot be replayed."""
 
 
 Trace = Callable[[Statement], None]
@@ -46,13 +50,18 @@ class Redirection(Protocol):
     The connections of the test must be neither used nor closed there, since the test still needs them.
     """
 
-    def create_tables(self, snapshot: Snapshot) -> list[str]:
-        """Create the tables of the snapshot in an empty database. Return the caveats for the summary."""
+    def create_tables(self, snapshot: Snapshot) -> Declarations:
+        """Create those tables of the snapshot that the ORM knows better than the test's database does."""
 
-    def begin_request(self) -> None: ...
+    async def commit_injected(self) -> None:
+        """Commit a session that the test has injected, as the dependency that it replaces would."""
 
-    def end_request(self, *, has_succeeded: bool) -> None: ...
+    def require_copy(self) -> None:
+        """Raise ``NotExamined`` if the replay has tried to bypass the copy."""
 
 
-Redirect = Callable[[Address, Mapping[str, object], Callable[[], None]], Redirection]
-"""Takes the address of the copy, the production settings, and a function to call before each statement."""
+BeforeStatement = Callable[[CallStack], None]
+"""Takes the lines that lead to the next statement."""
+
+Redirect = Callable[[Address, Mapping[str, object], BeforeStatement], Redirection]
+"""Also takes the production settings."""

@@ -8,14 +8,16 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.orms.base import Address, Statement, Trace
+from fencepost.web.orms.base import Address, BeforeStatement, Statement, Trace
 from fencepost.web.orms.django_tables import create_tables
 from fencepost.web.records import OrmName, Snapshot, UnsupportedStack
+from fencepost.web.schemas.base import Declarations
+from fencepost.web.settings import DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL
+from fencepost.web.stacks import request_stack
 
 MODULE = "django.db.backends.utils"
 ALIAS = "default"
 
-_DATABASE_SETTINGS = ("ATOMIC_REQUESTS", "AUTOCOMMIT")
 _PORTABLE_OPTIONS = ("isolation_level", "server_side_binding")
 
 
@@ -25,12 +27,14 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
         @functools.wraps(execute)
         def traced(cursor: Any, sql: Any, *arguments: Any) -> Any:
             wrapper = cursor.db
+            is_default = _is_default(wrapper.alias, _django("db").connections.settings)
             statement = Statement(
                 sql=str(sql),
                 orm=OrmName.DJANGO,
-                database=_primary_of(wrapper.alias, wrapper.settings_dict),
+                database=ALIAS if is_default else wrapper.alias,
                 vendor=wrapper.vendor,
                 connection=wrapper.connection,
+                obstacle=None if is_default else _other_database(wrapper.alias),
             )
             trace(statement)
             return execute(cursor, sql, *arguments)
@@ -48,50 +52,69 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
 class DjangoRedirection:
     """Implements ``Redirection``."""
 
-    def __init__(self, address: Address, settings: Mapping[str, object], before_statement: Callable[[], None]) -> None:
+    def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
         if not any(map(importlib.util.find_spec, ("psycopg", "psycopg2"))):
             raise UnsupportedStack("needs a PostgreSQL driver for Django; run pip install psycopg2-binary")
         connections = _django("db").connections
         # A connection that is garbage-collected would be closed.
         self._inherited = connections._connections  # noqa: SLF001 - no public method forgets those of all threads
         connections._connections = type(connections)()._connections  # noqa: SLF001 - as above
-        for alias, database in list(connections.settings.items()):
-            connections.settings[alias] = _redirected(alias, database, address, settings)
         _django("db.utils").load_backend("django.db.backends.postgresql")  # so that no replay has to
+        databases = dict(connections.settings)
+        for alias in databases:
+            connections.settings[alias] = _redirected(alias, databases, address, settings)
 
         for name, value in {"DEBUG_PROPAGATE_EXCEPTIONS": False, **settings}.items():
-            if name not in _DATABASE_SETTINGS:
+            if name not in (*DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL):
                 setattr(_django("conf").settings, name, value)
         wrappers = _django("db.backends.base.base").BaseDatabaseWrapper
+        if "sqlite" in databases[ALIAS]["ENGINE"] and not _django("conf").settings.USE_TZ:
+            wrappers.timezone_name = "UTC"  # in which the naive times of the snapshot have been loaded
         _announce(_django("db.backends.utils").CursorWrapper, "_execute_with_wrappers", before_statement)
         _announce(wrappers, "_commit", before_statement)
         _announce(wrappers, "_rollback", before_statement)
 
-    def create_tables(self, snapshot: Snapshot) -> list[str]:
+    def create_tables(self, snapshot: Snapshot) -> Declarations:
         return create_tables(_django("db").connections[ALIAS], snapshot)
 
-    def begin_request(self) -> None:
-        """Do nothing: Django connects when it has to."""
+    async def commit_injected(self) -> None:
+        """Do nothing: Django ends its transactions itself."""
 
-    def end_request(self, *, has_succeeded: bool) -> None:
-        """Do nothing: Django has ended its transactions."""
+    def require_copy(self) -> None:
+        """Do nothing: all connections have been replaced."""
 
 
 def _django(module: str) -> Any:
     return importlib.import_module(f"django.{module}")
 
 
-def _primary_of(alias: str, database: Mapping[str, Any]) -> str:
-    return str(database.get("TEST", {}).get("MIRROR") or alias)
+def _is_default(alias: str, databases: Mapping[str, Mapping[str, Any]]) -> bool:
+    """Return whether an alias leads to the default database, or to a replica of it."""
+    if alias == ALIAS:
+        return True
+    database = databases.get(alias, {})
+    if database.get("TEST", {}).get("MIRROR") == ALIAS:
+        return True
+    return all(database.get(name) == databases[ALIAS].get(name) for name in ("ENGINE", "HOST", "PORT", "NAME"))
+
+
+def _other_database(alias: str) -> UnsupportedStack:
+    return UnsupportedStack(f"uses the database {alias!r}; only the default database and its replicas are supported")
 
 
 def _redirected(
-    alias: str, database: dict[str, Any], address: Address, settings: Mapping[str, object]
+    alias: str, databases: Mapping[str, dict[str, Any]], address: Address, settings: Mapping[str, object]
 ) -> dict[str, Any]:
     """Return the settings of a database for replays. A replica is read without any lag."""
-    if _primary_of(alias, database) != ALIAS:
+    database = databases[alias]
+    if not _is_default(alias, databases):
         return database | {"ENGINE": "django.db.backends.dummy", "ATOMIC_REQUESTS": False}
     options = {name: value for name, value in database["OPTIONS"].items() if name in _PORTABLE_OPTIONS}
+    if "sqlite" in database["ENGINE"]:
+        options = {}
+    if level := settings.get(ISOLATION_LEVEL):
+        levels = _django("db.backends.postgresql.psycopg_any").IsolationLevel
+        options["isolation_level"] = levels[str(level).replace(" ", "_")]
     redirected = database | {
         "ENGINE": "django.db.backends.postgresql",
         "HOST": address.host,
@@ -99,21 +122,21 @@ def _redirected(
         "USER": address.user,
         "PASSWORD": address.password,
         "NAME": address.database,
-        "OPTIONS": {} if "sqlite" in database["ENGINE"] else options,
+        "OPTIONS": options,
         "CONN_MAX_AGE": None,
         "CONN_HEALTH_CHECKS": False,
     }
     if alias == ALIAS:
-        redirected |= {name: value for name, value in settings.items() if name in _DATABASE_SETTINGS}
+        redirected |= {name: value for name, value in settings.items() if name in DJANGO_DATABASE_SETTINGS}
     return redirected
 
 
-def _announce(owner: type, name: str, announce: Callable[[], None]) -> None:
+def _announce(owner: type, name: str, announce: BeforeStatement) -> None:
     method = getattr(owner, name)
 
     @functools.wraps(method)
     def announced(*arguments: Any, **options: Any) -> Any:
-        announce()
+        announce(request_stack())
         return method(*arguments, **options)
 
     setattr(owner, name, announced)

@@ -1,55 +1,94 @@
 """Creates the tables of a Django project in the copy: by its migrations if possible, and else from its models."""
 
+import contextlib
+import gc
 import importlib
-from collections.abc import Collection
+import sys
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from fencepost.races.values import error_text
 from fencepost.web.records import Snapshot
+from fencepost.web.schemas.base import Declarations
+
+# ruff: noqa: SLF001 - only an override or a patch itself has a public way to undo it
 
 FROM_MODELS = "the copy lacks any constraint that only a migration creates"
+FROM_TESTS = "the copy has only the constraints of the models and of the test database"
 
 
-def create_tables(connection: Any, snapshot: Snapshot) -> list[str]:
-    """Return the caveats for the summary."""
-    caveats = []
-    try:
-        _django("core.management.commands.migrate")
-        _django("core.management").call_command(
-            "migrate", run_syncdb=True, interactive=False, skip_checks=True, verbosity=0
-        )
-    except Exception as error:  # noqa: BLE001 - a migration may have been written for SQLite only
-        caveats.append(f"{FROM_MODELS}, because the migrations fail on PostgreSQL ({error_text(error)})")
-        connection.close()
-        with connection.cursor() as cursor:
-            cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
-    else:
-        if _skips_migrations(connection):
-            caveats.append(f"{FROM_MODELS}, because the tests run without migrations")
-    _create_from_models(connection, snapshot.tables.keys() - set(connection.introspection.table_names()))
-    return caveats
+def create_tables(connection: Any, snapshot: Snapshot) -> Declarations:
+    models = _django("apps").apps.get_models(include_swapped=True)  # a test may have installed further apps
+    _undo_overrides()
+    _undo_mocks()
+    declarations = _migrate(connection)
+    missing = snapshot.tables.keys() - set(connection.introspection.table_names())
+    _create_from_models(connection, models, missing)
+    return declarations
 
 
 def _django(module: str) -> Any:
     return importlib.import_module(f"django.{module}")
 
 
-def _skips_migrations(connection: Any) -> bool:
+def _undo_overrides() -> None:
+    """All tests share the tables, so those must not depend on the settings of the one that happens to be first."""
+    conf = _django("conf")
+    holder = conf.settings._wrapped
+    while isinstance(getattr(holder, "default_settings", None), conf.Settings | conf.UserSettingsHolder):
+        holder = holder.default_settings
+    conf.settings._wrapped = holder
+    apps = _django("apps").apps
+    while apps.stored_app_configs:
+        apps.unset_installed_apps()
+    router = _django("db").router
+    router.routers = type(router)().routers
+
+
+def _undo_mocks() -> None:
+    """A migration may call what this test has replaced. Neither library lists the patches that are active."""
+    patch_classes = [sys.modules[name]._patch for name in ("unittest.mock", "mock.mock") if name in sys.modules]
+    monkeypatch_class = importlib.import_module("pytest").MonkeyPatch
+    gc.unfreeze()
+    for each in reversed(gc.get_referrers(monkeypatch_class, *patch_classes)):
+        with contextlib.suppress(Exception):  # if that matters, the migrations fail, and the summary says so
+            if type(each) is monkeypatch_class:
+                each.undo()
+            elif type(each) in patch_classes and hasattr(each, "temp_original"):
+                each.__exit__(None, None, None)
+
+
+def _migrate(connection: Any) -> Declarations:
+    command = _django("core.management.commands.migrate").Command()  # pytest-django and projects replace it
+    try:
+        _django("core.management").call_command(
+            command, run_syncdb=True, interactive=False, skip_checks=True, verbosity=0
+        )
+    except Exception as error:  # noqa: BLE001 - a migration may have been written for SQLite only
+        connection.close()
+        with connection.cursor() as cursor:
+            cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+        return Declarations([f"{FROM_TESTS}, because the migrations fail on PostgreSQL ({error_text(error)})"])
+    if _skips_migrations():
+        return Declarations([f"{FROM_MODELS}, because the tests run without migrations"])
+    return Declarations(has_migrated=True)
+
+
+def _skips_migrations() -> bool:
     """Return whether the migrations of any app are turned off, as by ``--no-migrations``."""
-    if not connection.settings_dict["TEST"].get("MIGRATE", True):
-        return False  # only the test runner obeys this, so they have run here
     loader = _django("db.migrations.loader").MigrationLoader
     apps = _django("apps").apps.get_app_configs()
     return any(loader.migrations_module(app.label)[0] is None for app in apps)
 
 
-def _create_from_models(connection: Any, tables: Collection[str]) -> None:
+def _create_from_models(connection: Any, models: Iterable[Any], tables: Collection[str]) -> None:
     """Tests also create tables for themselves, as for unmanaged models."""
-    models: dict[str, Any] = {}
-    for model in _django("apps").apps.get_models(include_swapped=True):
-        meta = model._meta  # noqa: SLF001 - documented
+    by_table: dict[str, Any] = {}
+    for model in models:
+        meta = model._meta
         if meta.db_table in tables and not meta.proxy:
-            models.setdefault(meta.db_table, model)
-    with connection.schema_editor() as editor:
-        for model in models.values():
+            by_table.setdefault(meta.db_table, model)
+    # If a model does not suit PostgreSQL, the tables are created from their definitions in the test database.
+    with contextlib.suppress(_django("db").Error), connection.schema_editor() as editor:
+        for model in by_table.values():
             editor.create_model(model)

@@ -17,6 +17,7 @@ from fencepost.web.frameworks.base import Request
 from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import Statement
+from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.records import InternalFailure, NotExamined, Recording
 from fencepost.web.replay.checkpoint import Checkpoint
@@ -86,7 +87,8 @@ class Recorder:
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
         try:
-            yield
+            with noticing_set_up():
+                yield
         finally:
             self._own_trace.set(None)
             self._end(request, trace, checkpoint)

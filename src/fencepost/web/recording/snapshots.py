@@ -1,27 +1,33 @@
 """Reads all rows through the test's own connection, which also sees what the test has not committed."""
 
 import contextlib
-from collections.abc import Iterator
+import itertools
+import json
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.backends.postgres.client import identifier, literal
+from fencepost.backends.postgres.client import identifier
 from fencepost.web.records import NotExamined, Snapshot, TableRows, UnsupportedStack, Value
+from fencepost.web.schemas import postgres, sqlite
+from fencepost.web.schemas.base import Schema, TableName, table_keys
 
 # ruff: noqa: S608 - all names are quoted
 
 MAX_ROWS = 50_000
 """In one table. Each schedule reads the tables that a request writes, so more would take too long."""
 
+Rows = dict[TableName, list[tuple[Value, ...]]]
+
 _VENDOR_NAMES = {"mysql": "MySQL", "mariadb": "MariaDB", "oracle": "Oracle", "mssql": "SQL Server"}
-_SQLITE_TABLES = """
-SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*' AND sql NOT LIKE 'CREATE VIRTUAL%'"""
-_POSTGRES_TABLES = """
-SELECT relname::text, ARRAY(
-  SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum
-)
-FROM pg_class c
-WHERE relkind IN ('r', 'p') AND NOT relispartition AND pg_table_is_visible(oid)
-  AND relnamespace <> 'pg_catalog'::regnamespace"""
+_TABLES_PER_QUERY = 500
+_POSTGRES_SETTINGS = {
+    "lock_timeout": "1s",  # the test's next statement may be what another connection is waiting for
+    "statement_timeout": "0",
+    "jit": "off",
+    "DateStyle": "ISO",
+    "IntervalStyle": "postgres",
+    "extra_float_digits": "3",
+}
 
 
 def take_snapshot(connection: Any, vendor: str) -> Snapshot:
@@ -29,56 +35,76 @@ def take_snapshot(connection: Any, vendor: str) -> Snapshot:
     if vendor not in ("sqlite", "postgresql"):
         name = _VENDOR_NAMES.get(vendor, vendor)
         raise UnsupportedStack(f"is tested on {name}; only SQLite and PostgreSQL are supported")
+    schema: Schema
     with contextlib.closing(connection.cursor()) as cursor:
-        tables = _read_sqlite(cursor) if vendor == "sqlite" else _read_postgres(connection, cursor)
+
+        def query(sql: str) -> Sequence[Any]:
+            cursor.execute(sql)
+            return list(cursor.fetchall())
+
+        if vendor == "sqlite":
+            schema = sqlite.read_schema(query)
+            rows = _read_sqlite(query, schema.columns)
+        else:
+            with _unnoticed(connection, cursor):
+                schema = postgres.read_schema(query)
+                rows = _read_postgres(query, schema.columns)
+    return _snapshot(schema, rows)
+
+
+def _snapshot(schema: Schema, rows: Rows) -> Snapshot:
+    columns = schema.columns
+    tables = {key: TableRows(columns[table], rows.get(table, [])) for table, key in table_keys(columns).items()}
     for name, table in tables.items():
         if len(table.rows) > MAX_ROWS:
             raise NotExamined(f"is tested with more than {MAX_ROWS:,} rows in {name}")
-    return Snapshot(tables)
+    return Snapshot(tables, schema)
 
 
-def _read_sqlite(cursor: Any) -> dict[str, TableRows]:
-    tables = {}
-    cursor.execute(_SQLITE_TABLES)
-    for (name,) in cursor.fetchall():
-        cursor.execute(f"SELECT * FROM {identifier(name)} LIMIT {MAX_ROWS + 1}")
-        columns = tuple(column[0] for column in cursor.description)
-        tables[name] = TableRows(columns, [tuple(map(_plain, row)) for row in cursor.fetchall()])
-    return tables
+def _select_each(query: sqlite.Query, expressions: Mapping[TableName, str]) -> Iterator[tuple[TableName, Any]]:
+    """Evaluate one expression for each table, in few round trips."""
+    tables = iter(expressions)
+    while batch := list(itertools.islice(tables, _TABLES_PER_QUERY)):
+        (values,) = query(f"SELECT {', '.join(expressions[table] for table in batch)}")
+        yield from zip(batch, values, strict=True)
 
 
-def _plain(value: object) -> Value:
-    """Undo the converters of ``sqlite3``. Under a frozen clock, they return objects that cannot be unpickled."""
-    return value if value is None or isinstance(value, str | bytes | int | float) else str(value)
+def _read_sqlite(query: sqlite.Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
+    names = {table: f"{sqlite.database_of(table)}.{identifier(table.name)}" for table in columns}
+    rows = {}
+    for table, has_rows in _select_each(query, {table: f"EXISTS (SELECT 1 FROM {names[table]})" for table in names}):
+        if has_rows:
+            # The plus changes no value. It hides the type of the column, so that sqlite3 calls no converter.
+            values = ", ".join(f"+{identifier(column)} AS value" for column in columns[table])
+            rows[table] = list(map(tuple, query(f"SELECT {values} FROM {names[table]} LIMIT {MAX_ROWS + 1}")))
+    return rows
 
 
-def _read_postgres(connection: Any, cursor: Any) -> dict[str, TableRows]:
-    with _unnoticed(connection, cursor):
-        cursor.execute(_POSTGRES_TABLES)
-        columns = {name: tuple(names) for name, names in cursor.fetchall()}
-        rows: dict[str, list[tuple[Value, ...]]] = {name: [] for name in columns}
-        cursor.execute(" UNION ALL ".join(_select(name, names) for name, names in columns.items()))
-        for name, values in cursor.fetchall():
-            rows[name].append(tuple(values))
-    return {name: TableRows(columns[name], rows[name]) for name in columns}
-
-
-def _select(table: str, columns: tuple[str, ...]) -> str:
-    values = ", ".join(f"{identifier(column)}::text" for column in columns)
-    return f"(SELECT {literal(table)}::text, ARRAY[{values}]::text[] FROM {identifier(table)} LIMIT {MAX_ROWS + 1})"
+def _read_postgres(query: postgres.Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
+    expressions = {}
+    for table, names in columns.items():
+        values = ", ".join(f"{identifier(name)}::text" for name in names)
+        select = f"SELECT ARRAY[{values}]::text[] AS row FROM {table.sql} LIMIT {MAX_ROWS + 1}"
+        expressions[table] = f"(SELECT json_agg(rows.row)::text FROM ({select}) AS rows)"
+    return {table: list(map(tuple, json.loads(text))) for table, text in _select_each(query, expressions) if text}
 
 
 @contextlib.contextmanager
 def _unnoticed(connection: Any, cursor: Any) -> Iterator[None]:
-    """Leave no lock and no error behind, and do not wait for the locks of another connection."""
-    is_in_transaction = not connection.autocommit
-    cursor.execute("SAVEPOINT fencepost" if is_in_transaction else "BEGIN")
+    """Leave no lock, no setting and no error behind."""
+    ending = ["ROLLBACK TO SAVEPOINT fencepost", "RELEASE SAVEPOINT fencepost"]
     try:
-        cursor.execute("SET LOCAL lock_timeout = '1s'")
+        cursor.execute("SAVEPOINT fencepost")
+    except Exception:
+        # A connection in autocommit mode may have executed BEGIN. Trying is the only way to tell with every driver.
+        if not connection.autocommit:
+            raise
+        cursor.execute("BEGIN")
+        ending = ["ROLLBACK"]
+    try:
+        settings = [f"set_config('{name}', '{value}', true)" for name, value in _POSTGRES_SETTINGS.items()]
+        cursor.execute(f"SELECT {', '.join(settings)}")
         yield
     finally:
-        if is_in_transaction:
-            cursor.execute("ROLLBACK TO SAVEPOINT fencepost")
-            cursor.execute("RELEASE SAVEPOINT fencepost")
-        else:
-            cursor.execute("ROLLBACK")
+        for statement in ending:
+            cursor.execute(statement)

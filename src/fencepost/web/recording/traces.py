@@ -62,12 +62,19 @@ class RequestTrace:
         stack = request_stack()
         self._uses.update(Use(verb, table, stack[0] if stack else None) for verb, table in accesses)
         self._databases.add((statement.orm, statement.database))
-        if len(self._databases) > 1:
-            self.obstacle = UnsupportedStack("uses several databases, which is not supported")
+        self.obstacle = self._mixture() or self.obstacle or statement.obstacle
         is_first_write = self.orm is None and any(verb != READ for verb, _ in accesses)
         if is_first_write:
             self.orm = statement.orm
-            self._take_snapshot(statement)
+            if self.obstacle is None:
+                self._take_snapshot(statement)
+
+    def _mixture(self) -> UnsupportedStack | None:
+        if len({orm for orm, _ in self._databases}) > 1:
+            return UnsupportedStack("uses both Django's ORM and SQLAlchemy, which is not supported")
+        if len(self._databases) > 1:
+            return UnsupportedStack("uses several databases, which is not supported")
+        return None
 
     def _take_snapshot(self, statement: Statement) -> None:
         try:

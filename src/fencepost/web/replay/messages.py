@@ -29,7 +29,7 @@ class Target:
 
 @dataclass(frozen=True)
 class CreateTables:
-    """The reply is the list of caveats."""
+    """The reply is the ORM's ``Declarations``."""
 
     target: Target
     snapshot: Snapshot

@@ -15,8 +15,8 @@ from typing import NoReturn
 
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
-from fencepost.web.frameworks.base import Request, server_error
-from fencepost.web.orms.base import Redirect, Redirection
+from fencepost.web.frameworks.base import Production, Request, server_error
+from fencepost.web.orms.base import BeforeStatement, Redirect, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
@@ -41,7 +41,7 @@ from fencepost.web.replay.messages import (
 )
 from fencepost.web.replay.sandbox import Sandbox
 from fencepost.web.replay.tripwires import set_tripwires
-from fencepost.web.stacks import request_stack
+from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
 
 _REDIRECTS: dict[OrmName, Redirect] = {OrmName.DJANGO: DjangoRedirection, OrmName.SQLALCHEMY: SqlAlchemyRedirection}
@@ -50,6 +50,7 @@ _REDIRECTS: dict[OrmName, Redirect] = {OrmName.DJANGO: DjangoRedirection, OrmNam
 class ForkServer:
     _orm: Redirection
     _orm_name: OrmName
+    _production: Production
 
     def __init__(self, request: Request, request_time: float, channel: Channel, inherited: Sequence[Inherited]) -> None:
         self._request = request
@@ -97,16 +98,17 @@ class ForkServer:
         if self._sandbox is not None:
             self._sandbox.allows_forks = allowed
 
-    def _redirect(self, target: Target, before_statement: Callable[[], None]) -> None:
+    def _redirect(self, target: Target, before_statement: BeforeStatement) -> None:
         for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
             del os.environ[name]
         self._sandbox = Sandbox(target.address, target.scratch, self._link.give_up)
         self._orm_name = target.orm
         self._orm = _REDIRECTS[target.orm](target.address, target.settings, before_statement)
+        self._production = Production(target.settings, self._orm.commit_injected)
 
     def _create_tables(self, message: CreateTables) -> object:
-        def create(target: Target) -> list[str]:
-            self._redirect(target, lambda *_: self._link.ask(Executing(())))  # a sign of life
+        def create(target: Target) -> Declarations:
+            self._redirect(target, lambda _stack: self._link.ask(Executing(())))  # a sign of life
             return self._orm.create_tables(message.snapshot)
 
         gc.freeze()
@@ -115,7 +117,7 @@ class ForkServer:
 
     def _prepare(self, target: Target) -> None:
         link = self._link
-        self._redirect(target, lambda: link.ask(Executing(request_stack())))
+        self._redirect(target, lambda stack: link.ask(Executing(stack)))
         report_effects(link, target.effects)
         share_caches(link, self._request_time)
         time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
@@ -140,9 +142,8 @@ class ForkServer:
         return translating(self._orm_name, Translator(translation, lambda sql: self._link.ask(Translating(sql))))
 
     def _serve_request(self) -> Response:
-        self._orm.begin_request()
-        response = self._request.replay()
-        self._orm.end_request(has_succeeded=response.status < 400)
+        response = self._request.replay(self._production)
+        self._orm.require_copy()
         return response
 
 

@@ -1,0 +1,41 @@
+"""Tells whether a project may have constraints that the database of its tests has never got from Alembic."""
+
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from fencepost.web.schemas.base import Schema, SqliteSchema
+
+NOT_MIGRATED = "the copy lacks any constraint that only a migration creates, because the tests do not run Alembic"
+ONLY_SQLITE = "the copy lacks any constraint that {} creates only in PostgreSQL, because the tests migrate SQLite"
+
+_MAX_DEPTH = 5
+_NOT_SOURCE = ("node_modules", "site-packages", "__pycache__")
+_DEPENDS_ON_DIALECT = re.compile(r"\b(dialect|engine)\.name\b|\bpostgresql_(where|nulls_not_distinct)\b")
+_PROJECT = os.path.abspath(os.curdir)
+"""Where pytest has started. A test may change the working directory."""
+
+
+def alembic_caveats(schema: Schema, project: str = _PROJECT) -> list[str]:
+    migrations = sorted(_migrations(project))
+    if not migrations:
+        return []
+    if ("version_num",) not in schema.columns.values():  # the table itself can be renamed
+        return [NOT_MIGRATED]
+    if not isinstance(schema, SqliteSchema):
+        return []
+    conditional = [path for path in migrations if _DEPENDS_ON_DIALECT.search(path.read_text(errors="replace"))]
+    if len(conditional) > 1:
+        return [ONLY_SQLITE.format(f"a migration such as {conditional[0].name}")]
+    return [ONLY_SQLITE.format(f"the migration {path.name}") for path in conditional]
+
+
+def _migrations(project: str) -> Iterator[Path]:
+    for directory, children, files in os.walk(project):
+        if "env.py" in files and "versions" in children:
+            yield from Path(directory, "versions").rglob("*.py")
+        is_too_deep = len(Path(directory).relative_to(project).parts) == _MAX_DEPTH
+        if is_too_deep or "pyvenv.cfg" in files:
+            children.clear()
+        children[:] = [name for name in children if not name.startswith(".") and name not in _NOT_SOURCE]

@@ -1,0 +1,326 @@
+"""A snapshot of the test's database, the schema that is made from it, and the rows that arrive in the copy."""
+
+import asyncio
+import contextlib
+import enum
+import random
+import sqlite3
+import uuid
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+
+import pytest
+import sqlalchemy as sa
+from sqlalchemy.dialects import postgresql
+from sqlalchemy.ext.asyncio import create_async_engine
+
+from fencepost.backends.postgres.client import QueryFailed
+from fencepost.races.servers import choose_server
+from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.web.examination.copies import Copies
+from fencepost.web.examination.literals import literal_for
+from fencepost.web.orms.alembic import NOT_MIGRATED, alembic_caveats
+from fencepost.web.orms.sqlalchemy_tables import declarations_for
+from fencepost.web.recording.snapshots import take_snapshot
+from fencepost.web.records import NotExamined
+from fencepost.web.schemas.base import Declarations
+
+
+@pytest.fixture(scope="module")
+def server():
+    return choose_server(None)
+
+
+@pytest.fixture(scope="module")
+def copy_of(server, tmp_path_factory):
+    """Return a function that makes a copy with the schema and the rows of a snapshot."""
+    with contextlib.closing(Copies(server, tmp_path_factory.mktemp("c"))) as copies:
+
+        def copy_of(snapshot, create_tables=lambda _address: Declarations()):
+            copy = copies.copy_for(snapshot, create_tables)
+            copy.load(snapshot.tables)
+            return copy
+
+        yield copy_of
+
+
+def engine_for(server, database, driver="psycopg2"):
+    url = sa.make_url(server.url.text).set(drivername=f"postgresql+{driver}", database=database)
+    if driver == "pg8000" and server.url.endpoint.is_unix:
+        url = url.set(query={"unix_sock": server.url.endpoint.host})
+    create = create_async_engine if driver == "asyncpg" else sa.create_engine
+    return create(url, poolclass=sa.NullPool)
+
+
+def sqlite_snapshot(script):
+    with contextlib.closing(sqlite3.connect(":memory:")) as connection:
+        connection.executescript(script)
+        return take_snapshot(connection, "sqlite")
+
+
+def refuses(copy, sql):
+    try:
+        copy.query(f"BEGIN; {sql}; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK")
+    except QueryFailed as error:
+        assert error.sqlstate.startswith("23"), error  # a violated constraint
+        return True
+    return False
+
+
+# Values
+
+
+class Color(enum.Enum):
+    RED = 1
+    BLUE = 2
+
+
+def random_text(rng):
+    return "".join(rng.choices("a '\"\\%{},\n\N{SNOWMAN}$:", k=rng.randrange(12)))
+
+
+def random_time(rng):
+    return datetime.min + timedelta(days=rng.randrange(3_000_000), microseconds=rng.randrange(86_400 * 10**6))  # noqa: DTZ901
+
+
+GENERATORS = {
+    "flag": (sa.Boolean(create_constraint=True), lambda rng: rng.random() < 0.5),
+    "number": (sa.BigInteger, lambda rng: rng.randrange(-(2**63), 2**63)),
+    "ratio": (sa.Double, lambda rng: rng.uniform(-1, 1) * 10 ** rng.randrange(-30, 30)),
+    "price": (sa.Numeric(12, 2), lambda rng: Decimal(rng.randrange(-(10**11), 10**11)) / 100),
+    "too_long": (sa.String(3), random_text),
+    "blob": (sa.LargeBinary, lambda rng: rng.randbytes(rng.randrange(8))),
+    "token": (sa.Uuid, lambda rng: uuid.UUID(int=rng.getrandbits(128))),
+    "document": (sa.JSON, lambda rng: rng.choice([{random_text(rng): [1, None]}, random_text(rng), 7, True])),
+    "moment": (sa.DateTime, random_time),
+    "day": (sa.Date, lambda rng: date.fromordinal(rng.randrange(1, 3_000_000))),
+    "hour": (sa.Time, lambda rng: time(rng.randrange(24), microsecond=rng.randrange(10**6))),
+    "span": (sa.Interval, lambda rng: timedelta(microseconds=rng.randrange(-(10**15), 10**15))),
+    "color": (sa.Enum(Color), lambda rng: rng.choice(list(Color))),
+    "tags": (postgresql.ARRAY(sa.Text).with_variant(sa.JSON, "sqlite"), lambda rng: [random_text(rng), None]),
+}
+VALUES = sa.Table(
+    "round_trip",
+    sa.MetaData(),
+    sa.Column("id", sa.Integer, primary_key=True),
+    *(sa.Column(name, column_type) for name, (column_type, _) in GENERATORS.items()),
+)
+
+
+def random_rows(seed):
+    rng = random.Random(seed)
+    return [
+        {"id": number} | {name: make(rng) if rng.random() < 0.9 else None for name, (_, make) in GENERATORS.items()}
+        for number in range(1, 101)
+    ]
+
+
+def rows_in(server, copy):
+    with engine_for(server, copy.address.database).connect() as connection:
+        return [dict(row) for row in connection.execute(VALUES.select().order_by("id")).mappings()]
+
+
+def test_values_of_sqlite_arrive_unchanged(server, copy_of):
+    rows = random_rows(seed=1)
+    with sa.create_engine("sqlite://").connect() as connection:
+        VALUES.create(connection)
+        connection.execute(VALUES.insert(), rows)
+        snapshot = take_snapshot(connection.connection, "sqlite")
+        assert connection.connection.in_transaction
+    copy = copy_of(snapshot, lambda _address: declarations_for(snapshot.schema))
+    assert rows_in(server, copy) == rows
+    assert copy.caveats == []
+    assert copy.query("INSERT INTO round_trip DEFAULT VALUES RETURNING id") == [(101,)]
+
+
+@pytest.mark.parametrize(
+    ("value", "column_type", "expected"),
+    [
+        ("a\0b", "text", "a\N{SYMBOL FOR NULL}b"),
+        (r'["\u0000", "\\u0000"]', "jsonb", '["\N{SYMBOL FOR NULL}", "\\\\u0000"]'),
+        (-90_000_000, "interval", "-1 days +23:58:30"),
+        (bytes(range(16)), "uuid", "00010203-0405-0607-0809-0a0b0c0d0e0f"),
+        ("hi", "bytea", r"\x6869"),
+        (2, "boolean", "true"),
+    ],
+)
+def test_values_that_only_sqlite_accepts(copy_of, value, column_type, expected):
+    copy = copy_of(sqlite_snapshot(""))
+    assert copy.query(f"SELECT {literal_for(value, column_type)}::{column_type}::text") == [(expected,)]
+
+
+def test_no_converter_of_sqlite3_is_called(monkeypatch):
+    monkeypatch.setitem(sqlite3.converters, "STAMP", lambda _value: object())
+    with contextlib.closing(sqlite3.connect(":memory:", detect_types=sqlite3.PARSE_DECLTYPES)) as connection:
+        connection.executescript("CREATE TABLE t (at STAMP); INSERT INTO t VALUES ('noon')")
+        assert take_snapshot(connection, "sqlite").tables["t"].rows == [("noon",)]
+
+
+POSTGRES_SCHEMA = """
+CREATE SCHEMA shop;
+CREATE TYPE shop.state AS ENUM ('open', 'paid');
+CREATE TABLE shop.orders (
+    id serial PRIMARY KEY, email text NOT NULL, state shop.state DEFAULT 'open', total int CHECK (total >= 0),
+    doubled int GENERATED ALWAYS AS (total * 2) STORED
+);
+CREATE UNIQUE INDEX one_open ON shop.orders (lower(email)) WHERE state = 'open';
+CREATE TABLE orders (id int GENERATED ALWAYS AS IDENTITY, parent int REFERENCES shop.orders);
+CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE check_violation; END';
+CREATE TRIGGER keep BEFORE DELETE ON shop.orders FOR EACH ROW EXECUTE FUNCTION refuse();
+CREATE VIEW totals AS SELECT total FROM shop.orders;
+CREATE MATERIALIZED VIEW summary AS SELECT 1;
+INSERT INTO shop.orders (email, total) VALUES ('A@example.com', 5)"""
+
+
+@pytest.fixture(scope="module")
+def source(server):
+    """Return the name of a database such as the tests of a project have."""
+    name = f"{server.run_name}_source"
+    Databases(server).create(name, template=EMPTY_TEMPLATE)
+    with engine_for(server, name).begin() as connection:
+        connection.exec_driver_sql(POSTGRES_SCHEMA)
+        VALUES.create(connection)
+        connection.exec_driver_sql("ALTER TABLE round_trip ALTER too_long TYPE text")
+    return name
+
+
+def with_connection(engine, function):
+    if not engine.dialect.is_async:
+        with engine.connect() as connection:
+            return function(connection)
+
+    async def run():
+        async with engine.connect() as connection:
+            return await connection.run_sync(function)
+
+    return asyncio.run(run())
+
+
+@pytest.mark.parametrize("driver", ["psycopg2", "psycopg", "pg8000", "asyncpg"])
+@pytest.mark.parametrize("mode", ["transaction", "autocommit", "autocommit and BEGIN"])
+def test_a_snapshot_of_postgres_is_exact_and_goes_unnoticed(server, source, copy_of, driver, mode):
+    rows = random_rows(seed=f"{driver} {mode}")[:20]
+    state = sa.text("""
+        SELECT current_setting('lock_timeout'), (SELECT count(*) FROM round_trip), now() = statement_timestamp(),
+               (SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid() AND relation = 'orders'::regclass)""")
+
+    def write_and_take_snapshot(connection):
+        if mode != "transaction":
+            connection.execution_options(isolation_level="AUTOCOMMIT")
+        if mode == "autocommit and BEGIN":
+            connection.exec_driver_sql("BEGIN")
+        connection.execute(VALUES.delete())
+        connection.execute(VALUES.insert(), rows)
+        before = connection.execute(state).one()
+        snapshot = take_snapshot(connection.connection, "postgresql")
+        assert connection.execute(state).one() == before
+        return snapshot
+
+    snapshot = with_connection(engine_for(server, source, driver), write_and_take_snapshot)
+    assert rows_in(server, copy_of(snapshot)) == rows
+
+
+# Schemas
+
+
+def test_the_copy_of_postgres_has_what_no_metadata_declares(server, source, copy_of):
+    with engine_for(server, source).connect() as connection:
+        copy = copy_of(take_snapshot(connection.connection, "postgresql"))
+    assert copy.caveats == ["the copy lacks the materialized view summary"]
+    assert copy.query("SELECT doubled, totals.total FROM shop.orders, totals") == [(10, 5)]
+    assert refuses(copy, "INSERT INTO shop.orders (email) VALUES ('a@example.com')")
+    assert not refuses(copy, "INSERT INTO shop.orders (email, state) VALUES ('a@example.com', 'paid')")
+    assert refuses(copy, "UPDATE shop.orders SET total = -1")
+    assert refuses(copy, "INSERT INTO orders (parent) VALUES (9)")
+    assert refuses(copy, "DELETE FROM shop.orders")
+
+
+def test_a_snapshot_sees_a_change_of_the_schema_that_is_not_committed(server, source):
+    with engine_for(server, source).connect() as connection:
+        before = take_snapshot(connection.connection, "postgresql")
+        assert take_snapshot(connection.connection, "postgresql").schema is before.schema
+        connection.exec_driver_sql("ALTER TABLE orders ADD UNIQUE (parent)")
+        assert take_snapshot(connection.connection, "postgresql").schema != before.schema
+
+
+def test_the_copy_of_sqlite_has_what_no_metadata_declares(copy_of):
+    snapshot = sqlite_snapshot("""
+        ATTACH ':memory:' AS audit;
+        CREATE TABLE audit.log (id INTEGER PRIMARY KEY, at DATETIME DEFAULT (datetime('now')));
+        CREATE TABLE team (id INTEGER PRIMARY KEY);
+        CREATE TABLE "Member" ( -- with a comment, (and a comma)
+            id INTEGER PRIMARY KEY, email VARCHAR(9), nick TEXT COLLATE NOCASE UNIQUE, active BOOLEAN DEFAULT 1,
+            seats INT CHECK (seats >= 0), code TEXT DEFAULT (hex(randomblob(4))), twice INT AS (seats * 2),
+            team_id INT REFERENCES team ON DELETE CASCADE, CONSTRAINT pair UNIQUE (team_id, seats)
+        );
+        CREATE UNIQUE INDEX one_active ON "Member" (lower(email) DESC) WHERE active = 1;
+        CREATE VIEW emails AS SELECT email FROM "Member";
+        CREATE TRIGGER watch AFTER INSERT ON team BEGIN SELECT 1; END;
+        INSERT INTO team VALUES (1);
+        INSERT INTO "Member" (email, nick, seats, team_id) VALUES ('A@example.com', 'Al', 2, 1)""")
+    copy = copy_of(snapshot)
+    assert [caveat.partition(" (")[0] for caveat in copy.caveats] == [
+        "the copy lacks the collation NOCASE of Member.nick",
+        "the copy lacks the default of Member.code",
+        "the copy lacks the trigger watch on team",
+    ]
+    assert copy.query('SELECT twice, emails.email FROM "Member", emails') == [(4, "A@example.com")]
+    assert not refuses(copy, "INSERT INTO audit.log DEFAULT VALUES")
+    assert not refuses(copy, """INSERT INTO "Member" (email, active) VALUES ('a@example.com', false)""")
+    for values in (
+        "(email) VALUES ('a@example.com')",
+        "(nick) VALUES ('AL')",
+        "(seats) VALUES (-1)",
+        "(team_id) VALUES (9)",
+        "(team_id, seats) VALUES (1, 2)",
+    ):
+        assert refuses(copy, f'INSERT INTO "Member" {values}'), values
+
+    copy.load({})  # the test has no foreign keys, and no team to refer to
+    assert not refuses(copy, 'INSERT INTO "Member" (team_id) VALUES (9)')
+    copy.load(snapshot.tables)
+    assert refuses(copy, 'INSERT INTO "Member" (team_id) VALUES (9)')
+
+
+def test_the_metadata_adds_what_is_meant_for_postgres_but_not_what_a_migration_has_left_out(copy_of):
+    table = sa.Table(
+        "seat",
+        sa.MetaData(),
+        sa.Column("id", sa.Integer, sa.Sequence("seat_ids"), primary_key=True),
+        sa.Column("place", sa.Integer),
+        sa.Column("owner", sa.Text, unique=True),
+        sa.Column("kind", sa.Enum("aisle", "window")),  # PostgreSQL would need a name
+        sa.Index("taken", "place", unique=True, postgresql_where=sa.text("owner IS NOT NULL")),
+    )
+    snapshot = sqlite_snapshot(f"""
+        CREATE TABLE {table.name} (id INTEGER PRIMARY KEY, place INTEGER, owner TEXT, kind VARCHAR(6));
+        CREATE UNIQUE INDEX taken ON seat (place);
+        INSERT INTO seat VALUES (4, 1, 'ann', 'aisle')""")
+    copy = copy_of(snapshot, lambda _address: declarations_for(snapshot.schema))
+    assert copy.query("SELECT nextval('seat_ids')") == [(5,)]
+    assert refuses(copy, "INSERT INTO seat (place, owner) VALUES (1, 'bob')")
+    assert not refuses(copy, "INSERT INTO seat (place) VALUES (1)")
+    assert not refuses(copy, "INSERT INTO seat (place, owner) VALUES (2, 'ann')")
+
+
+def test_a_copy_that_lacks_a_column_is_not_used(copy_of):
+    snapshot = sqlite_snapshot("CREATE TABLE shape (xmin INT)")
+    with pytest.raises(NotExamined, match=r"a column that the copy lacks: shape\.xmin"):
+        copy_of(snapshot)
+
+
+def test_alembic_is_mentioned_only_if_its_constraints_may_be_missing(tmp_path):
+    created = sqlite_snapshot("CREATE TABLE t (id INT)").schema
+    migrated = sqlite_snapshot("CREATE TABLE t (id INT); CREATE TABLE alembic_version (version_num TEXT)").schema
+    assert alembic_caveats(created, str(tmp_path)) == []
+
+    versions = tmp_path / "app" / "migrations" / "versions"
+    versions.mkdir(parents=True)
+    (versions.parent / "env.py").touch()
+    (versions / "1_tables.py").write_text("op.create_table('t')")
+    assert alembic_caveats(created, str(tmp_path)) == [NOT_MIGRATED]
+    assert alembic_caveats(migrated, str(tmp_path)) == []
+
+    (versions / "2_index.py").write_text("if op.get_bind().dialect.name == 'postgresql': ...")
+    (caveat,) = alembic_caveats(migrated, str(tmp_path))
+    assert "2_index.py" in caveat
