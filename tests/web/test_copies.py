@@ -62,7 +62,8 @@ def refuses(copy, sql):
     try:
         copy.query(f"BEGIN; {sql}; SET CONSTRAINTS ALL IMMEDIATE; ROLLBACK")
     except QueryFailed as error:
-        assert error.sqlstate.startswith("23"), error  # a violated constraint
+        if not error.sqlstate.startswith("23"):  # a violated constraint
+            raise
         return True
     return False
 

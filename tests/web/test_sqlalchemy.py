@@ -1,5 +1,14 @@
 """The ways in which test suites set up SQLAlchemy. An incorrect view shows that its replays really reach the copy."""
 
+import pytest
+import sqlalchemy
+from sqlalchemy import create_engine
+from starlette.routing import Route
+
+from fencepost.web.frameworks.starlette import route_template
+from fencepost.web.orms.sqlalchemy import hook
+from fencepost.web.recording.traces import RequestTrace
+from fencepost.web.records import UnsupportedStack
 from tests.web.conftest import PROJECTS
 
 ACCOUNT = "POST /v1/accounts/{number}"
@@ -27,3 +36,62 @@ def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(proj
         ),
         f"{ACCOUNT}/shared-session": "db.get(Account, number).balance -= 10",
     }
+
+
+def trace_of(*engines):
+    """Return the trace of a request that writes through each engine."""
+    for engine in engines:
+        with engine.begin() as connection:
+            connection.exec_driver_sql("CREATE TABLE IF NOT EXISTS t (id INT)")
+    trace = RequestTrace()
+    with hook(trace.add, sqlalchemy):
+        for engine in engines:
+            with engine.begin() as connection:
+                connection.exec_driver_sql("INSERT INTO t VALUES (1)")
+            engine.dispose()
+    return trace
+
+
+def test_a_second_engine_for_the_same_database_is_supported(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    trace = trace_of(create_engine("sqlite:///a.db"), create_engine(f"sqlite:///{tmp_path}/a.db"))
+    assert trace.obstacle is None
+    assert trace.snapshot.tables["t"].rows == []
+
+
+def test_two_databases_in_memory_are_not_supported():
+    obstacle = trace_of(create_engine("sqlite://"), create_engine("sqlite://")).obstacle
+    assert isinstance(obstacle, UnsupportedStack)
+    assert str(obstacle) == "uses several databases, which is not supported"
+
+
+def test_mysql_is_not_supported():
+    engine = create_engine("sqlite://")
+    engine.dialect.name = "mysql"
+    obstacle = trace_of(engine).obstacle
+    assert isinstance(obstacle, UnsupportedStack)
+    assert str(obstacle) == "is tested on MySQL; only SQLite and PostgreSQL are supported"
+
+
+def test_an_old_version_is_not_supported(monkeypatch):
+    monkeypatch.setattr(sqlalchemy, "__version__", "1.3.24")
+    obstacle = trace_of(create_engine("sqlite://")).obstacle
+    assert isinstance(obstacle, UnsupportedStack)
+    assert str(obstacle) == "uses SQLAlchemy 1.3.24; only 1.4 and later are supported"
+
+
+@pytest.mark.parametrize(
+    ("route", "path", "expected"),
+    [
+        ("/users/{user}/posts/{post}", "/users/1/posts/1", "/users/{user}/posts/{post}"),
+        ("/users/{name}", "/users/users", "/users/{name}"),
+        ("/files/{name:path}", "/acme/files/files/a/b", "/{shop}/files/{name}"),
+        ("/{name:path}", "/acme/a/b", "/{shop}/{name}"),
+        ("/2024/{id:int}.json", "/2024/07.json", "/2024/{id}.json"),
+    ],
+)
+def test_an_endpoint_is_named_by_its_route(route, path, expected):
+    route = Route(route, lambda _request: None)
+    shop, rest = ({"shop": "acme"}, path.removeprefix("/acme")) if path.startswith("/acme") else ({}, path)
+    _, scope = route.matches({"type": "http", "method": "GET", "path": rest, "path_params": shop})
+    assert route_template(path, {**scope, "route": route}) == expected

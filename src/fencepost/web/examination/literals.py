@@ -17,7 +17,9 @@ _JSON_ESCAPE = re.compile(r"\\u0000|\\.")
 
 def literal_for(value: Value, column_type: str) -> str:
     """``column_type`` is the name that PostgreSQL shows for the type, without a length."""
-    return literal(None if value is None else _text(value, column_type).replace("\0", NUL_SYMBOL))
+    if value is None or (value == "null" and column_type.endswith("[]")):
+        return literal(None)
+    return literal(_text(value, column_type).replace("\0", NUL_SYMBOL))
 
 
 def _text(value: str | bytes | float, column_type: str) -> str:

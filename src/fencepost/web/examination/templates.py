@@ -37,7 +37,7 @@ END $$"""
 
 _COLUMNS = f"""
 SELECT nspname::text, relname::text, attname::text
-FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN pg_attribute ON attrelid = c.oid
+FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN pg_attribute ON attrelid = c.oid AND attnum > 0
 WHERE relkind IN ('r', 'p') AND relnamespace IN ({USER_SCHEMAS})"""
 
 _LENGTH_LIMITS = f"""

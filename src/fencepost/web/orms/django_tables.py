@@ -1,13 +1,13 @@
 """Creates the tables of a Django project in the copy: by its migrations if possible, and else from its models."""
 
 import contextlib
-import gc
 import importlib
 import sys
 from collections.abc import Collection, Iterable
 from typing import Any
 
 from fencepost.races.values import error_text
+from fencepost.web.orms.instances import instances_of
 from fencepost.web.records import Snapshot
 from fencepost.web.schemas.base import Declarations
 
@@ -49,12 +49,11 @@ def _undo_mocks() -> None:
     """A migration may call what this test has replaced. Neither library lists the patches that are active."""
     patch_classes = [sys.modules[name]._patch for name in ("unittest.mock", "mock.mock") if name in sys.modules]
     monkeypatch_class = importlib.import_module("pytest").MonkeyPatch
-    gc.unfreeze()
-    for each in reversed(gc.get_referrers(monkeypatch_class, *patch_classes)):
+    for each in reversed(instances_of(monkeypatch_class, *patch_classes)):
         with contextlib.suppress(Exception):  # if that matters, the migrations fail, and the summary says so
-            if type(each) is monkeypatch_class:
+            if isinstance(each, monkeypatch_class):
                 each.undo()
-            elif type(each) in patch_classes and hasattr(each, "temp_original"):
+            elif hasattr(each, "temp_original"):
                 each.__exit__(None, None, None)
 
 

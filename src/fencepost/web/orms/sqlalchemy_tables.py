@@ -1,7 +1,7 @@
 """Finds out what SQLAlchemy's metadata says about the tables of the test, and what that would mean in PostgreSQL."""
 
 import contextlib
-import gc
+import functools
 import importlib
 from collections import defaultdict
 from collections.abc import Collection, Iterator
@@ -9,6 +9,7 @@ from typing import Any
 
 from fencepost.backends.postgres.client import literal
 from fencepost.web.orms.alembic import alembic_caveats
+from fencepost.web.orms.instances import instances_of
 from fencepost.web.schemas.base import Declarations, Definition, Schema, SqliteSchema, TableName
 
 # ruff: noqa: SLF001 - nothing public tells the age of a table, or for which dialect a constraint is meant
@@ -25,22 +26,20 @@ def declarations_for(schema: Schema) -> Declarations:
 
 def _matching_tables(schema: SqliteSchema) -> Iterator[tuple[TableName, Any]]:
     table_class = importlib.import_module("sqlalchemy").Table
-    gc.unfreeze()
     by_name = defaultdict(list)
-    for each in gc.get_objects():
-        if issubclass(type(each), table_class) and not each._annotations and len(getattr(each, "columns", ())):
+    for each in instances_of(table_class):
+        if not each._annotations and len(getattr(each, "columns", ())):
             by_name[each.name].append(each)
     for name, columns in schema.columns.items():
         if candidates := by_name.get(name.name):
-            yield name, max(candidates, key=lambda table: _fitness(table, name, columns))
+            yield name, max(candidates, key=functools.partial(_fitness, name, columns))
 
 
-def _fitness(table: Any, name: TableName, columns: Collection[str]) -> tuple[int, bool, bool, int]:
+def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[bool, int, bool, int]:
     """Migrations and reflection leave other tables of the same name. If fixtures define one anew, the latest counts."""
     differences = {column.name for column in table.columns} ^ set(columns)
-    is_declared = table.metadata.tables.get(table.key) is table and len(table.metadata.tables) > 1
     age = max(column._creation_order for column in table.columns)
-    return -len(differences), table.schema == name.schema, _is_mapped(table) or is_declared, age
+    return not differences and _is_mapped(table), -len(differences), table.schema == name.schema, age
 
 
 def _is_mapped(table: Any) -> bool:

@@ -1,0 +1,35 @@
+"""Django's migrations, asynchronous views and databases."""
+
+
+def test_migrations_async_views_isolation_levels_and_several_databases(project):
+    outcome = project("django_migrations").run("--fencepost-setting=isolation_level=SERIALIZABLE")
+    assert "7 passed" in outcome.output
+    assert outcome.examined == {"POST /join", "POST /visit", "POST /atomic_visit", "POST /rename"}
+    assert outcome.report["caveats"] == []
+
+    (finding,) = (finding for finding in outcome.report["findings"] if finding["harmful"])
+    assert (finding["endpoints"], finding["symptom"]) == (["POST /visit"], "lost-update")
+    assert (finding["location"]["file"], finding["location"]["function"]) == ("club/views.py", "visit")
+
+    assert outcome.obstacles("POST /archive") == [
+        "uses the database 'archive'; only the default database and its replicas are supported"
+    ]
+    assert outcome.obstacles("POST /move") == ["uses several databases, which is not supported"]
+    assert outcome.obstacles("POST /mix") == ["uses both Django's ORM and SQLAlchemy, which is not supported"]
+    assert outcome.exit_status == 2
+
+
+def test_the_index_of_a_migration_is_carried_over_if_that_fails_on_postgres(project, monkeypatch):
+    monkeypatch.setenv("MIGRATION", "PRAGMA user_version = 1")
+    outcome = project("django_migrations").run("-k", "join")
+    assert outcome.examined == {"POST /join"}
+    assert outcome.symptoms() == {}
+    (caveat,) = outcome.report["caveats"]
+    assert "because the migrations fail on PostgreSQL" in caveat
+
+
+def test_without_migrations_the_index_is_missing_and_the_output_says_so(project):
+    outcome = project("django_migrations").run("-k", "join", "--no-migrations")
+    assert outcome.symptoms() == {"POST /join": {"broken-from-then-on"}}
+    (caveat,) = outcome.report["caveats"]
+    assert "because the tests run without migrations" in caveat
