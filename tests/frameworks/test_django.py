@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.errors import ConfigError
 from fencepost.kinds import Kind
 from fencepost.results import Reproduction
 from fencepost.runner import Check, Status
@@ -80,6 +81,14 @@ def test_the_printed_line_accepts_the_weakness_but_no_bug_of_the_user(project):
     assert "the lock is kept" in process.stdout
     assert "within Django" not in process.stdout
     assert process.returncode == 1
+
+
+@pytest.mark.parametrize("name", ["check_shop.py", "check_shop_sqlite.py"])
+def test_a_connection_that_stays_open_is_explained(project, name):
+    path = project / name
+    path.write_text(replace_once(path.read_text(), "def close(", "def _close("))
+    with pytest.raises(ConfigError, match=r"define close\(\) to close the framework's connection"):
+        run_check(path, RACE)
 
 
 def test_the_manual_shows_the_check_files_that_are_tested():

@@ -3,7 +3,6 @@
 import contextlib
 import inspect
 import os
-import sys
 from dataclasses import replace
 from http import HTTPStatus
 
@@ -28,7 +27,7 @@ from fencepost.kinds import Kind, Trigger
 from fencepost.notices import post_internal_error
 from fencepost.problems import AfterClockChange, CallHangs, WrongResult
 from fencepost.program.call_sites import CallSite
-from fencepost.target.frameworks import WEB_PACKAGES
+from fencepost.target.frameworks import uses_web_framework
 from fencepost.target.target import Target
 from fencepost.violations import LockHolders, Violation
 
@@ -74,7 +73,7 @@ def _diagnose(evidence: Evidence, counterfactuals: Counterfactuals, target: Targ
     notes = notes_on(evidence, difference) + notes_on_wait(evidence)
     if refusal := note_on_refusal(evidence, conclusion.kind, counterfactuals, target):
         notes.append(refusal)
-    if WEB_PACKAGES & sys.modules.keys() and any(map(_returned_server_error, evidence.calls)):
+    if uses_web_framework() and any(map(_returned_server_error, evidence.calls)):
         notes.append(SERVER_ERROR_NOTE)
     if evidence.power_loss:
         notes += notes_on_power_loss(evidence.power_loss, target)

@@ -16,6 +16,7 @@ from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ticket
 from fencepost.storage.resources import Resources
 from fencepost.target.arguments import combinations, domains_by_operation
+from fencepost.target.frameworks import MISSING_CLOSE_REMEDY
 from fencepost.target.operations import operation_error
 from fencepost.target.target import Target
 from fencepost.timeline import format_result
@@ -130,10 +131,13 @@ class InferredModel(ProbedModel):
             raise operation_error(function, f"is never called, because {sources} never returns a value to pass to it")
         first = results[0]
         if isinstance(first, Raised) and all(result == first for result in results):
-            if self._target.function("open").returns_nothing:
-                hint = "make open() return the handle"
-            else:
-                hint = "check the example values of its parameters"
-            error = operation_error(function, f"always raises {first.error}; {hint}")
+            error = operation_error(function, f"always raises {first.error}; {self._remedy_for(first)}")
             error.program = [f"# {format_result(first)}"]
             raise error
+
+    def _remedy_for(self, constant_error: Raised) -> str:
+        if self._target.function("open").returns_nothing:
+            return "make open() return the handle"
+        if self._target.may_keep_connection and constant_error.error == "OperationalError":
+            return MISSING_CLOSE_REMEDY
+        return "check the example values of its parameters"

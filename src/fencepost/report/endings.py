@@ -11,6 +11,7 @@ from fencepost.problems import CallHangs
 from fencepost.report.findings import citations
 from fencepost.results import Check, Finding, Result, Status
 from fencepost.stats import SCENARIOS
+from fencepost.target.frameworks import MISSING_CLOSE_REMEDY
 from fencepost.target.target import Target
 
 
@@ -77,12 +78,13 @@ def fatal_call(diagnostic: Diagnostic, target: Target | None, check: Check) -> R
     return Result(Status.FAILED, diagnostic.message, finding=finding)
 
 
-def not_repeatable(result: Result) -> ConfigError:
+def not_repeatable(result: Result, target: Target) -> ConfigError:
     """Return the error for a file without a model whose calls, when they were repeated, had this failure."""
     difference = result.finding.diagnostic.difference if result.finding else None
+    remedy = f"; {MISSING_CLOSE_REMEDY}" if target.may_keep_connection else ""
     return ConfigError(
         "the same calls give different results without any fault, so Fencepost cannot infer a model"
-        f" (the code may be random, keep state in the handle, or have a bug): {difference or result.message}",
+        f" (the code may be random, keep state in the handle, or have a bug): {difference or result.message}{remedy}",
         result.reproducer,
     )
 

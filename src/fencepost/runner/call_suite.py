@@ -106,7 +106,8 @@ class CallSuite(Suite):
             report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
             repeated = report.result
             if repeated.status is Status.FAILED:
-                raise endings.not_repeatable(replace(repeated, reproducer=self._confirmer.text_of(report)))
+                repeated = replace(repeated, reproducer=self._confirmer.text_of(report))
+                raise endings.not_repeatable(repeated, self._target)
             if repeated.status is Status.ERROR:
                 raise ConfigError(repeated.message, repeated.reproducer)
             for warning in unobserved_data_warnings(self._target, self._target.model):

@@ -16,6 +16,8 @@ WEB_PACKAGES = frozenset(
 )
 """Web frameworks and their test clients. Through them, a check file reaches code that it does not import."""
 
+MISSING_CLOSE_REMEDY = "define close() to close the framework's connection, with connection.close() or engine.dispose()"
+
 
 @dataclass(frozen=True, kw_only=True)
 class Framework:
@@ -30,6 +32,11 @@ class Framework:
 
     def manages_in(self, frame: FrameType) -> bool:
         return str(frame.f_globals.get("__name__")).startswith(self.managing_modules)
+
+
+def uses_web_framework() -> bool:
+    """Return whether this process has imported a web framework."""
+    return any(package in sys.modules for package in ("django", "flask", "starlette"))
 
 
 def uses_django() -> bool:

@@ -11,6 +11,7 @@ from fencepost.model.base import WAIT, Model
 from fencepost.storage.base import Storage
 from fencepost.target.direct_state import DirectState
 from fencepost.target.effects import Effects
+from fencepost.target.frameworks import uses_web_framework
 from fencepost.target.functions import CheckFunction, CloseStyle, function_of
 from fencepost.target.options import Options
 from fencepost.target.setup import CompletedSetup
@@ -82,6 +83,11 @@ class Target:
     def observer(self) -> Callable[[str], object] | None:
         """The function that reads the state at an address. Without one, the model's probes are called."""
         return getattr(self.module, "observe", None)
+
+    @property
+    def may_keep_connection(self) -> bool:
+        """Whether a web framework may hold a connection that outlives the handles, because nothing closes it."""
+        return uses_web_framework() and not self.defines("close")
 
     def close(self, handle: Any) -> object:
         """Close a handle, and record how in ``close_style``. The caller must await the result if it is awaitable."""
