@@ -17,9 +17,10 @@ def test_harm_is_told_from_noise(project):
         "POST /harmful/export": {"broken-from-then-on"},
         "POST /harmful/pay": {"applied-twice"},
         "POST /harmful/pay_with_receipt": {"applied-twice", "half-done"},
+        "POST /harmful/sign_in": {"accepted-twice"},
     }
     assert outcome.symptoms(harmful=False) == {"POST /harmless/view": {"lost-update"}}
-    assert len(outcome.examined) == 8
+    assert len(outcome.examined) == 10
 
 
 @pytest.mark.parametrize(

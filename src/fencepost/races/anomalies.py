@@ -4,7 +4,7 @@ The abbreviations are those of Berenson et al. and of Adya, as Kleppmann's Hermi
 """
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import chain, pairwise, permutations
@@ -85,9 +85,12 @@ _Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
 """Takes the statements of the actor that suffers the anomaly, and those of another one."""
 
 
-def conclude(observation: Observation, verdict: Verdict) -> Conclusion:
+def conclude(observation: Observation, verdict: Verdict, ignored_tables: Collection[str] = ()) -> Conclusion:
+    def matters(statement: Statement) -> bool:
+        return all(region.name not in ignored_tables for region in statement.effects.regions)
+
     execution = observation.execution
-    by_actor = [statements_of(execution, actor) for actor in observation.results]
+    by_actor = [list(filter(matters, statements_of(execution, actor))) for actor in observation.results]
     if verdict.problem is Problem.DEADLOCK:
         names = listed([ACTOR_NAMES[actor] for actor in execution.deadlocked])
         aborted = [each for each in chain(*by_actor) if each.ended > each.began and each.response.error]

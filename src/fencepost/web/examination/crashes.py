@@ -65,9 +65,13 @@ def _crash(stage: Stage, crashing: Part, once: Run, twice: Run) -> HarmfulCrash 
     if crashed.outlines != [CRASHED]:
         return None
 
+    # If all or none of the rows are stored, only the session can make the retry differ, and that does not last.
+    is_halfway = crashed.changes and crashed.changes != once.changes
+    may_break = is_halfway or any(CACHED_FOR_GOOD in action.marks for action in crashed.execution.actions)
+
     def harm_of(retried: Run) -> Harm | None:
         harm = harm_of_crash(crashed, retried, once, twice)
-        return as_broken(harm, crashed) if is_broken(retried, [twice]) else harm
+        return as_broken(harm, crashed) if may_break and is_broken(retried, [twice]) else harm
 
     retry = replace(crashing, crashes_after=None)
     retried = stage.run(crashing, retry)

@@ -17,7 +17,7 @@ from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.remedies import remedy_for
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline
-from fencepost.web.records import Recording
+from fencepost.web.records import SESSION_TABLES, Recording
 from fencepost.web.results import Finding, Scenario, Symptom
 
 MAX_LASTING_WRITES = 3
@@ -64,7 +64,7 @@ _EFFECT_KINDS = {
 def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Recording]) -> Finding:
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
-    conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE))
+    conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), SESSION_TABLES)
     proof = () if conclusion.anomaly is Anomaly.UNKNOWN else conclusion.evidence
     evidence = {time for statement in proof for time in (statement.began, statement.ended)}
     if scenario is Scenario.PAIR:
@@ -77,7 +77,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         trigger=Trigger.CONCURRENCY,
         message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
         location=_locate(harm, [*race.baseline.alone, run]),
-        actors=[*actors, "a later request"][: len(run.results)],
+        actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference(harm, run, race.baseline.nearest(run.changes), "a serial order"),
         notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],

@@ -12,7 +12,8 @@ from fencepost.schedules.search import Search, complexity, simplest
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.harm import Baseline, Harm, as_broken, harm_of_race, is_broken
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.results import Exploration, Scenario
+from fencepost.web.records import SESSION_TABLES
+from fencepost.web.results import Exploration, Scenario, Symptom
 
 
 @dataclass(frozen=True)
@@ -103,9 +104,32 @@ class RequestRace:
         harm, repeated = (harm_of_race(run, race.baseline, self._scenario) for run in (race.run, again))
         if harm is None or repeated is None or harm.cause != repeated.cause:
             return None
+        is_only_in_responses = harm.symptom is Symptom.ACCEPTED_TWICE and not harm.extra
+        if (
+            is_only_in_responses
+            and self._scenario is Scenario.DOUBLE_SUBMIT
+            and self._is_guarded_by_session(race.baseline)
+        ):
+            return None
         if harm.extra or harm.missing:
             parts = [*self._parts, self._parts[0]]
             afterwards = stage.run(*parts, schedule=schedule)
             if is_broken(afterwards, race.baseline.serial) and is_broken(afterwards, [stage.run(*parts)]):
                 return replace(race, harm=as_broken(harm, race.run), run=afterwards)
         return replace(race, harm=harm)
+
+    def _is_guarded_by_session(self, baseline: Baseline) -> bool:
+        """Return whether a serial repeat is refused only because the first request has changed the session.
+
+        A login does that. Two browsers could then both succeed, so it does no harm if two clicks in one of them do.
+        """
+        alone = baseline.alone[0]
+        changed = {change.table for change in alone.changes}
+        for statement in alone.statements:
+            tables = {region.name for region in statement.effects.regions}
+            if tables & changed:
+                return False
+            if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own
+                run = self._stage.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
+                return all(baseline.accepted(run))
+        return False

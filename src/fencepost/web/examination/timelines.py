@@ -7,17 +7,22 @@ from dataclasses import replace
 from fencepost.backends.postgres.backend import CLOSED_IN_TRANSACTION
 from fencepost.backends.sql.effects import Verb
 from fencepost.diagnostics import Entry, Role
+from fencepost.races.statements import Statement
 from fencepost.races.timelines import TEXT_WIDTH, Timeline
 from fencepost.schedules.executions import Response
 from fencepost.text import shorten
 from fencepost.web.examination.stage import Run
 
-MAX_STATEMENTS = 5  # of one actor, apart from its commits
+LATER_REQUEST = 2
+"""The actor that shows an endpoint to be broken. Only its response matters, so it gets no column."""
+MAX_STATEMENTS = 4  # of one actor, apart from its commits
+STATEMENT_WIDTH = 90
 SUMMARY_WIDTH = 30
 """A longer row is not shown. It would be hard to read, and may hold a password hash or a token."""
 
 _COLUMN_LIST = re.compile(r"^SELECT [^(),]+,[^()]+? FROM\b")
 _QUALIFIER = re.compile(r"""(?P<string>'[^']*')|"?\b\w+"?\.(?=["a-z_])""")
+_LONG_STRING = re.compile(r"'([^']{0,12})([^']*)'")
 _NOISE = re.compile(r"(?P<string>'[^']*')|::\w+| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
 
 
@@ -26,6 +31,13 @@ class RequestTimeline(Timeline):
         super().__init__(run.observation)
         self._run = run
         self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
+
+    def entries(self, evidence: Collection[int]) -> list[Entry]:
+        entries = [entry for entry in super().entries(evidence) if entry.actor != LATER_REQUEST]
+        if LATER_REQUEST in self._results:
+            result = self.result_of(LATER_REQUEST)
+            entries.append(replace(result, text=f"a later request {result.text}", actor=None))
+        return entries
 
     def choose(self, evidence: Collection[int]) -> set[int]:
         statements = self._run.statements
@@ -40,9 +52,7 @@ class RequestTimeline(Timeline):
                 or each.began in evidence
                 or tables & {part.name for part in each.effects.regions}
             ]
-            related.sort(
-                key=lambda each: (each.began not in evidence, not each.response.error, not each.effects.writes)
-            )
+            related.sort(key=lambda each: _irrelevance(each, evidence))
             for statement in related[:MAX_STATEMENTS]:
                 chosen |= {statement.began, statement.ended}
             commits = {each.committed for each in own if each.began in chosen and each.has_committed_writes}
@@ -55,7 +65,8 @@ class RequestTimeline(Timeline):
         if " JOIN " not in text and text.count("SELECT") <= 1 and text.split()[0].isupper():
             text = _QUALIFIER.sub(lambda match: match["string"] or "", text)
         text = _NOISE.sub(lambda match: match["string"] or "", text)
-        return super().describe_request(_COLUMN_LIST.sub("SELECT ... FROM", text))
+        text = _LONG_STRING.sub(lambda match: f"'{match[1]}...'" if len(match[2]) > 8 else match[0], text)
+        return shorten(super().describe_request(_COLUMN_LIST.sub("SELECT ... FROM", text)), STATEMENT_WIDTH)
 
     def describe_response(self, response: Response) -> str:
         is_long_row = len(response.summary) > SUMMARY_WIDTH
@@ -70,3 +81,8 @@ class RequestTimeline(Timeline):
             return entry
         text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)
         return replace(entry, text=text, location=self.locate(response.error_stack))
+
+
+def _irrelevance(statement: Statement, evidence: Collection[int]) -> tuple[bool, bool, bool, int]:
+    distance = min((abs(statement.began - index) for index in evidence), default=0)
+    return distance > 0, not statement.response.error, not statement.effects.writes, distance

@@ -9,4 +9,7 @@ def test_it_responds(client, route):
     Member.objects.create(balance=100)
     Export.objects.create()
     Invoice.objects.create()
+    session = client.session
+    session["is_expected"] = True
+    session.save()
     assert client.post(f"/{route}").status_code == 200

@@ -1,11 +1,12 @@
 """Views that differ from a serial run in some way. Only those under ``harmful/`` hurt anybody."""
 
 import datetime as dt
+import secrets
 
 from django.core.cache import cache
 from django.db import transaction
 from django.db.models import F, Q
-from django.http import HttpResponse
+from django.http import HttpResponse, JsonResponse
 from django.urls import path
 from django.utils import timezone
 
@@ -39,6 +40,20 @@ def harmless_view(request):
     member = Member.objects.get()
     Member.objects.update(view_count=member.view_count + 1)
     return HttpResponse()
+
+
+def harmless_sign_in(request):
+    if not request.session.pop("is_expected", False):
+        return HttpResponse(status=400)
+    Member.objects.update(name="signed in")
+    return JsonResponse({"token": secrets.token_hex()})
+
+
+def harmful_sign_in(request):
+    if not request.session.pop("is_expected", False) or Member.objects.get().name == "code used":
+        return HttpResponse(status=400)
+    Member.objects.update(name="code used")
+    return JsonResponse({"token": secrets.token_hex()})
 
 
 def harmless_export(request):
