@@ -81,7 +81,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference(harm, run, race.baseline.nearest(run.changes), "a serial order"),
         notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
-        help=remedy_for(harm.symptom, conclusion.anomaly, recordings[0].orm),
+        help=remedy_for(harm, conclusion.anomaly, recordings[0].orm),
     )
     # Two different requests have many outcomes that no serial order has, and their users rarely make both at once.
     is_likely = scenario is not Scenario.PAIR or harm.symptom in (Symptom.LOST_UPDATE, Symptom.BROKEN)
@@ -105,7 +105,7 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
         difference=_difference(
             harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
         ),
-        help=remedy_for(harm.symptom, None, recording.orm),
+        help=remedy_for(harm, None, recording.orm),
     )
     # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
     is_served = recording.is_get and run.outlines[-1] == crash.once.outlines[0]

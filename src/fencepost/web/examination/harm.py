@@ -16,6 +16,9 @@ from fencepost.web.examination.stage import Run
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.results import Scenario, Symptom
 
+THE_CACHE = "the cache"
+"""The subject of a harm that involves no table."""
+
 _LOGGED_OUT = ("401", "403")
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+|\b7\d{8}\b")
 
@@ -228,7 +231,7 @@ def is_broken(run: Run, references: Sequence[Run]) -> bool:
 def as_broken(harm: Harm | None, run: Run) -> Harm:
     """Return the harm of a run after which the endpoint is broken, even if its rows look right."""
     if harm is None:
-        return Harm(Symptom.BROKEN, _first_written(run, run.changes) or "the cache")
+        return Harm(Symptom.BROKEN, _first_written(run, run.changes) or THE_CACHE)
     return replace(harm, symptom=Symptom.BROKEN)
 
 

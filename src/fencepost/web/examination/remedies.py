@@ -3,6 +3,7 @@
 from dataclasses import asdict, dataclass
 
 from fencepost.races.anomalies import Anomaly
+from fencepost.web.examination.harm import THE_CACHE, Harm
 from fencepost.web.records import OrmName
 from fencepost.web.results import Symptom
 
@@ -34,7 +35,7 @@ _LOCK_OR_CONDITION = "read the row with {lock}, or make the write conditional an
 _UNIQUE_OR_LOCK = "add a unique constraint and handle its error, or first lock a parent row with {lock}"
 _FOR_RACES = {
     Symptom.LOST_UPDATE: "read the row with {lock}, or update it with {relative_update}",
-    Symptom.HALF_DONE: "make all writes in {transaction}; and {lock} keeps the second request waiting",
+    Symptom.HALF_DONE: "read the row with {lock}, so that the second request waits for the first",
     Symptom.LEFTOVERS: "make all writes in {transaction}",
     Symptom.DUPLICATE_ROWS: _UNIQUE_OR_LOCK,
     Symptom.SERVER_ERROR: "catch the error, and respond as to a request that comes second",
@@ -47,8 +48,11 @@ _FOR_CRASHES = {
 }
 
 
-def remedy_for(symptom: Symptom, anomaly: Anomaly | None, orm: OrmName) -> str:
+def remedy_for(harm: Harm, anomaly: Anomaly | None, orm: OrmName) -> str:
     """``anomaly`` is None for a crash."""
+    symptom = harm.symptom
+    if harm.subject == THE_CACHE:
+        return "give the entry in the cache a timeout"
     if anomaly is None:
         text = _FOR_CRASHES.get(symptom, "make all writes in {transaction}")
     else:
