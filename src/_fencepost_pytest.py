@@ -96,5 +96,6 @@ def fencepost_replay(request: pytest.FixtureRequest) -> Iterator[object]:
     """The requests of the test that the marker of this name refers to, as actors for ``fencepost.race``."""
     from fencepost.web.regression.plugin import replay_for  # noqa: PLC0415 - see above
 
-    with replay_for(request.node) as replay:
-        yield replay
+    replay = replay_for(request.node)
+    yield replay
+    replay.close()

@@ -58,6 +58,7 @@ def test_coroutines_in_place_of_their_functions_cause_no_second_warning():
         ({"check": generator}, TypeError, "check is a generator function"),
         ({"check": redeem}, TypeError, "it must take nothing, or the results of all 2 actors"),
         ({"reset": redeem}, TypeError, "reset has the parameters"),
+        ({"retry": actor, "check": actor}, TypeError, "retry goes with one actor and a check"),
         ({"tolerate": "deadlock"}, TypeError, "tolerate must be a list"),
         ({"tolerate": ValueError}, TypeError, "tolerate must be a list"),
         ({"tolerate": [ValueError()]}, TypeError, "tolerate must be a list"),

@@ -526,3 +526,28 @@ def test_executions_are_not_kept(clients):
     clients.race(handler, reset=count_executions)
     early, late = kept
     assert late <= early
+
+
+def test_a_retry_runs_only_after_its_actor_has_failed(clients):
+    db = clients.of_actors[0]
+
+    def transfer(*, fails):
+        db("UPDATE account SET balance = balance - 10 WHERE id = 1")
+        if fails:
+            raise ConnectionError
+        db("UPDATE account SET balance = balance + 10 WHERE id = 2")
+
+    def transfer_atomically(*, fails):
+        with db.transaction():
+            transfer(fails=fails)
+
+    def race(function):
+        return fencepost.race(
+            partial(function, fails=True), retry=partial(function, fails=False), check=lambda: balance(clients) == 90
+        )
+
+    with pytest.raises(fencepost.RaceFound, match="if A fails halfway, and B tries again") as raised:
+        race(transfer)
+    assert raised.value.diagnostic.kind is Kind.FAILED_RECOVERY
+    assert "schedule=" not in str(raised.value)
+    assert race(transfer_atomically).schedules == 1

@@ -65,6 +65,7 @@ def _migrate(connection: Any) -> Declarations:
         )
     except Exception as error:  # noqa: BLE001 - a migration may have been written for SQLite only
         connection.close()
+        connection.connect()  # a failed schema editor may have left its atomic block open
         with connection.cursor() as cursor:
             cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         return Declarations([f"{FROM_TESTS}, because the migrations fail on PostgreSQL ({error_text(error)})"])

@@ -40,7 +40,9 @@ class Candidate:
 
 
 class Recorder:
-    def __init__(self) -> None:
+    def __init__(self, *, max_alike: int = 1) -> None:
+        """``max_alike`` is how many requests of one test are kept if they have the same features."""
+        self._max_alike = max_alike
         self.results = Results()
         self.test = ""
         """The node id of the test that is running."""
@@ -133,9 +135,9 @@ class Recorder:
         result.writing_requests += 1
         try:
             candidate = self._candidate(request, trace, checkpoint)
-            if any(kept.features == candidate.features for kept in self._candidates):
+            if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
                 return False
-            if len(self._candidates) == MAX_KEPT:
+            if len(self._candidates) == MAX_KEPT * self._max_alike:
                 raise NotExamined(f"comes after {MAX_KEPT} other writing requests of its test")  # noqa: TRY301
             candidate.checkpoint.wait_until_detached()
         except NotExamined as obstacle:

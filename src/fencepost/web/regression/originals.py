@@ -47,8 +47,9 @@ def stand_in_for(test: pytest.Item, collected: Iterable[pytest.Item]) -> pytest.
     """Return a new item for the original of a regression test. Raise ``Inconclusive`` if there is none."""
     node_id = Marked.on(test).test
     known = {node.path: node for item in collected for node in item.listchain() if _is_file_or_directory(node)}
+    path = test.config.rootpath / node_id.partition("::")[0]
     try:
-        original = _find(_module(test.config.rootpath / node_id.partition("::")[0], known), node_id)
+        original = _find(_module(path, known), node_id) if path.is_file() else None
     except (Exception, pytest.skip.Exception) as error:
         raise Inconclusive(f"cannot collect {node_id} ({error_text(error)})") from error
     if original is None:
@@ -76,8 +77,6 @@ def _module(path: Path, known: Mapping[Path, object]) -> pytest.Module:
     """Reuse the nodes that exist, since fixtures belong to them."""
     if isinstance(module := known.get(path), pytest.Module):
         return module
-    if not path.is_file():
-        raise FileNotFoundError(path)
     parent = _directory(path.parent, known)
     created: pytest.Module = parent.ihook.pytest_pycollect_makemodule(module_path=path, parent=parent)
     return created

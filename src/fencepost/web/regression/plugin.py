@@ -1,7 +1,7 @@
 """The pytest hooks for regression tests. ``_fencepost_pytest`` registers them only if it has collected such a test."""
 
 import contextlib
-from collections.abc import Generator, Iterator
+from collections.abc import Generator
 from dataclasses import replace
 from functools import cached_property
 
@@ -16,9 +16,9 @@ from fencepost.storage.postgres.databases import Databases
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.configuration import options_of
 from fencepost.web.examination.copies import Copies
-from fencepost.web.recording.recorder import Recorder
 from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, copy_node_id, stand_in_for
-from fencepost.web.regression.replays import OriginalRun, Replay, Workspace
+from fencepost.web.regression.replays import Replay, Workspace
+from fencepost.web.regression.runs import OriginalRun, running
 from fencepost.web.settings import parse_settings
 
 PLUGIN_NAME = "fencepost-regression"
@@ -42,8 +42,8 @@ def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
                 item.stash[_ORIGINAL_RUN] = error
 
 
-@contextlib.contextmanager
-def replay_for(test: pytest.Item) -> Iterator[Replay]:
+def replay_for(test: pytest.Item) -> Replay:
+    """The caller must close it."""
     __tracebackhide__ = True
     marked = Marked.on(test)
     original = test.stash[_ORIGINAL_RUN]
@@ -60,9 +60,8 @@ def replay_for(test: pytest.Item) -> Iterator[Replay]:
         workspace = plugin.workspace
     except ConfigError as error:
         raise Inconclusive(str(error)) from None
-    with contextlib.closing(Replay(original, workspace, options)) as replay:
-        test.stash[_REPLAY] = replay
-        yield replay
+    test.stash[_REPLAY] = Replay(original, workspace, options)
+    return test.stash[_REPLAY]
 
 
 class RegressionTests:
@@ -88,7 +87,7 @@ class RegressionTests:
             return None
         copy_node_id(item, test)  # pytest-xdist may have added a group
         test.ihook.pytest_runtest_logstart(nodeid=test.nodeid, location=test.location)
-        with _running(item, test) as original:
+        with running(item, test) as original:
             test.stash[_ORIGINAL_RUN] = original
             runtestprotocol(test, nextitem=nextitem)
         test.ihook.pytest_runtest_logfinish(nodeid=test.nodeid, location=test.location)
@@ -101,27 +100,5 @@ class RegressionTests:
         try:
             return (yield)
         finally:
-            if (replay := item.stash.get(_REPLAY, None)) and replay.obstacle:
-                raise replay.obstacle from None
-
-
-@contextlib.contextmanager
-def _running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
-    """Run the original, and keep the checkpoints of its requests within the context."""
-    recorder = Recorder()
-    recorder.test = Marked.on(test).test
-    candidates = []
-    try:
-        with recorder.installed():
-            reports = runtestprotocol(original, log=False, nextitem=test)
-        candidates = recorder.take_candidates()
-        yield OriginalRun(
-            test=recorder.test,
-            candidates=candidates,
-            results=recorder.results,
-            failure=next((report.longreprtext for report in reports if report.failed), None),
-            skip_reason=next((each.longrepr[2] for each in reports if isinstance(each.longrepr, tuple)), None),
-        )
-    finally:
-        for candidate in [*candidates, *recorder.take_candidates()]:
-            candidate.checkpoint.close()
+            if (replay := item.stash.get(_REPLAY, None)) and replay.server.obstacle:
+                raise replay.server.obstacle.with_traceback(None) from None

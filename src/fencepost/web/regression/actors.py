@@ -1,0 +1,107 @@
+"""The requests and the queries of a regression test."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+
+from fencepost.schedules.actor import current_actor
+from fencepost.schedules.executions import Inconclusive
+from fencepost.traces import EffectCall
+from fencepost.web.examination.actors import Part, Relay, SharedState
+from fencepost.web.examination.crashes import crash_points
+from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.records import NotExamined
+from fencepost.web.regression.measures import (
+    has_committed_all,
+    has_uncommitted_writes,
+    read_after,
+)
+
+
+@dataclass(frozen=True)
+class Result:
+    """What a request returns as an actor, and so what ``check`` gets."""
+
+    response: str
+    """The status, and where a redirect leads. After a crash, ``crashed``."""
+    is_accepted: bool = field(compare=False)
+    """Whether that is the response which the request gets by itself."""
+    was_rolled_back: bool = field(compare=False)
+    """Whether it has crashed with writes that it had not committed."""
+    has_committed_all: bool = field(compare=False)
+    """False if it has crashed before its last commit."""
+    effects: Sequence[EffectCall] = field(compare=False, repr=False)
+
+
+@dataclass(frozen=True)
+class Request:
+    """An actor that serves a recorded request, in a new process each time."""
+
+    part: Part
+    alone: Run
+    server: "Server"
+
+    def __call__(self) -> Result:
+        return self.server.serve(self)
+
+    def crashes(self) -> list["Request"]:
+        """Return a variant for each commit and each effect after which more is to come. Its process dies there."""
+        return [replace(self, part=replace(self.part, crashes_after=steps)) for steps in crash_points(self.alone)]
+
+    def later(self, *, seconds: float) -> "Request":
+        """Return a variant whose clock is ahead, so that timeouts have expired."""
+        return replace(self, part=replace(self.part, delay_s=seconds))
+
+
+@dataclass(frozen=True)
+class Query:
+    """Call it to read the copy as it is now."""
+
+    stage: Stage
+    read: Callable[[], object]
+
+    def __call__(self) -> object:
+        return self.read()
+
+    def after(self, *requests: Request) -> object:
+        """Return the value after these requests have run one after the other. Do not call this within a race."""
+        return read_after(self.stage, [request.part for request in requests], self.read)
+
+
+class Server:
+    """Serves the requests of one test, in all of its races."""
+
+    def __init__(self) -> None:
+        self.obstacle: Inconclusive | None = None
+        """Why a replay has given up, if one has."""
+        self._shared = SharedState()
+        self._actors_seen: set[int] = set()
+
+    def serve(self, request: Request) -> Result:
+        try:
+            served = Relay(request.part, self._shared_state()).run()
+        except NotExamined as obstacle:
+            self.obstacle = inconclusive(request.part.replayer.recording.endpoint, obstacle)
+            raise self.obstacle from None
+        steps = request.part.crashes_after if served.response is None else None
+        return Result(
+            response=served.outline,
+            is_accepted=served.outline == request.alone.outlines[0],
+            was_rolled_back=steps is not None and has_uncommitted_writes(request.alone, steps),
+            has_committed_all=steps is None or has_committed_all(request.alone, steps),
+            effects=[effect.call for effect in served.effects],
+        )
+
+    def _shared_state(self) -> SharedState:
+        """Each schedule starts all of its actors, so one that has been here before begins the next schedule."""
+        actor = current_actor()
+        if actor is None:
+            raise Inconclusive("a request can run only as an actor of fencepost.race(), or in Query.after()")
+        if actor.number in self._actors_seen or not self._actors_seen:
+            self._shared = SharedState()
+            self._actors_seen.clear()
+        self._actors_seen.add(actor.number)
+        return self._shared
+
+
+def inconclusive(endpoint: str, obstacle: NotExamined) -> Inconclusive:
+    return Inconclusive(f"{endpoint} {obstacle}")

@@ -1,0 +1,70 @@
+"""Runs the original of a regression test, and records its requests."""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+import pytest
+from _pytest.runner import runtestprotocol
+
+from fencepost.web.recording.recorder import Candidate, Recorder
+from fencepost.web.records import NotExamined
+from fencepost.web.regression.originals import Marked
+from fencepost.web.results import Results
+
+MAX_ALIKE = 3
+"""After a fix such as an upsert, the request of the finding may have the same statements as an earlier one."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class OriginalRun:
+    """What the test that makes the requests has done."""
+
+    test: str
+    candidates: Sequence[Candidate]
+    results: Results
+    failure: str | None
+    skip_reason: str | None
+
+    def candidate(self, endpoint: str, status: int, ordinal: int) -> Candidate:
+        """Raise ``NotExamined`` if the test has made no such request, or if it cannot be replayed."""
+        for candidate in self.candidates:
+            recording = candidate.recording
+            if (recording.endpoint, recording.ordinal) != (endpoint, ordinal):
+                continue
+            if recording.status != status:
+                raise NotExamined(f"responds {recording.status} in {self.test}, not {status}")
+            return candidate
+        if self.failure:
+            raise NotExamined(f"cannot be replayed, because {self.test} fails:\n\n{self.failure}")
+        if obstacles := self.results.endpoint(endpoint).obstacles:
+            raise obstacles[0]
+        made = [f"{each.recording.endpoint} (ordinal={each.recording.ordinal})" for each in self.candidates]
+        raise NotExamined(
+            f"(ordinal={ordinal}) is not among the writing requests of {self.test}: {', '.join(made) or 'none'}"
+        )
+
+
+@contextlib.contextmanager
+def running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
+    """Run the original, and keep the checkpoints of its requests within the context."""
+    recorder = Recorder(max_alike=MAX_ALIKE)
+    recorder.test = Marked.on(test).test
+    candidates = []
+    try:
+        with recorder.installed():
+            reports = runtestprotocol(original, log=False, nextitem=test)
+        candidates = recorder.take_candidates()
+        yield OriginalRun(
+            test=recorder.test,
+            candidates=candidates,
+            results=recorder.results,
+            failure=next((report.longreprtext for report in reports if report.failed), None),
+            skip_reason=next(
+                (each.longrepr[2].removeprefix("Skipped: ") for each in reports if isinstance(each.longrepr, tuple)),
+                None,
+            ),
+        )
+    finally:
+        for candidate in [*candidates, *recorder.take_candidates()]:
+            candidate.checkpoint.close()
