@@ -116,6 +116,17 @@ def test_a_new_row_is_contested_only_if_the_other_user_would_see_it(query, conte
     assert make_twin(SHOP, usage, ADA, presumably_owns(usage)).contested_tables(SHOP, usage) == contested
 
 
+def test_a_lock_on_the_user_is_ambiguous_after_reading_a_shared_row_of_that_user():
+    def ambiguous_table(*statements):
+        usage = usage_of(*statements)
+        return make_twin(SHOP, usage, ADA, presumably_owns(usage)).ambiguous_table(SHOP, usage)
+
+    lock = "SELECT * FROM logins WHERE id = 1 FOR UPDATE"
+    assert ambiguous_table(READ_PRODUCT, lock) == "products"
+    assert ambiguous_table(lock, READ_PRODUCT) is None
+    assert ambiguous_table("SELECT * FROM carts WHERE id = 1", lock) is None
+
+
 def random_database(generator):
     """Return tables that refer to each other in any way, and rows that satisfy their constraints."""
     tables = {"users": table("users", "id name uuid", ["name", "uuid"])}

@@ -6,7 +6,9 @@ from fencepost.web.examination.harm import Baseline, Harm, depends_on_user
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.rivals.contests import Contest, StagedContest
 from fencepost.web.examination.stage import Run
-from fencepost.web.results import Scenario
+from fencepost.web.results import Scenario, Symptom
+
+_MISCOUNTS = (Symptom.APPLIED_TWICE, Symptom.LOST_UPDATE, Symptom.NOT_SERIALIZABLE)
 
 
 class Agenda:
@@ -16,7 +18,7 @@ class Agenda:
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
         """For each scenario that works without scarcity: A followed by B, and B by itself."""
         self._causes = {race.harm.cause for race in races}
-        self._has_harm = any(race.harm.symptom.is_harmful for race in races)
+        self._lets_both_pass = any(_matters(race.harm) and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[str] = set()
         """The tables about which another race would tell nothing new."""
         self._settle(Scenario.DOUBLE_SUBMIT, races)
@@ -38,7 +40,7 @@ class Agenda:
         if contest.scarcity is not None:
             return is_refused
         self._plain[contest.scenario] = (serial, staged.alone[1])
-        return not (is_refused and self._has_harm)  # a double submit has got past the same check
+        return not (is_refused and self._lets_both_pass)  # a double submit has got past the same check
 
     def news(self, contest: Contest, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
         """Take note of the races of a contest, and return those that no earlier one has shown."""
@@ -51,16 +53,22 @@ class Agenda:
         return new
 
     def _is_new(self, contest: Contest, harm: Harm) -> bool:
-        if contest.scarcity is not None and harm.subject in contest.contested and harm.symptom.is_harmful:
+        if contest.scarcity is not None and harm.subject in contest.contested and _matters(harm):
             return True  # no earlier race has run into this limit
+        if contest.scarcity is not None and harm.symptom in _MISCOUNTS:
+            return False  # the limit has held, and the request that it has stopped was merely counted
         return harm.cause not in self._causes and harm.subject not in self._settled
 
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
         """If only one request should have written a table, the cause lies in the check that stops the other one."""
         for race in races:
-            if race.harm.symptom.is_harmful:
+            if _matters(race.harm):
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
                 self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
+
+
+def _matters(harm: Harm) -> bool:
+    return harm.symptom.is_harmful and not harm.is_statistic
 
 
 def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:

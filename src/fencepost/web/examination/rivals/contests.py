@@ -102,11 +102,14 @@ class UnfitContest(NotExamined):
 @contextlib.contextmanager
 def staged_contest(copy: Copy, part: Part, contest: Contest) -> Iterator[StagedContest]:
     """Raise ``UnfitContest`` unless each of the two requests works by itself."""
+    rows = Rows.before(contest.once)
+    if contest.twin and (table := contest.twin.ambiguous_table(rows, Usage.of(contest.once, rows))):
+        raise UnfitContest(f"it locks its user, who in the test also owns the row in {table}")
     with contextlib.ExitStack() as stack:
         try:
             stage = stack.enter_context(stage_with(copy, contest.rows.as_tables()))
-        except NotExamined as obstacle:  # a constraint does not allow the new values
-            raise UnfitContest(f"the database does not accept the rows for that ({obstacle})") from None
+        except NotExamined:
+            raise UnfitContest("a constraint does not allow the rows that this needs") from None
         stage.contested = contest.contested
         first = _works_alone(stage, part, contest)
         if contest.twin is None:

@@ -99,7 +99,7 @@ def is_spelled(value: str | None, text: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Usage:
-    """What a request does when it runs by itself. Changes that cannot matter, as to a session, are left out."""
+    """What a request does when it runs by itself. Changes to sessions, logs and statistics are left out."""
 
     statements: Sequence[Effects]
     inserted: Sequence[TableRow] = ()
@@ -108,7 +108,7 @@ class Usage:
 
     @classmethod
     def of(cls, run: Run, rows: Rows) -> Self:
-        tables = {change.table for change in run.changes if not change.is_timestamp}
+        tables = {change.table for change in run.changes if not (change.is_timestamp or change.is_statistic)}
         added = [row for row in run.observation.added if row.table in tables]
         by_key = {rows.key(row): row for row in added}
         changed = {old: by_key.get(rows.key(old)) for old in run.observation.removed if old.table in tables}

@@ -24,6 +24,7 @@ _ALPHABETS = (string.digits, "abcdef", "ABCDEF", string.ascii_lowercase[6:], str
 
 @dataclass(frozen=True)
 class Twin:
+    user: TableRow
     originals: frozenset[TableRow]
     """The rows of the test's user. All others are shared."""
     copies: Sequence[TableRow]
@@ -35,6 +36,22 @@ class Twin:
         shared_reads = [region for region in usage.reads if not self._is_private(region)]
         seen = {row.table for row in usage.inserted for region in shared_reads if rows.is_within(row, region)}
         return changed | seen
+
+    def ambiguous_table(self, rows: Rows, usage: Usage) -> str | None:
+        """Return the table of a shared row that refers to the user, if the request then locks the row of the user.
+
+        It may mean to lock the owner of that row, whoever asks. The twin would lock itself, and so exclude nobody.
+        """
+        owned = None
+        for effects in usage.statements:
+            if owned and not effects.writes and any(rows.is_within(self.user, region) for region in effects.locks):
+                return owned
+            for region in effects.regions:
+                if region.where and region.name in rows.tables:
+                    shared = [row for row in rows.within(region) if row not in self.originals]
+                    if any(parent == self.user for row in shared for _, parent in rows.parents(row)):
+                        owned = region.name
+        return None
 
     def _is_private(self, region: Region) -> bool:
         for column, text in region.where:
@@ -58,7 +75,7 @@ def make_twin(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Twi
                 keys.renew(row, renewable)
     keys.spread()
     copies = [TableRow(row.table, keys.translated(row)) for row in originals]
-    return Twin(frozenset(originals), copies, keys.translation)
+    return Twin(user, frozenset(originals), copies, keys.translation)
 
 
 def _belongings(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:
