@@ -56,19 +56,22 @@ class Project:
         return Outcome(self.directory, process.returncode, process.stdout, content)
 
     def run_plain(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        with self.start(*arguments) as process:
+            output, _ = process.communicate()
+        print(output)  # pytest shows it if the test fails
+        return subprocess.CompletedProcess(process.args, process.returncode, output)
+
+    def start(self, *arguments: str) -> subprocess.Popen[str]:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
         environment[SERVER_VARIABLE] = choose_server(None).url.text  # one server for all runs
-        process = subprocess.run(  # noqa: S603 - our own command
+        return subprocess.Popen(  # noqa: S603 - our own command
             [sys.executable, "-m", "pytest", *arguments],
             cwd=self.directory,
             env=environment,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            check=False,
         )
-        print(process.stdout)  # pytest shows it if the test fails
-        return process
 
     def keep_regression_tests(self, outcome: Outcome) -> None:
         """Copy those of a run into the tests of the project."""

@@ -1,12 +1,13 @@
 """Keeps a fork of the test process from outliving its examiner, and from exhausting the machine."""
 
 import contextlib
+import ctypes
 import os
 import posix
 import re
 import resource
 import signal
-from fcntl import F_SETFL, F_SETOWN, F_SETSIG, fcntl
+from fcntl import F_SETFL, F_SETOWN, F_SETSIG
 
 from fencepost.web.channel import Channel
 from fencepost.web.replay.kernel import read_proc
@@ -16,15 +17,17 @@ MAX_GROWTH_BYTES = 2 * 2**30
 MAX_FILE_BYTES = 2**30
 """Temporary files may be in memory, too."""
 
+_fcntl = ctypes.CDLL(None).fcntl  # pyfakefs replaces the function of the standard library
+
 
 def tether(lifeline: Channel, owner: int) -> None:
     """Have the kernel kill ``owner`` once the other end of a silent channel is closed. That also ends a hang in C.
 
     ``owner`` is this process, or the negated id of its group.
     """
-    fcntl(lifeline.fileno(), F_SETOWN, owner)
-    fcntl(lifeline.fileno(), F_SETSIG, signal.SIGKILL)
-    fcntl(lifeline.fileno(), F_SETFL, os.O_ASYNC)
+    _fcntl(lifeline.fileno(), F_SETOWN, owner)
+    _fcntl(lifeline.fileno(), F_SETSIG, signal.SIGKILL)
+    _fcntl(lifeline.fileno(), F_SETFL, os.O_ASYNC)
     if lifeline.is_ready(0):  # it is closed already
         posix._exit(1)  # noqa: SLF001 - documented
 

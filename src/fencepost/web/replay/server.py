@@ -3,14 +3,16 @@
 import contextlib
 import functools
 import gc
+import io
 import logging
 import os
 import signal
 import sys
 import threading
 import time
+import warnings
 from collections.abc import Callable, Sequence
-from posix import _exit, fork, getpid  # tests may replace those of `os`
+from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
 from fencepost.races.values import error_text
@@ -23,7 +25,7 @@ from fencepost.web.orms.translating import translating
 from fencepost.web.records import NotExamined, OrmName, Response
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
-from fencepost.web.replay.clock import start_clock
+from fencepost.web.replay.clock import real_date_classes, start_clock
 from fencepost.web.replay.descriptors import Inherited, detach_descriptors, file_positions
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.hashes import remember_hashes
@@ -103,7 +105,8 @@ class ForkServer:
             del os.environ[name]
         self._sandbox = Sandbox(target.address, target.scratch, self._link.give_up)
         self._orm_name = target.orm
-        self._orm = _REDIRECTS[target.orm](target.address, target.settings, before_statement)
+        with real_date_classes():
+            self._orm = _REDIRECTS[target.orm](target.address, target.settings, before_statement)
         self._production = Production(target.settings, self._orm.commit_injected)
 
     def _create_tables(self, message: CreateTables) -> object:
@@ -151,15 +154,16 @@ def _isolate() -> None:
     """Undo what the test process has set up for itself."""
     sys.settrace(None)  # a coverage tool
     threading.settrace(None)
-    sys.stdout = sys.stderr = open(1, "w", errors="replace", closefd=False)  # noqa: SIM115 - it leads nowhere by now
+    sys.stdout = sys.stderr = io.TextIOWrapper(io.FileIO(1, "w", closefd=False), errors="replace")  # it leads nowhere
     logging.disable(logging.CRITICAL)  # a handler may write a file, or send a mail
+    warnings.simplefilter("ignore")  # in production, a warning is not an error
     signal.set_wakeup_fd(-1)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
 
 
 def _reap_children() -> None:
     with contextlib.suppress(ChildProcessError):
-        while os.waitpid(-1, os.WNOHANG)[0]:
+        while waitpid(-1, os.WNOHANG)[0]:
             pass
 
 
