@@ -107,7 +107,7 @@ def test_celery_tasks_are_neither_run_nor_published():
 
     outcome = replayed(enqueue)
     assert [text for _, text, _ in calls(outcome)] == ["ship(1, fast=True)", "bill(2)", "celery.chain()", "ship(4)"]
-    assert outcome.obstacle == "needs the result of the task ship"
+    assert outcome.obstacle.startswith("needs the result of the task ship (")
 
 
 @responses.activate
@@ -133,7 +133,7 @@ def test_only_requests_that_change_something_are_effects():
     post = "POST bank.invalid(path='/charges')"
     put = "PUT bank.invalid(path='/charges')"
     assert calls(outcome) == [(CALL, post, ""), (CALL, post, "'a'"), (CALL, post, "'b'"), (CALL, put, "/charges")]
-    assert outcome.obstacle == "sends a POST request to other.invalid that its test has not mocked"
+    assert outcome.obstacle.startswith("sends a POST request to other.invalid that its test has not mocked (")
 
 
 def test_httpx_counts_unless_it_calls_an_application_in_this_process():
@@ -197,13 +197,13 @@ def test_a_mock_that_runs_out_of_results_raises_nothing(services):
     with mock.patch("services.charge", side_effect=["ok"]), mock.patch("services.new_code", side_effect=[1]):
         assert replayed(lambda: [services.charge(), services.charge()]).value == ["ok", "ok"]
         outcome = replayed(lambda: [services.new_code(), services.new_code()])
-    assert outcome.obstacle == "calls new_code more often than its side_effect allows"
+    assert outcome.obstacle.startswith("calls new_code more often than its side_effect allows (")
 
 
 @pytest.mark.parametrize("side_effect", [AssertionError, pytest.fail])
 def test_an_assertion_in_a_mock_ends_the_replay(services, side_effect):
     with mock.patch("services.new_code", side_effect=side_effect):
-        assert replayed(services.new_code).obstacle == "fails an assertion in a mock of its test"
+        assert replayed(services.new_code).obstacle.startswith("fails an assertion in a mock of its test (")
 
 
 def test_a_named_function_is_stubbed_unless_the_test_has_mocked_it(services):
