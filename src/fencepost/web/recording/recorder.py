@@ -103,14 +103,15 @@ class Recorder:
         return active[0] if len(active) == 1 else None
 
     def _begin(self, request: Request, trace: RequestTrace) -> Checkpoint | None:
+        checkpoint = None
         with self._lock:
-            self._active.append(trace)
             self.results.requests += 1
             try:
-                return Checkpoint(request)
+                checkpoint = Checkpoint(request)
             except Exception as error:  # noqa: BLE001 - the test must not see it
                 trace.obstacle = NotExamined(f"cannot be forked ({error_text(error)})")
-                return None
+            self._active.append(trace)  # only now, since a timeout of the test may interrupt the fork
+        return checkpoint
 
     def _end(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
         is_kept = False
