@@ -304,6 +304,17 @@ def test_the_metadata_adds_what_is_meant_for_postgres_but_not_what_a_migration_h
     assert not refuses(copy, "INSERT INTO seat (place, owner) VALUES (2, 'ann')")
 
 
+def test_a_table_that_a_migration_has_reflected_does_not_hide_the_declared_one():
+    metadata = sa.MetaData()
+    sa.Table("link", metadata, sa.Column("id", sa.Uuid))
+    sa.Table("linked", metadata, sa.Column("id", sa.Uuid))
+    with sa.create_engine("sqlite://").connect() as connection:
+        metadata.create_all(connection)
+        reflected = sa.Table("link", sa.MetaData(), autoload_with=connection)
+        schema = take_snapshot(connection.connection, "sqlite").schema
+    assert declarations_for(schema).column_types[("public", reflected.name), "id"] == "UUID"
+
+
 def test_a_copy_that_lacks_a_column_is_not_used(copy_of):
     snapshot = sqlite_snapshot("CREATE TABLE shape (xmin INT)")
     with pytest.raises(NotExamined, match=r"a column that the copy lacks: shape\.xmin"):

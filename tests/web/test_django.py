@@ -16,7 +16,7 @@ def test_migrations_async_views_isolation_levels_and_several_databases(project):
     ]
     assert outcome.obstacles("POST /move") == ["uses several databases, which is not supported"]
     assert outcome.obstacles("POST /mix") == ["uses both Django's ORM and SQLAlchemy, which is not supported"]
-    assert outcome.exit_status == 2
+    assert len(outcome.report["errors"]) == 3
 
 
 def test_the_index_of_a_migration_is_carried_over_if_that_fails_on_postgres(project, monkeypatch):

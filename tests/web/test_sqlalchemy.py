@@ -5,6 +5,8 @@ import sqlalchemy
 from sqlalchemy import create_engine
 from starlette.routing import Route
 
+from fencepost.races.servers import choose_server
+from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.frameworks.starlette import route_template
 from fencepost.web.orms.sqlalchemy import hook
 from fencepost.web.recording.traces import RequestTrace
@@ -16,8 +18,9 @@ ACCOUNT = "POST /v1/accounts/{number}"
 
 def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(project):
     outcome = project("sqlalchemy_setups").run()
-    assert "9 passed" in outcome.output
+    assert "10 passed" in outcome.output
     assert len(outcome.examined) == 9
+    assert outcome.obstacles("POST /bypass") == ["uses a connection that cannot be pointed at the copy"]
     assert outcome.report["caveats"] == []
     lines = {}
     for finding in outcome.report["findings"]:
@@ -36,6 +39,19 @@ def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(proj
         ),
         f"{ACCOUNT}/shared-session": "db.get(Account, number).balance -= 10",
     }
+
+
+def test_tests_that_run_on_postgres_with_a_production_isolation_level(project, monkeypatch):
+    server = choose_server(None)
+    name = f"{server.run_name}_setups"
+    Databases(server).create(name, template=EMPTY_TEMPLATE)
+    url = sqlalchemy.make_url(server.url.text).set(drivername="postgresql+psycopg", database=name)
+    monkeypatch.setenv("POSTGRES_URL", url.render_as_string(hide_password=False))
+    selection = "savepoint or background"
+    outcome = project("sqlalchemy_setups").run("-k", selection, "--fencepost-setting=isolation_level=SERIALIZABLE")
+    assert "2 passed" in outcome.output
+    assert len(outcome.examined) == 2
+    assert outcome.symptoms() == {}
 
 
 def trace_of(*engines):

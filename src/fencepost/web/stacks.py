@@ -23,6 +23,8 @@ _VIEW_CALLERS = frozenset(
 )
 """Further out, there is only middleware that has passed the request on."""
 _FRAMEWORKS = frozenset({"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"})
+_FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", "_flush"))
+"""A listener for all flushes, as for an audit log, has the same lines at every endpoint."""
 _THREAD_ENTRY = ("asgiref.sync", "thread_handler")
 
 _awaiting_stack: ContextVar[CallStack] = ContextVar("awaiting_stack", default=())
@@ -32,12 +34,17 @@ _awaiting_stack: ContextVar[CallStack] = ContextVar("awaiting_stack", default=()
 def request_stack() -> CallStack:
     """Return the call sites between the start of the current request and the caller."""
     sites: list[CallSite] = []
+    callee = None
     for frame in _frames():
         module = str(frame.f_globals.get("__name__"))
-        if (module, frame.f_code.co_name) == _THREAD_ENTRY:
+        function = (module, frame.f_code.co_name)
+        if function == _THREAD_ENTRY:
             return (*sites, *_awaiting_stack.get())
-        if module.startswith(_ENTRY_POINTS) or (module, frame.f_code.co_name) in _VIEW_CALLERS:
+        if module.startswith(_ENTRY_POINTS) or function in _VIEW_CALLERS:
             break
+        if (callee, function) == _FLUSH_EVENT:
+            sites.clear()
+        callee = function
         if is_under_test(frame) and module.partition(".")[0] not in _FRAMEWORKS:
             sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
     return tuple(sites)

@@ -20,7 +20,7 @@ from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.templates import complete_schema
 from fencepost.web.orms.base import Address
-from fencepost.web.records import NotExamined, Snapshot, TableRows, UnsupportedStack
+from fencepost.web.records import InternalFailure, NotExamined, Snapshot, TableRows, UnsupportedStack
 from fencepost.web.schemas.base import Declarations, PostgresSchema, Schema, SqliteSchema, TableName, table_keys
 
 # ruff: noqa: S608 - all names and values are quoted
@@ -98,7 +98,7 @@ class Copies:
         try:
             with self._proxy() as proxy:
                 return create_tables(self._address(proxy, name))
-        except UnsupportedStack:
+        except (UnsupportedStack, InternalFailure):
             raise
         except NotExamined as obstacle:  # a migration may write a file, for example
             self._databases.create(name, template=EMPTY_TEMPLATE)

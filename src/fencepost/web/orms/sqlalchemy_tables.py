@@ -35,16 +35,13 @@ def _matching_tables(schema: SqliteSchema) -> Iterator[tuple[TableName, Any]]:
             yield name, max(candidates, key=functools.partial(_fitness, name, columns))
 
 
-def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[bool, int, bool, int]:
-    """Migrations and reflection leave other tables of the same name. If fixtures define one anew, the latest counts."""
-    differences = {column.name for column in table.columns} ^ set(columns)
-    age = max(column._creation_order for column in table.columns)
-    return not differences and _is_mapped(table), -len(differences), table.schema == name.schema, age
-
-
-def _is_mapped(table: Any) -> bool:
+def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[int, ...]:
+    """Migrations and reflection leave other tables of the same name, in smaller metadata and with poorer types."""
+    own = {column.name for column in table.columns}
     registries = importlib.import_module("sqlalchemy.orm.mapper")._all_registries()
-    return any(mapper.local_table is table for registry in registries for mapper in registry.mappers)
+    is_declarative = any(registry.metadata is table.metadata for registry in registries)
+    age = max(column._creation_order for column in table.columns)  # fixtures may define a table anew
+    return own <= set(columns), is_declarative, len(own), table.schema == name.schema, len(table.metadata.tables), age
 
 
 class _Compiler:

@@ -1,8 +1,12 @@
 import enum
+import os
 from datetime import UTC, datetime
 
 from sqlalchemy import ForeignKey
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+
+# asyncpg refuses a time zone for a column without one, whereas SQLite ignores it.
+NOW = datetime(2030, 1, 1, tzinfo=None if "POSTGRES_URL" in os.environ else UTC)
 
 
 class Base(DeclarativeBase):
@@ -25,4 +29,4 @@ class Account(Base):
     balance: Mapped[int]
     plan: Mapped[Plan] = mapped_column(default=Plan.FREE)
     branch_id: Mapped[int | None] = mapped_column(ForeignKey("branch.id"))
-    changed: Mapped[datetime | None] = mapped_column(onupdate=lambda: datetime(2030, 1, 1, tzinfo=UTC))
+    changed: Mapped[datetime | None] = mapped_column(onupdate=NOW)

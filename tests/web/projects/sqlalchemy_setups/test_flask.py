@@ -1,10 +1,12 @@
 """Each view loses an update, unless its name says otherwise."""
 
+import contextlib
+
 import flask
 import pytest
 from flask_sqlalchemy import SQLAlchemy
 from models import Account, Base
-from sqlalchemy import create_engine, select, update
+from sqlalchemy import Connection, create_engine, select, update
 from sqlalchemy.dialects import postgresql, sqlite
 
 db = SQLAlchemy(metadata=Base.metadata)
@@ -60,3 +62,16 @@ def test_the_view_asks_for_the_dialect(app):
         return ""
 
     assert app.test_client().post("/correct-upsert").status_code == 200
+
+
+def test_the_view_hides_that_it_has_missed_the_copy(app, engine):
+    @app.post("/bypass")
+    def withdraw():
+        with contextlib.suppress(Exception), Connection(engine) as connection:
+            connection.execute(update(Account).values(balance=0))
+            connection.commit()
+        db.session.add(Account(balance=0))
+        db.session.commit()
+        return ""
+
+    assert app.test_client().post("/bypass").status_code == 200
