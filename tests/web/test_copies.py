@@ -329,10 +329,10 @@ def test_alembic_is_mentioned_only_if_its_constraints_may_be_missing(tmp_path):
     versions = tmp_path / "app" / "migrations" / "versions"
     versions.mkdir(parents=True)
     (versions.parent / "env.py").touch()
-    (versions / "1_tables.py").write_text("op.create_table('t')")
+    (versions / "1_tables.py").write_text("op.create_table('t', op.get_bind().dialect.name)")
     assert alembic_caveats(created, str(tmp_path)) == [NOT_MIGRATED]
     assert alembic_caveats(migrated, str(tmp_path)) == []
 
-    (versions / "2_index.py").write_text("if op.get_bind().dialect.name == 'postgresql': ...")
+    (versions / "2_index.py").write_text("if op.get_bind().dialect.name == 'postgresql': op.create_index(unique=True)")
     (caveat,) = alembic_caveats(migrated, str(tmp_path))
     assert "2_index.py" in caveat

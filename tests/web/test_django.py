@@ -3,7 +3,7 @@
 
 def test_migrations_async_views_isolation_levels_and_several_databases(project):
     outcome = project("django_migrations").run("--fencepost-setting=isolation_level=SERIALIZABLE")
-    assert "7 passed" in outcome.output
+    assert "8 passed" in outcome.output
     assert outcome.examined == {"POST /join", "POST /visit", "POST /atomic_visit", "POST /rename"}
     assert outcome.report["caveats"] == []
 
@@ -11,6 +11,7 @@ def test_migrations_async_views_isolation_levels_and_several_databases(project):
     assert (finding["endpoints"], finding["symptom"]) == (["POST /visit"], "lost-update")
     assert (finding["location"]["file"], finding["location"]["function"]) == ("club/views.py", "visit")
 
+    assert outcome.obstacles("POST /bypass") == ["uses a connection that cannot be pointed at the copy"]
     assert outcome.obstacles("POST /archive") == [
         "uses the database 'archive'; only the default database and its replicas are supported"
     ]

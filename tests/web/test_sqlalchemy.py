@@ -17,7 +17,7 @@ ACCOUNT = "POST /v1/accounts/{number}"
 
 
 def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(project):
-    outcome = project("sqlalchemy_setups").run()
+    outcome = project("sqlalchemy_setups").run("--fencepost-budget=1")
     assert "10 passed" in outcome.output
     assert len(outcome.examined) == 9
     assert outcome.obstacles("POST /bypass") == ["uses a connection that cannot be pointed at the copy"]
@@ -51,7 +51,8 @@ def test_tests_that_run_on_postgres_with_a_production_isolation_level(project, m
     outcome = project("sqlalchemy_setups").run("-k", selection, "--fencepost-setting=isolation_level=SERIALIZABLE")
     assert "2 passed" in outcome.output
     assert len(outcome.examined) == 2
-    assert outcome.symptoms() == {}
+    # A serialization failure makes the loser respond 500, unless it happens after the response.
+    assert outcome.symptoms() == {f"{ACCOUNT}/background": {"lost-update"}}
 
 
 def trace_of(*engines):

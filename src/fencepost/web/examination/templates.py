@@ -72,7 +72,7 @@ def _define(client: Client, definitions: Iterable[Definition]) -> Iterator[str]:
 
 
 def _lift_length_limits(client: Client) -> None:
-    """SQLite ignores them, so tests exceed them. A limit that has to stay, as for a view, is of no harm until then."""
+    """SQLite ignores them, so tests exceed them. If a view prevents this, only a value that is too long fails."""
     changes = [Definition("", (statement,)) for (statement,) in client.query(_LENGTH_LIMITS)]
     list(_define(client, changes))
 

@@ -13,6 +13,7 @@ ONLY_SQLITE = "the copy lacks any constraint that {} creates only in PostgreSQL,
 _MAX_DEPTH = 5
 _NOT_SOURCE = ("node_modules", "site-packages", "__pycache__")
 _DEPENDS_ON_DIALECT = re.compile(r"\b(dialect|engine)\.name\b|\bpostgresql_(where|nulls_not_distinct)\b")
+_CONSTRAINT = re.compile(r"unique(?!=False)|constraint|trigger", re.IGNORECASE)
 _PROJECT = os.path.abspath(os.curdir)
 """Where pytest has started. A test may change the working directory."""
 
@@ -25,10 +26,15 @@ def alembic_caveats(schema: Schema, project: str = _PROJECT) -> list[str]:
         return [NOT_MIGRATED]
     if not isinstance(schema, SqliteSchema):
         return []
-    conditional = [path for path in migrations if _DEPENDS_ON_DIALECT.search(path.read_text(errors="replace"))]
+    conditional = [path for path in migrations if _may_constrain_only_postgres(path)]
     if len(conditional) > 1:
         return [ONLY_SQLITE.format(f"a migration such as {conditional[0].name}")]
     return [ONLY_SQLITE.format(f"the migration {path.name}") for path in conditional]
+
+
+def _may_constrain_only_postgres(migration: Path) -> bool:
+    source = migration.read_text(errors="replace")
+    return bool(_DEPENDS_ON_DIALECT.search(source) and _CONSTRAINT.search(source))
 
 
 def _migrations(project: str) -> Iterator[Path]:

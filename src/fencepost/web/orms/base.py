@@ -8,6 +8,8 @@ from fencepost.program.call_sites import CallStack
 from fencepost.web.records import NotExamined, OrmName, Snapshot
 from fencepost.web.schemas.base import Declarations
 
+MISSES_COPY = "uses a connection that cannot be pointed at the copy"
+
 
 @dataclass(frozen=True, kw_only=True)
 class Statement:

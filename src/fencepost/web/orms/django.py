@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.orms.base import Address, BeforeStatement, Statement, Trace
+from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, Statement, Trace
 from fencepost.web.orms.django_tables import create_tables
-from fencepost.web.records import OrmName, Snapshot, UnsupportedStack
+from fencepost.web.records import NotExamined, OrmName, Snapshot, UnsupportedStack
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.settings import DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL
 from fencepost.web.stacks import request_stack
@@ -55,6 +55,9 @@ class DjangoRedirection:
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
         if not any(map(importlib.util.find_spec, ("psycopg", "psycopg2"))):
             raise UnsupportedStack("needs a PostgreSQL driver for Django; run pip install psycopg2-binary")
+        self._address = address
+        self._before_statement = before_statement
+        self._has_missed_copy = False
         connections = _django("db").connections
         # A connection that is garbage-collected would be closed.
         self._inherited = connections._connections  # noqa: SLF001 - no public method forgets those of all threads
@@ -70,9 +73,10 @@ class DjangoRedirection:
         wrappers = _django("db.backends.base.base").BaseDatabaseWrapper
         if "sqlite" in databases[ALIAS]["ENGINE"] and not _django("conf").settings.USE_TZ:
             wrappers.timezone_name = "UTC"  # in which the naive times of the snapshot have been loaded
-        _announce(_django("db.backends.utils").CursorWrapper, "_execute_with_wrappers", before_statement)
-        _announce(wrappers, "_commit", before_statement)
-        _announce(wrappers, "_rollback", before_statement)
+        cursors = _django("db.backends.utils").CursorWrapper
+        _call_before(cursors, "_execute_with_wrappers", lambda cursor: self._announce(cursor.db))
+        _call_before(wrappers, "_commit", self._announce)
+        _call_before(wrappers, "_rollback", self._announce)
 
     def create_tables(self, snapshot: Snapshot) -> Declarations:
         return create_tables(_django("db").connections[ALIAS], snapshot)
@@ -81,7 +85,14 @@ class DjangoRedirection:
         """Do nothing: Django ends its transactions itself."""
 
     def require_copy(self) -> None:
-        """Do nothing: all connections have been replaced."""
+        if self._has_missed_copy:
+            raise NotExamined(MISSES_COPY)
+
+    def _announce(self, connection: Any) -> None:
+        if connection.settings_dict["HOST"] != self._address.host:  # the application has kept a reference to it
+            self._has_missed_copy = True  # and may catch the exception
+            self.require_copy()
+        self._before_statement(request_stack())
 
 
 def _django(module: str) -> Any:
@@ -131,12 +142,12 @@ def _redirected(
     return redirected
 
 
-def _announce(owner: type, name: str, announce: BeforeStatement) -> None:
+def _call_before(owner: type, name: str, function: Callable[[Any], None]) -> None:
     method = getattr(owner, name)
 
     @functools.wraps(method)
-    def announced(*arguments: Any, **options: Any) -> Any:
-        announce(request_stack())
-        return method(*arguments, **options)
+    def announced(instance: Any, *arguments: Any, **options: Any) -> Any:
+        function(instance)
+        return method(instance, *arguments, **options)
 
     setattr(owner, name, announced)

@@ -7,7 +7,7 @@ from collections.abc import Hashable, Iterator, Mapping
 from typing import Any
 
 from fencepost.program.call_sites import CallStack
-from fencepost.web.orms.base import Address, BeforeStatement, Statement, Trace
+from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, Statement, Trace
 from fencepost.web.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.orms.sqlalchemy_engines import StandIns
 from fencepost.web.orms.sqlalchemy_sessions import InheritedSessions, is_flushing_set_up
@@ -84,7 +84,7 @@ class SqlAlchemyRedirection:
 
     def require_copy(self) -> None:
         if self._has_missed_copy:
-            raise NotExamined("uses a connection that cannot be pointed at the copy")
+            raise NotExamined(MISSES_COPY)
 
     def _announce_statement(
         self, connection: Any, _cursor: object, _sql: str, _values: object, context: Any, _is_many: object

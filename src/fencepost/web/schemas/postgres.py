@@ -25,6 +25,7 @@ def _is_own(catalog: str, oid: str, namespace: str) -> str:
 _VERSIONS = " UNION ALL ".join(
     f"SELECT xmin::text || ctid::text FROM {catalog} WHERE {oid} >= 16384"
     for catalog, oid in {
+        "pg_attrdef": "oid",
         "pg_attribute": "attrelid",
         "pg_class": "oid",
         "pg_constraint": "oid",

@@ -2,6 +2,7 @@ from unittest import mock
 
 import pytest
 from club.models import Member
+from django.db import connections
 from django.test import TestCase, TransactionTestCase, override_settings
 
 
@@ -23,6 +24,9 @@ class Visits(TestCase):
     def test_atomic_visit(self):
         Member.objects.create(name="cy")
         assert self.client.post("/atomic_visit").status_code == 200
+
+    def test_a_view_that_has_kept_a_connection(self):
+        assert self.client.post("/bypass", connection=connections["default"]).status_code == 200
 
 
 class Replica(TransactionTestCase):

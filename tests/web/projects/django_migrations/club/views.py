@@ -1,3 +1,5 @@
+import contextlib
+
 import sqlalchemy
 from django.db import transaction
 from django.http import HttpResponse
@@ -34,6 +36,13 @@ def rename(request):
     return HttpResponse()
 
 
+def bypass(request):
+    with contextlib.suppress(Exception), request.META["connection"].cursor() as cursor:
+        cursor.execute("UPDATE club_member SET credit = 1")
+    Member.objects.create(name="eve")
+    return HttpResponse()
+
+
 def archive(request):
     Member.objects.using("archive").create(name="eve")
     return HttpResponse()
@@ -51,4 +60,4 @@ def mix(request):
     return HttpResponse()
 
 
-urlpatterns = [path(view.__name__, view) for view in (join, visit, atomic_visit, rename, archive, move, mix)]
+urlpatterns = [path(view.__name__, view) for view in (join, visit, atomic_visit, rename, bypass, archive, move, mix)]
