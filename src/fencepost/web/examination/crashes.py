@@ -4,6 +4,7 @@ from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, Part
+from fencepost.web.examination.changes import inserted_tables
 from fencepost.web.examination.harm import Harm, as_broken, harm_of_crash, is_broken
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import SESSION_TABLES
@@ -68,8 +69,12 @@ def _crash(stage: Stage, crashing: Part, once: Run, twice: Run) -> HarmfulCrash 
     # If all or none of the rows are stored, only the session can make the retry differ, and that does not last.
     is_halfway = crashed.changes and crashed.changes != once.changes
     may_break = is_halfway or any(CACHED_FOR_GOOD in action.marks for action in crashed.execution.actions)
+    # A login has only used up its code, and the user starts over.
+    is_failed_login = once.results[0].logins and crashed.changes and not inserted_tables(crashed.changes)
 
     def harm_of(retried: Run) -> Harm | None:
+        if is_failed_login and not retried.results[-1].is_server_error:
+            return None
         harm = harm_of_crash(crashed, retried, once, twice)
         return as_broken(harm, crashed) if may_break and is_broken(retried, [twice]) else harm
 

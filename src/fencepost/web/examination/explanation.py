@@ -123,7 +123,8 @@ def _finding(
     *,
     is_harmful: bool,
 ) -> Finding:
-    is_lookup = recordings[0].is_get and harm.symptom is Symptom.EFFECT_TWICE  # a client may repeat any GET
+    # Any client may repeat a GET, and what else it leaves is mostly a cache.
+    is_lookup = recordings[0].is_get and harm.symptom in (Symptom.EFFECT_TWICE, Symptom.NOT_SERIALIZABLE)
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,

@@ -182,8 +182,6 @@ def _harm_of_partial_writes(crashed: Run, retried: Run, once: Run, twice: Run) -
     is_atomic = not crashed.changes or all(change.is_timestamp for change in expected - crashed.changes)
     if is_atomic or changes in (expected, twice.changes):
         return None
-    if once.results[0].logins and not inserted_tables(crashed.changes) and not is_broken(retried, [twice]):
-        return None  # a login has used up its code, and the user starts over
     extra, missing = changes - expected, expected - changes
     if _only_miscounts(changes, twice.changes):  # the retry has counted as a second request
         extra, missing = changes - twice.changes, twice.changes - changes
