@@ -47,17 +47,22 @@ def attributes() -> dict[str, object]:
     return found
 
 
+def import_hooks() -> list[object]:
+    """Leave out that of six, which time-machine imports through dateutil if that is installed."""
+    return [finder for finder in sys.meta_path if type(finder).__module__ != "six"]
+
+
 @contextlib.contextmanager
 def reporting_changes(label: str) -> Iterator[None]:
     """Print each attribute that is different at the end of the context."""
     before = attributes()
-    import_hooks = list(sys.meta_path)
+    hooks = import_hooks()
     yield
     after = attributes()
     for name in sorted(before.keys() | after.keys()):
         if before.get(name) is not after.get(name):
             print(f"{label} changes {name}")
-    if sys.meta_path != import_hooks:
+    if import_hooks() != hooks:
         print(f"{label} changes sys.meta_path")
 
 
