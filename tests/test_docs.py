@@ -16,9 +16,11 @@ PAGES_WITHOUT_COMMANDS = ["CHANGELOG.md", "CONTRIBUTING.md", "docs/findings/READ
 CODE_BLOCK = re.compile(
     r"(?P<introduction>[^\n]*)\n\n(?P<fence>```+)(?P<language>\w+)\n(?P<text>.*?)^(?P=fence)$", re.MULTILINE | re.DOTALL
 )
-TRAILING_FILE_NAME = re.compile(r"`([\w.]+)`:$")
+TRAILING_FILE_NAME = re.compile(r"`([\w./]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
-PROGRESS_LINE = re.compile(r"^(\d+ of \d+ checks, |loading the check files).*\n", re.MULTILINE)
+PROGRESS_LINE = re.compile(
+    r"^(\d+ of \d+ checks, |loading the check files|fencepost: examined the requests).*\n", re.MULTILINE
+)
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
 EXPLORED_RACES = re.compile(r"(?<=; all schedules: ).*")  # which they are depends on the effort
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
@@ -39,7 +41,8 @@ def regenerate(page, directory, effort_if_valid=1):
     it or, if there is none, the first version below it. A block that shows the verdict ``valid`` runs with
     ``effort_if_valid``, since it has no bug to find.
     """
-    (directory / "examples").symlink_to(ROOT / "examples")
+    if "examples/" in page:  # otherwise pytest would collect them
+        (directory / "examples").symlink_to(ROOT / "examples")
     for block in reversed(list(CODE_BLOCK.finditer(page))):
         save_if_file(block, directory)
 
@@ -58,7 +61,9 @@ def regenerate(page, directory, effort_if_valid=1):
 
 def save_if_file(block, directory):
     if file_name := TRAILING_FILE_NAME.search(block["introduction"]):
-        (directory / file_name[1]).write_text(block["text"])
+        path = directory / file_name[1]
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(block["text"])
 
 
 def transcript(command, directory):
