@@ -23,7 +23,9 @@ def create_tables(connection: Any, snapshot: Snapshot) -> Declarations:
     _undo_mocks()
     declarations = _migrate(connection)
     missing = snapshot.tables.keys() - set(connection.introspection.table_names())
-    _create_from_models(connection, models, missing)
+    if missing:
+        _create_from_models(connection, models, missing)
+        declarations.has_migrated = False  # so that these get the unique indexes of the test database
     return declarations
 
 
