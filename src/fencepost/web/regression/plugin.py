@@ -1,6 +1,7 @@
 """The pytest hooks for regression tests. ``_fencepost_pytest`` registers them only if it has collected such a test."""
 
 import contextlib
+import inspect
 from collections.abc import Generator
 from dataclasses import replace
 from functools import cached_property
@@ -36,10 +37,19 @@ def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
             try:
                 require_linux()
                 items[index] = stand_in_for(item, items)
+                _drop_automatic_fixtures(item)
             except ConfigError as error:
                 item.add_marker(pytest.mark.skip(reason=str(error)))
             except Inconclusive as error:
                 item.stash[_ORIGINAL_RUN] = error
+
+
+def _drop_automatic_fixtures(test: pytest.Item) -> None:
+    """They are meant for the application, and the original gets them. A frozen clock would break the race itself."""
+    if isinstance(test, pytest.Function):
+        requested = set(inspect.signature(test.function).parameters)
+        requested.update(name for mark in test.iter_markers("usefixtures") for name in mark.args)
+        test.fixturenames = [name for name in test.fixturenames if name in requested]
 
 
 def replay_for(test: pytest.Item) -> Replay:

@@ -80,13 +80,16 @@ class _Candidates:
         self._run = run
 
     def for_harm(self, harm: Harm) -> list[Probe]:
-        """Return the most telling ones first: numbers before other values, and the subject before other tables."""
-        changes = sorted(harm.extra + harm.missing + self._run.changes)
-        changes.sort(key=lambda change: (change.table != harm.subject, not change.is_numeric))
+        """Return the most telling ones first."""
+
+        def rank(change: Change) -> tuple[object, ...]:
+            is_secondary = change.is_statistic or change.is_timestamp
+            return is_secondary, change.table != harm.subject, not change.is_numeric, change
+
+        changes = sorted(harm.extra + harm.missing + self._run.changes, key=rank)
         probes = [probe for change in changes for probe in self._for_change(change)]
-        probes.sort(key=lambda probe: (probe.is_volatile, not probe.is_aggregate))
         probes += self._for_new_rows(harm.subject)
-        return list(dict.fromkeys(probes))
+        return sorted(dict.fromkeys(probes), key=lambda probe: probe.is_volatile)
 
     def _for_change(self, change: Change) -> Iterator[Probe]:
         table = self._quoted(change.table)

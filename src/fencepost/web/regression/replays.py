@@ -18,10 +18,7 @@ from fencepost.web.orms.base import Address
 from fencepost.web.records import NotExamined
 from fencepost.web.regression.actors import Query, Request, Result, Server, inconclusive
 from fencepost.web.regression.contests import contest_again
-from fencepost.web.regression.measures import (
-    count_effects,
-    value_of,
-)
+from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.replay.messages import Target

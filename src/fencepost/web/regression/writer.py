@@ -1,4 +1,4 @@
-"""Chooses the invariant of a regression test. It covers only the harm of the finding, so that any fix passes."""
+"""Chooses the invariant of a regression test. It covers only the harm of the finding, so that any usual fix passes."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -185,9 +185,8 @@ def _check_effects_of_crash(source: Source, crash: HarmfulCrash) -> None:
     if count_effects(name, crash.run.effect_calls) <= limit:
         raise NoInvariant
     # After the last commit, the retry may count as a second request, as it would if only the response had been lost.
-    condition = (
-        "" if has_committed_all(crash.once, crash.parts[0].crashes_after or 0) else "not crashed.has_committed_all"
-    )
+    crashing, _ = crash.parts
+    condition = "" if has_committed_all(crash.once, crashing.crashes_after or 0) else "not crashed.has_committed_all"
     source.add_check("crashed, retried", _at_most(limit, name, "crashed, retried"), condition)
 
 
