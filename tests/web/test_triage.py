@@ -4,7 +4,8 @@ from collections import Counter
 
 import pytest
 
-from fencepost.web.examination.changes import Change, Verb, distance
+from fencepost.backends.sql.catalog import Column, Table
+from fencepost.web.examination.changes import Change, Verb, distance, is_log
 from fencepost.web.recording.traces import accesses_of
 from fencepost.web.records import Response
 
@@ -57,3 +58,18 @@ def test_a_changed_reference_is_no_amount():
     assert amount.is_numeric
     assert not reference.is_numeric
     assert distance(Counter([amount]), Counter([reference])) == 2
+
+
+@pytest.mark.parametrize(
+    ("name", "column", "expected"),
+    [
+        ("django_admin_log", "id", True),
+        ("club_auditlog", "id", True),
+        ("shop_catalog", "id", False),
+        ("news_blog", "id", False),
+        ("transaction", "issued_at", True),
+        ("transaction", "amount", False),
+    ],
+)
+def test_a_log_is_told_from_other_tables(name, column, expected):
+    assert is_log(Table(name=name, columns=(Column(column),))) is expected

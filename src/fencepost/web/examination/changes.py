@@ -16,7 +16,11 @@ NULL = "NULL"
 _TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _STATISTIC = re.compile(r"(^|_)(views?|hits?|visits?|clicks?|impressions?|searches|additions|login_count)($|_)")
-_LOG_TABLE = re.compile(r"log(s|entry|_entries)?$|audit|histor|_(e?mails?|revisions?|versions?)$", re.IGNORECASE)
+_LOG_TABLE = re.compile(
+    r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)log(s|entry|_entries)?$|audit|histor"
+    r"|(^|_)(activity|activities|notifications?)$|_(e?mails?|revisions?|versions?)$",
+    re.IGNORECASE,
+)
 
 
 class Verb(StrEnum):
@@ -69,6 +73,12 @@ def changes_of(state: State, catalog: Catalog) -> Changes:
     return changes
 
 
+def is_log(table: Table) -> bool:
+    """Return whether a table only records what has happened, so that a row more or less does no harm."""
+    is_of_continuum = table.name == "transaction" and table.column("issued_at") is not None  # a versioning library
+    return is_of_continuum or bool(_LOG_TABLE.search(table.name))
+
+
 def inserted_tables(changes: Changes) -> Counter[str]:
     return Counter(change.table for change in changes.elements() if change.verb is Verb.INSERT)
 
@@ -105,8 +115,7 @@ def _table_changes(
         for path in old.keys() | new.keys():
             if old.get(path) != new.get(path):
                 yield Change(Verb.UPDATE, table, row, path, old.get(path, NULL), new.get(path, NULL))
-    if not _LOG_TABLE.search(table):
-        yield from (Change(Verb.INSERT, table, after=_describe(cells.items())) for cells in added)
+    yield from (Change(Verb.INSERT, table, after=_describe(cells.items())) for cells in added)
 
 
 def _describe(cells: Iterable[tuple[str, str]]) -> str:

@@ -57,7 +57,8 @@ class RequestTimeline(Timeline):
                 chosen |= {statement.began, statement.ended}
             commits = {each.committed for each in own if each.began in chosen and each.has_committed_writes}
             chosen |= {each.ended for each in own if each.ended in commits and each.effects.has(Verb.COMMIT)}
-            chosen |= {each.ended for each in own if each.request.text == CLOSED_IN_TRANSACTION}
+            if any(each.is_abandoned and each.effects.writes for each in own):
+                chosen |= {each.ended for each in own if each.request.text == CLOSED_IN_TRANSACTION}
         return chosen
 
     def describe_request(self, text: str) -> str:
