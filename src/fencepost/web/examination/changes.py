@@ -17,7 +17,7 @@ _TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _STATISTIC = re.compile(r"(^|_)(views?|hits?|visits?|clicks?|impressions?|searches|additions|login_count)($|_)")
 _LOG_TABLE = re.compile(
-    r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)log(s|entry|_entries)?$|audit|histor"
+    r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)(?<!back)log(s|entry|_entries)?$|audit|histor"
     r"|(^|_)(activity|activities|notifications?)$|_(e?mails?|revisions?|versions?)$",
     re.IGNORECASE,
 )
@@ -69,7 +69,9 @@ def changes_of(state: State, catalog: Catalog) -> Changes:
     for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
         added = [_cells(row) for row in state.added.elements() if row.table == name]
         removed = [_cells(row) for row in state.removed.elements() if row.table == name]
-        changes.update(_table_changes(name, row_key(catalog.tables[name]), added, removed))
+        table = catalog.tables[name]
+        found = _table_changes(name, row_key(table), added, removed)
+        changes.update(change for change in found if not (change.verb is Verb.INSERT and is_log(table)))
     return changes
 
 
