@@ -59,6 +59,9 @@ def test_each_incorrect_view_is_found_and_no_correct_one(project):
     }
     assert "effect-lost" in outcome.symptoms(harmful=False)["POST /right/task_and_mail"]
     assert len(outcome.examined) == 8
+    charge = next(each for each in outcome.report["findings"] if each["endpoints"] == ["POST /wrong/charge"])
+    assert charge["location"]["function"] == "wrong_charge"
+    assert "POST bank.invalid(path='/charges')" in outcome.output
 
 
 def test_no_django_backend_sends_mail(tmp_path):

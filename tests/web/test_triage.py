@@ -16,12 +16,22 @@ def test_harm_is_told_from_noise(project):
     assert outcome.symptoms() == {
         "POST /harmful/cache_lock": {"broken-from-then-on"},
         "POST /harmful/export": {"broken-from-then-on"},
+        "POST /harmful/number": {"not-serializable"},
         "POST /harmful/pay": {"applied-twice"},
         "POST /harmful/pay_with_receipt": {"applied-twice", "half-done"},
+        "POST /harmful/refund": {"applied-twice"},
         "POST /harmful/sign_in": {"accepted-twice"},
     }
-    assert outcome.symptoms(harmful=False) == {"POST /harmless/view": {"lost-update"}}
-    assert len(outcome.examined) == 10
+    assert outcome.symptoms(harmful=False) == {
+        "POST /harmless/append": {"not-serializable"},
+        "POST /harmless/view": {"lost-update"},
+    }
+    assert len(outcome.examined) == 13
+    findings = {(each["endpoints"][0], each["scenario"]): each for each in outcome.report["findings"]}
+    assert ("POST /harmful/refund", "crash") in findings
+    stuck = findings["POST /harmful/export", "crash"]
+    assert stuck["key"]["subject"] == "club_export"
+    assert "expire" in stuck["help"]
 
 
 @pytest.mark.parametrize(

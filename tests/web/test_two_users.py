@@ -19,6 +19,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
     assert contests(outcome) == [
         ("POST /wrong/book", "accepted-twice", "market_booking", "two users with market_event.capacity set to 1"),
         ("POST /wrong/checkout", "accepted-twice", "market_product", "two users with market_product.stock set to 2"),
+        ("POST /wrong/join", "accepted-twice", "market_invitation", "two users"),
         ("POST /wrong/redeem", "accepted-twice", "market_redemption", "two users"),
         ("POST /wrong/seat", "accepted-twice", "market_seat", "two users"),
         ("POST /wrong/withdraw", "accepted-twice", "market_wallet", "one user with market_wallet.balance set to 12.50"),
@@ -29,7 +30,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
     for name in ("withdraw", "remove_product"):
         assert "two_users" not in scenarios(outcome, f"POST /right/{name}")
     assert not any(map(outcome.obstacles, outcome.examined))
-    assert "10 passed" in outcome.output
+    assert "11 passed" in outcome.output
 
 
 def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):

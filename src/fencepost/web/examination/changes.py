@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from fencepost.backends.sql.catalog import Catalog, Table
@@ -16,6 +16,8 @@ NULL = "NULL"
 _TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _STATISTIC = re.compile(r"(^|_)(views?|hits?|visits?|clicks?|impressions?|searches|additions|login_count)($|_)")
+_ACTIVITY = re.compile(r"last|updated|modified|changed|edited|seen|accessed|viewed|visited", re.IGNORECASE)
+_POSITION = re.compile(r"(^|(?<=, ))(position|ordering|_?order|(sort|display)_?(order|index|key))=-?[\d.]+(?=, |$)")
 _LOG_TABLE = re.compile(
     r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)(?<!back)log(s|entry|_entries)?$|audit|histor"
     r"|(^|_)(activity|activities|notifications?)$|_(e?mails?|revisions?|versions?)$",
@@ -59,6 +61,11 @@ class Change:
     def is_timestamp(self) -> bool:
         return self.verb is Verb.UPDATE and self.after == TIME
 
+    @property
+    def is_activity(self) -> bool:
+        """Whether it only records when a row was last used. Any other time may be a flag, as ``accepted_at`` is."""
+        return self.is_timestamp and bool(_ACTIVITY.search(self.column))
+
 
 Changes = Counter[Change]
 
@@ -87,6 +94,11 @@ def inserted_tables(changes: Changes) -> Counter[str]:
 
 def without_values(changes: Changes) -> Changes:
     return Counter(Change(change.verb, *change.cell) for change in changes.elements())
+
+
+def without_positions(changes: Changes) -> Changes:
+    """Leave out where in a sorted list each new row stands."""
+    return Counter(replace(change, after=_POSITION.sub("", change.after)) for change in changes.elements())
 
 
 def distance(one: Changes, other: Changes) -> int:

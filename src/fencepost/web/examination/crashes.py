@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, Part
 from fencepost.web.examination.changes import inserted_tables
-from fencepost.web.examination.harm import Harm, as_broken, harm_of_crash, is_broken
+from fencepost.web.examination.harm import Harm, as_broken_by_crash, harm_of_crash, is_broken
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.replay.messages import Effect, EffectKind
@@ -32,7 +32,7 @@ def explore_crashes(stage: Stage, part: Part, once: Run, twice: Run) -> tuple[li
     found: dict[Hashable, HarmfulCrash] = {}
     for steps in points:
         if crash := _crash(stage, replace(part, crashes_after=steps), once, twice):
-            found.setdefault((crash.harm.symptom, crash.harm.is_statistic), crash)
+            found.setdefault((crash.harm.symptom, crash.harm.is_cosmetic), crash)
     return list(found.values()), Exploration(Scenario.CRASH, len(points))
 
 
@@ -76,7 +76,7 @@ def _crash(stage: Stage, crashing: Part, once: Run, twice: Run) -> HarmfulCrash 
         if is_failed_login and not retried.results[-1].is_server_error:
             return None
         harm = harm_of_crash(crashed, retried, once, twice)
-        return as_broken(harm, crashed) if may_break and is_broken(retried, [twice]) else harm
+        return as_broken_by_crash(harm, crashed, once) if may_break and is_broken(retried, [twice]) else harm
 
     retry = replace(crashing, crashes_after=None)
     retried = stage.run(crashing, retry)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from fencepost.diagnostics import Diagnostic, Difference, Location
 from fencepost.kinds import Kind, Trigger
+from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
 from fencepost.races.anomalies import Anomaly, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.timelines import Timeline
@@ -18,6 +19,7 @@ from fencepost.web.examination.remedies import remedy_for
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline
 from fencepost.web.records import SESSION_TABLES, Recording
+from fencepost.web.replay.messages import EffectKind
 from fencepost.web.results import Finding, Scenario, Symptom
 
 MAX_LASTING_WRITES = 3
@@ -129,7 +131,7 @@ def _finding(
         symptom=harm.symptom,
         scenario=scenario,
         subject=harm.subject,
-        is_harmful=is_harmful and not (harm.is_statistic or is_lookup),
+        is_harmful=is_harmful and not (harm.is_cosmetic or is_lookup),
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
         diagnostic=diagnostic.printable(),
@@ -160,9 +162,21 @@ def _locate(harm: Harm, runs: Sequence[Run]) -> Location | None:
     for run in runs:
         if indexes := _about(harm, run):
             request = run.execution.actions[min(indexes)].request
-            return Timeline(run.observation).locate(request.stack) if request else None
+            if request is None:
+                return None
+            is_call = harm.effect is not None and harm.effect.kind is EffectKind.CALL
+            return Timeline(run.observation).locate(_without_client(request.stack, run) if is_call else request.stack)
     requests = [action.request for action in runs[0].execution.actions if CACHED_FOR_GOOD in action.marks]
     return Timeline(runs[0].observation).locate(requests[0].stack) if requests and requests[0] else None
+
+
+def _without_client(stack: CallStack, run: Run) -> CallStack:
+    """Skip the application's client for an API. Many endpoints share it, and the fix belongs where it is called."""
+    with_statements = {site.path for statement in run.statements for site in statement.request.stack}
+    for index, site in enumerate(stack):
+        if site.path in with_statements and INSTALLED_PACKAGES not in site.path:
+            return stack[index:]
+    return stack
 
 
 def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:

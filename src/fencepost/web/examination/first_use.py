@@ -7,11 +7,13 @@ from collections.abc import Mapping
 
 from fencepost.backends.database import GENERATED_IDS, Row
 from fencepost.backends.sql.catalog import Table
+from fencepost.web.examination.actors import Part
+from fencepost.web.examination.changes import inserted_tables
 from fencepost.web.examination.stage import Run
 from fencepost.web.records import TableRows
 
 
-def first_use_rows(once: Run) -> dict[str, TableRows]:
+def first_use_rows(once: Run, part: Part) -> dict[str, TableRows]:
     """Return the rows that may be such singletons. They are if the request does the same when they exist."""
     seed = once.stage.seed
     found = {}
@@ -21,6 +23,9 @@ def first_use_rows(once: Run) -> dict[str, TableRows]:
         is_only_row = len(rows) == 1 and not seed.contents[name]
         if is_only_row and _is_looked_up_first(once, name) and not _refers_to_others(table, rows[0]):
             found[name] = TableRows(table.stored_columns, [tuple(map(_without_generated_id, rows[0]))])
+    if len(found) > 1:  # one may be what the request is for, such as the first item of a list that it counts
+        counts = inserted_tables(once.stage.run(part, part).changes)
+        found = {name: rows for name, rows in found.items() if counts[name] <= 1}
     return found if {change.table for change in once.changes} - found.keys() else {}
 
 

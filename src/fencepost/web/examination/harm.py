@@ -11,7 +11,15 @@ from dataclasses import dataclass, field, replace
 
 from fencepost.kinds import Kind
 from fencepost.model.effects import Attempt, Discrepancy
-from fencepost.web.examination.changes import Change, Changes, Verb, distance, inserted_tables, without_values
+from fencepost.web.examination.changes import (
+    Change,
+    Changes,
+    Verb,
+    distance,
+    inserted_tables,
+    without_positions,
+    without_values,
+)
 from fencepost.web.examination.stage import Run
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.results import Scenario, Symptom
@@ -32,6 +40,8 @@ class Harm:
     """The changes that the nearest serial order does not make."""
     missing: Changes = field(default_factory=Counter)
     effect: Effect | None = None
+    is_stuck: bool = False
+    """Whether a crash has left a flag that is meant to be set only while the request runs."""
 
     @property
     def is_statistic(self) -> bool:
@@ -41,8 +51,18 @@ class Harm:
         return is_miscounted and bool(changes) and all(change.is_statistic for change in changes)
 
     @property
+    def is_tie(self) -> bool:
+        """Whether the only thing wrong is that two new rows have the same position in a sorted list."""
+        is_alike = without_positions(self.extra) == without_positions(self.missing)
+        return self.symptom is Symptom.NOT_SERIALIZABLE and is_alike
+
+    @property
+    def is_cosmetic(self) -> bool:
+        return self.is_statistic or self.is_tie
+
+    @property
     def cause(self) -> Hashable:
-        return self.symptom, self.subject, self.is_statistic
+        return self.symptom, self.subject, self.is_cosmetic
 
 
 @dataclass(frozen=True)
@@ -179,7 +199,7 @@ def harm_of_crash(crashed: Run, retried: Run, once: Run, twice: Run) -> Harm | N
 
 def _harm_of_partial_writes(crashed: Run, retried: Run, once: Run, twice: Run) -> Harm | None:
     changes, expected = retried.changes, once.changes
-    is_atomic = not crashed.changes or all(change.is_timestamp for change in expected - crashed.changes)
+    is_atomic = not crashed.changes or all(change.is_activity for change in expected - crashed.changes)
     if is_atomic or changes in (expected, twice.changes):
         return None
     extra, missing = changes - expected, expected - changes
@@ -231,6 +251,14 @@ def as_broken(harm: Harm | None, run: Run) -> Harm:
     if harm is None:
         return Harm(Symptom.BROKEN, _first_written(run, run.changes) or THE_CACHE)
     return replace(harm, symptom=Symptom.BROKEN)
+
+
+def as_broken_by_crash(harm: Harm | None, crashed: Run, once: Run) -> Harm:
+    """If the request has set a flag that it would have cleared again, that is the cause."""
+    broken = as_broken(harm, crashed)
+    lasting = {change.cell for change in once.changes}
+    flags = Counter(change for change in crashed.changes if change.verb is Verb.UPDATE and change.cell not in lasting)
+    return replace(broken, subject=_first_written(crashed, flags), is_stuck=True) if flags else broken
 
 
 def _discrepancies(run: Run, attempts: Sequence[Attempt], reference: Run) -> list[Discrepancy]:

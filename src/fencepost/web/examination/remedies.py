@@ -32,7 +32,12 @@ _TERMS = {
 }
 
 _LOCK_OR_CONDITION = "read the row with {lock}, or make the write conditional and check how many rows it changed"
-_UNIQUE_OR_LOCK = "add a unique constraint and handle its error, or first lock a parent row with {lock}"
+_LOCK_OR_CLAIM = (
+    "read the row with {lock}, or first claim it with a conditional write, and continue only if that changed it"
+)
+_UNIQUE_OR_LOCK = (
+    "lock a parent row with {lock} before the check; if a value must be unique, add a constraint and handle its error"
+)
 _FOR_RACES = {
     Symptom.LOST_UPDATE: "read the row with {lock}, or update it with {relative_update}",
     Symptom.HALF_DONE: "read the row with {lock}, so that the second request waits for the first",
@@ -53,10 +58,12 @@ def remedy_for(harm: Harm, anomaly: Anomaly | None, orm: OrmName) -> str:
     symptom = harm.symptom
     if harm.subject == THE_CACHE:
         return "give the entry in the cache a timeout"
-    if anomaly is None:
+    if harm.is_stuck:
+        text = "store a time with the flag, and let it expire; or make all writes in {transaction}"
+    elif anomaly is None:
         text = _FOR_CRASHES.get(symptom, "make all writes in {transaction}")
+    elif anomaly is Anomaly.PREDICATE_WRITE_SKEW:
+        text = _FOR_RACES.get(symptom, _UNIQUE_OR_LOCK)
     else:
-        text = _FOR_RACES.get(
-            symptom, _UNIQUE_OR_LOCK if anomaly is Anomaly.PREDICATE_WRITE_SKEW else _LOCK_OR_CONDITION
-        )
+        text = _FOR_RACES.get(symptom, _LOCK_OR_CLAIM if harm.effect else _LOCK_OR_CONDITION)
     return text.format_map(asdict(_TERMS[orm]))

@@ -27,7 +27,7 @@ def usual_stage(copy: Copy, part: Part) -> Iterator[tuple[Stage, Run]]:
         once = stage.run(part)
         if obstacle := obstacle_of(once, part):
             raise obstacle
-        singletons = first_use_rows(once)
+        singletons = first_use_rows(once, part)
         if not singletons:
             yield stage, once
             return

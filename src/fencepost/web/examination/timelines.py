@@ -20,6 +20,8 @@ STATEMENT_WIDTH = 90
 SUMMARY_WIDTH = 30
 """A longer row is not shown. It would be hard to read, and may hold a password hash or a token."""
 
+_SQL = re.compile(r"(SELECT|INSERT|UPDATE|DELETE FROM) ")
+_JOIN = re.compile(r" JOIN | FROM \S+( AS \S+)?, ")
 _COLUMN_LIST = re.compile(r"^SELECT [^(),]+,[^()]+? FROM\b")
 _QUALIFIER = re.compile(r"""(?P<string>'[^']*')|"?\b\w+"?\.(?=["a-z_])""")
 _LONG_STRING = re.compile(r"'([^']{0,12})([^']*)'")
@@ -62,8 +64,8 @@ class RequestTimeline(Timeline):
         return chosen
 
     def describe_request(self, text: str) -> str:
-        text = " ".join(text.split())
-        if " JOIN " not in text and text.count("SELECT") <= 1 and text.split()[0].isupper():
+        text = " ".join(text.split()).removesuffix(";")
+        if _SQL.match(text) and not _JOIN.search(text) and text.count("SELECT") <= 1:
             text = _QUALIFIER.sub(lambda match: match["string"] or "", text)
         text = _NOISE.sub(lambda match: match["string"] or "", text)
         text = _LONG_STRING.sub(lambda match: f"'{match[1]}...'" if len(match[2]) > 8 else match[0], text)

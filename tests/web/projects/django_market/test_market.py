@@ -2,7 +2,7 @@
 
 import pytest
 from django.contrib.auth.models import User
-from market.models import Booking, Cart, Event, Product, Seat, Voucher, Wallet
+from market.models import Booking, Cart, Event, Invitation, Product, Seat, Voucher, Wallet
 from rest_framework.authtoken.models import Token
 from rest_framework.test import APIClient
 
@@ -63,6 +63,11 @@ def test_withdraw(with_token, user, url):
     Wallet.objects.create(user=user, balance=100)
     with_token.post(url, {"amount": "12.50"})
     assert Wallet.objects.get().balance == 87.5
+
+
+def test_join(with_session):
+    with_session.post("/wrong/join", {"invitation": Invitation.objects.create().pk})
+    assert Invitation.objects.get().accepted_at
 
 
 def test_remove_product(with_session, user):

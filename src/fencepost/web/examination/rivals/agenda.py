@@ -68,7 +68,7 @@ class Agenda:
 
 
 def _matters(harm: Harm) -> bool:
-    return harm.symptom.is_harmful and not harm.is_statistic
+    return harm.symptom.is_harmful and not harm.is_cosmetic
 
 
 def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:

@@ -108,7 +108,7 @@ class Usage:
 
     @classmethod
     def of(cls, run: Run, rows: Rows) -> Self:
-        tables = {change.table for change in run.changes if not (change.is_timestamp or change.is_statistic)}
+        tables = {change.table for change in run.changes if not (change.is_activity or change.is_statistic)}
         added = [row for row in run.observation.added if row.table in tables]
         by_key = {rows.key(row): row for row in added}
         changed = {old: by_key.get(rows.key(old)) for old in run.observation.removed if old.table in tables}

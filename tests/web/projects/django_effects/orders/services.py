@@ -1,3 +1,4 @@
+import requests
 from celery import Celery
 
 app = Celery(broker="memory://")
@@ -7,6 +8,10 @@ app.conf.task_always_eager = True
 @app.task
 def ship(order: int) -> None:
     """In production, a worker does this."""
+
+
+def post_to_bank(url: str) -> None:
+    requests.post(url, timeout=5)
 
 
 def settle(order: int, idempotency_key: str | None = None) -> dict[str, str]:

@@ -43,7 +43,7 @@ def right_task_and_mail(request: HttpRequest) -> HttpResponse:
 @transaction.atomic
 def wrong_charge(request: HttpRequest) -> HttpResponse:
     if Order.objects.select_for_update().get().state == "new":
-        requests.post(CHARGES, timeout=5)
+        services.post_to_bank(CHARGES)
     return confirm()
 
 

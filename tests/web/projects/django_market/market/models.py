@@ -53,6 +53,14 @@ class Seat(models.Model):
     taken_by = models.ForeignKey(User, null=True, on_delete=models.SET_NULL)
 
 
+class Invitation(models.Model):
+    accepted_at = models.DateTimeField(null=True)
+
+
+class Membership(models.Model):
+    user = models.OneToOneField(User, on_delete=models.CASCADE)
+
+
 class Wallet(models.Model):
     user = models.OneToOneField(User, on_delete=models.CASCADE)
     balance = models.DecimalField(max_digits=8, decimal_places=2)

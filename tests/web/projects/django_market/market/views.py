@@ -5,10 +5,23 @@ from decimal import Decimal
 from django.db import IntegrityError, transaction
 from django.db.models import F
 from django.urls import path
+from django.utils import timezone
 from rest_framework.decorators import api_view
 from rest_framework.response import Response
 
-from market.models import Booking, Cart, Event, Product, Redemption, Seat, SoleRedemption, Voucher, Wallet
+from market.models import (
+    Booking,
+    Cart,
+    Event,
+    Invitation,
+    Membership,
+    Product,
+    Redemption,
+    Seat,
+    SoleRedemption,
+    Voucher,
+    Wallet,
+)
 
 urlpatterns = []
 
@@ -89,6 +102,17 @@ def right_seat(request):
     seat = Seat.objects.get(pk=request.data["seat"])
     is_taken = Seat.objects.filter(pk=seat.pk, taken_by=None).update(taken_by=request.user)
     return Response(status=200 if is_taken else 409)
+
+
+@view
+def wrong_join(request):
+    invitation = Invitation.objects.get(pk=request.data["invitation"])
+    if invitation.accepted_at:
+        return Response(status=410)
+    Membership.objects.get_or_create(user=request.user)
+    invitation.accepted_at = timezone.now()
+    invitation.save()
+    return Response()
 
 
 @view

@@ -19,12 +19,18 @@ class Export(models.Model):
     pages = models.IntegerField(default=0)
 
 
+class Slide(models.Model):
+    position = models.IntegerField()
+
+
 class AuditLog(models.Model):
     text = models.CharField(max_length=50)
 
 
 class Invoice(models.Model):
     is_paid = models.BooleanField(default=False)
+    refunded_at = models.DateTimeField(null=True)
+    number = models.IntegerField(default=0)
 
 
 class Receipt(models.Model):

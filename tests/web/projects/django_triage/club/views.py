@@ -10,7 +10,7 @@ from django.http import HttpResponse, JsonResponse
 from django.urls import path
 from django.utils import timezone
 
-from club.models import AuditLog, Export, Invoice, Member, Receipt, SiteSettings
+from club.models import AuditLog, Export, Invoice, Member, Receipt, SiteSettings, Slide
 
 
 def load_settings(get_response):
@@ -42,6 +42,16 @@ def harmless_view(request):
     return HttpResponse()
 
 
+def harmless_append(request):
+    Slide.objects.create(position=Slide.objects.count())
+    return HttpResponse()
+
+
+def harmful_number(request):
+    Invoice.objects.create(number=Invoice.objects.count())
+    return HttpResponse()
+
+
 def harmless_sign_in(request):
     if not request.session.pop("is_expected", False):
         return HttpResponse(status=400)
@@ -68,7 +78,8 @@ def harmless_export(request):
 def harmful_export(request):
     if not Export.objects.filter(is_running=False).update(is_running=True):
         return HttpResponse(status=409)
-    Export.objects.update(pages=F("pages") + 1, is_running=False)
+    Slide.objects.create(position=0)
+    Export.objects.update(is_running=False)
     return HttpResponse()
 
 
@@ -97,6 +108,14 @@ def harmful_pay_with_receipt(request):
         return HttpResponse(status=409)
     Member.objects.update(balance=F("balance") - 10)
     Receipt.objects.create(invoice=invoice)
+    return HttpResponse()
+
+
+def harmful_refund(request):
+    if Invoice.objects.get().refunded_at:
+        return HttpResponse(status=409)
+    Member.objects.update(balance=F("balance") + 10)
+    Invoice.objects.update(refunded_at=timezone.now())
     return HttpResponse()
 
 
