@@ -43,6 +43,8 @@ def test_harm_is_told_from_noise(project):
         ("INSERT INTO a (x) VALUES (1) ON CONFLICT (x) DO UPDATE SET x = 2", {("INSERT", "a")}),
         ("WITH gone AS (DELETE FROM a RETURNING x) INSERT INTO b SELECT 1", {("DELETE", "a"), ("INSERT", "b")}),
         ("SELECT (REPLACE(x, 'a', 'b')) FROM `a`", {("SELECT", "a")}),
+        ("MERGE INTO a USING b ON a.x = b.x WHEN MATCHED THEN DO NOTHING", {("MERGE", "a")}),
+        ("SET LOCAL lock_timeout = 1; DELETE FROM a", {("DELETE", "a")}),
         ('SAVEPOINT "s1"', set()),
     ],
 )

@@ -16,8 +16,9 @@ READ = "SELECT"
 UPDATE = "UPDATE"
 
 _TABLE = r"""(?:["`]?\w+["`]?\.)?["`]?(\w+)"""
+_VERB = "(INSERT|REPLACE|UPDATE|DELETE|MERGE)"
 _WRITE = re.compile(
-    rf"(?:^|[()])\s*(INSERT|REPLACE|UPDATE|DELETE)\s+(?:OR\s+\w+\s+)?(?:IGNORE\s+)?(?:INTO\s+|FROM\s+)?{_TABLE}",
+    rf"(?:^|[();])\s*{_VERB}\s+(?:OR\s+\w+\s+)?(?:IGNORE\s+)?(?:INTO\s+|FROM\s+)?{_TABLE}",
     re.IGNORECASE,
 )
 _READ = re.compile(rf"\b(?:FROM|JOIN)\s+{_TABLE}", re.IGNORECASE)
