@@ -1,9 +1,9 @@
 """The messages to the service that examines requests. It replies to each."""
 
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
-from fencepost.web.records import NotExamined, Recording
+from fencepost.web.records import InternalFailure, NotExamined, Recording
 from fencepost.web.results import Results
 
 
@@ -12,6 +12,8 @@ class Claim:
     """Asks whether any of these features is new. If so, they no longer are, for any process that runs tests."""
 
     features: frozenset[Hashable]
+    endpoint: str | None = None
+    """That of the request which is left out otherwise. None for a pair."""
 
 
 @dataclass(frozen=True)
@@ -51,13 +53,15 @@ class Collect:
 class Done:
     """An examiner's reply to a job."""
 
-    results: Results
-    failed: list[Task]
+    results: Results = field(default_factory=Results)
+    unexamined: list[Task] = field(default_factory=list)
+    """Another test may claim the features of these."""
 
     def fail(self, job: Job, task: Task, obstacle: NotExamined) -> None:
-        first, *others = [job.recordings[key].endpoint for key in task.requests]
+        first, *others = [job.recordings[key] for key in task.requests]
         if others:
-            obstacle = NotExamined(f"together with {others[0]}, {obstacle}")
-        self.results.endpoint(first).add_obstacle(obstacle)
-        self.results.attribute_to(job.recordings[task.requests[0]].test)
-        self.failed.append(task)
+            kind = InternalFailure if isinstance(obstacle, InternalFailure) else NotExamined
+            obstacle = kind(f"together with {others[0].endpoint}, {obstacle}")
+        self.results.endpoint(first.endpoint).add_obstacle(obstacle)
+        self.results.attribute_to(first.test)
+        self.unexamined.append(task)

@@ -49,6 +49,8 @@ class Recording:
     status: int
     orm: OrmName
     snapshot: Snapshot
+    written_tables: frozenset[str] = frozenset()
+    """Those of the snapshot that its statements name, apart from sessions."""
 
     @property
     def is_get(self) -> bool:
@@ -69,7 +71,7 @@ class Response:
     def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
         """``headers`` must ignore case, or have its names in lower case."""
         is_json = "json" in headers.get("content-type", "")
-        return cls(status, headers.get("location", ""), body.decode(errors="replace") if is_json else "")
+        return cls(int(status), headers.get("location", ""), body.decode(errors="replace") if is_json else "")
 
     @property
     def is_server_error(self) -> bool:

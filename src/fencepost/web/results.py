@@ -156,5 +156,5 @@ class Results:
         self.findings += other.findings
         self.caveats |= other.caveats
         self.unfinished += other.unfinished
-        self.failures += other.failures
+        self.failures += [failure for failure in other.failures if failure not in self.failures]
         self.has_deselected_tests |= other.has_deselected_tests

@@ -4,26 +4,24 @@ import contextlib
 import signal
 import sys
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.backends.postgres.client import Client, QueryFailed
 from fencepost.errors import ConfigError
 from fencepost.races.servers import Server
-from fencepost.races.values import error_text
-from fencepost.schedules.executions import Diverged, Inconclusive
 from fencepost.storage.directory import remove_tree
 from fencepost.text import add_secret
 from fencepost.web.channel import Channel
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.processes import end_with_parent
 from fencepost.web.examination.replayer import Replayer
-from fencepost.web.examination.scenarios import Examination
-from fencepost.web.jobs import Done, Job, Task
+from fencepost.web.examination.scenarios import Examination, as_obstacle
+from fencepost.web.examination.workspace import Workspace
+from fencepost.web.jobs import Done, Job
 from fencepost.web.options import Options
-from fencepost.web.orms.base import Address
-from fencepost.web.records import InternalFailure, NotExamined
-from fencepost.web.replay.messages import Target
+from fencepost.web.records import NotExamined
 from fencepost.web.results import Results
 
 
@@ -34,8 +32,9 @@ class Examiner:
     options: Options
 
     def serve(self, channel: Channel) -> None:
+        """Raise ``EOFError`` when the channel is closed."""
         add_secret(self.server.url.password)
-        with contextlib.closing(Copies(self.server, self.directory)) as copies, contextlib.suppress(EOFError):
+        with contextlib.closing(Copies(self.server, self.directory)) as copies:
             while True:
                 job, checkpoints = channel.receive_with_attachments()
                 channel.send(self._examine(job, checkpoints, copies))
@@ -43,51 +42,57 @@ class Examiner:
     def _examine(self, job: Job, checkpoints: list[Channel], copies: Copies) -> Done:
         recordings = job.recordings.items()
         replayers = {key: Replayer(each, channel) for (key, each), channel in zip(recordings, checkpoints, strict=True)}
-        done = Done(Results(), [])
+        done = Done()
         with contextlib.ExitStack() as resources:
             scratch = tempfile.mkdtemp(dir=self.directory)
             resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
             for replayer in replayers.values():
                 resources.callback(replayer.close)
+            workspace = Workspace(copies, scratch, self.options)
             for task in job.tasks:
                 try:
-                    self._run(task, replayers, copies, scratch, done.results)
+                    if not self._run([replayers[key] for key in task.requests], workspace, done.results):
+                        done.unexamined.append(task)
                 except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
-                    done.fail(job, task, _as_obstacle(error))
+                    done.fail(job, task, as_obstacle(error))
+        has_obstacles = any(endpoint.obstacles for endpoint in done.results.endpoints.values())
+        if has_obstacles and (outage := self._outage()):
+            _blame_server(done.results, outage)
         return done
 
-    def _run(
-        self, task: Task, replayers: Mapping[int, Replayer], copies: Copies, scratch: str, results: Results
-    ) -> None:
-        first, *others = [replayers[key] for key in task.requests]
-
-        def target(address: Address) -> Target:
-            return Target(first.recording.orm, address, self.options.settings, scratch, self.options.effects)
-
-        copy = copies.copy_for(first.recording.snapshot, lambda address: first.create_tables(target(address)))
+    def _run(self, replayers: Sequence[Replayer], workspace: Workspace, results: Results) -> bool:
+        """Return False for a pair that does not race on the rows of this test."""
+        first, *others = replayers
+        copy = workspace.copy_for(first)
         results.caveats.update(copy.caveats)
-        for replayer in (first, *others):
-            replayer.prepare(target(copy.address))
+        for replayer in replayers:
+            workspace.prepare(replayer, copy)
         examination = Examination(copy, self.options, results)
         if others:
-            examination.examine_pair(first, *others)
-        else:
-            examination.examine(first)
+            return examination.examine_pair(first, *others)
+        examination.examine(first)
+        return True
+
+    def _outage(self) -> str | None:
+        """Return why the server cannot be reached, if so."""
+        with contextlib.closing(Client(self.server.connect)) as client:
+            try:
+                client.query("SELECT 1")
+            except (QueryFailed, ConfigError) as error:
+                return str(error)
+        return None
 
 
-def _as_obstacle(error: Exception) -> NotExamined:
-    match error:
-        case NotExamined():
-            return error
-        case Diverged():
-            return NotExamined("behaves differently each time that it is replayed")
-        case Inconclusive() | ConfigError():
-            return NotExamined(f"cannot be explored ({error})")
-        case _:
-            return InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})")
+def _blame_server(results: Results, outage: str) -> None:
+    """Without a server, each request fails for what looks like a reason of its own, and the run might pass."""
+    results.failures.append(f"cannot reach the PostgreSQL server for the copies ({outage})")
+    for endpoint in results.endpoints.values():
+        if endpoint.obstacles:
+            endpoint.obstacles = [NotExamined("has no server for its copy")]
 
 
 def main() -> None:
     end_with_parent(signal.SIGKILL)
     channel = Channel(int(sys.argv[1]))
-    Examiner(*channel.receive()).serve(channel)
+    with contextlib.suppress(EOFError):  # the service is done, or has found no server
+        Examiner(*channel.receive()).serve(channel)

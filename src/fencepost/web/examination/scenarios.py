@@ -1,7 +1,11 @@
 """Takes one request through all scenarios, or races two requests of a test."""
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Iterator, Sequence
 
+from fencepost.errors import ConfigError
+from fencepost.races.values import error_text
+from fencepost.schedules.executions import Diverged, Inconclusive
 from fencepost.schedules.footprints import Region
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.changes import Verb
@@ -12,11 +16,11 @@ from fencepost.web.examination.harm import Baseline
 from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.agenda import Agenda
-from fencepost.web.examination.rivals.contests import UnfitContest, plan_contests, staged_contest
+from fencepost.web.examination.rivals.contests import Contest, UnfitContest, plan_contests, staged_contest
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.examination.staging import obstacle_of, stage_with, usual_stage
+from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage
 from fencepost.web.options import Options
-from fencepost.web.records import NotExamined
+from fencepost.web.records import InternalFailure, NotExamined
 from fencepost.web.regression.writer import Lineup, Writer
 from fencepost.web.results import Results, Scenario
 
@@ -33,37 +37,60 @@ class Examination:
     def examine(self, replayer: Replayer) -> None:
         part = Part(replayer)
         with usual_stage(self._copy, part) as (stage, once):
+            if omission := omission_of(once, part):
+                self._add_obstacle(part, omission)
             baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
             self._report(races, Scenario.DOUBLE_SUBMIT, Lineup([part, part], replayer))
-            self._crash(stage, part, once, baseline.serial[0])
+            with self._noting_obstacle(part):
+                self._crash(stage, part, once, baseline.serial[0])
         self._results.endpoint(replayer.recording.endpoint).examined_requests += 1
-        self._compete(part, once, Agenda(baseline, races))
+        agenda = Agenda(baseline, races)
+        for contest in filter(agenda.needs, plan_contests(once)):
+            with self._noting_obstacle(part):
+                self._compete(part, contest, agenda)
 
-    def examine_pair(self, later: Replayer, earlier: Replayer) -> None:
-        """Race two requests on the rows that the later one has found, or else on those that the earlier one has."""
+    def examine_pair(self, later: Replayer, earlier: Replayer) -> bool:
+        """Race two requests on the rows that the later one has found, or else on those that the earlier one has.
+
+        Return False if they do not both work on either, or do not get in each other's way there.
+        """
         parts = [Part(later), Part(earlier)]
         for replayer in (later, earlier):
             with stage_with(self._copy, replayer.recording.snapshot.tables) as stage:
                 alone = [stage.run(part) for part in parts]
-                if all(obstacle_of(run, part) is None for run, part in zip(alone, parts, strict=True)):
-                    if _may_overwrite(*alone) or _may_overwrite(*reversed(alone)):
-                        _, races = self._race(stage, parts, alone, Scenario.PAIR)
-                        self._report(races, Scenario.PAIR, Lineup(parts, replayer))
-                    return
+                if any(obstacle_of(run, part) for run, part in zip(alone, parts, strict=True)):
+                    continue
+                if not _may_overwrite(*alone) and not _may_overwrite(*reversed(alone)):
+                    return False
+                _, races = self._race(stage, parts, alone, Scenario.PAIR)
+                self._report(races, Scenario.PAIR, Lineup(parts, replayer))
+                return True
+        return False
 
-    def _compete(self, part: Part, once: Run, agenda: Agenda) -> None:
-        """Let two users make the request, and let there be enough for only one request."""
-        for contest in filter(agenda.needs, plan_contests(once)):
-            try:
-                with staged_contest(self._copy, part, contest) as staged:
-                    if agenda.admits(contest, staged):
-                        _, races = self._race(*staged, contest.scenario)
-                        lineup = Lineup(staged.parts, part.replayer, contest)
-                        self._report(agenda.news(contest, races), contest.scenario, lineup)
-            except UnfitContest as reason:
-                if not contest.is_guess:
-                    obstacle = NotExamined(f"was not tried with two users, because {reason}")
-                    self._results.endpoint(part.replayer.recording.endpoint).add_obstacle(obstacle)
+    @contextlib.contextmanager
+    def _noting_obstacle(self, part: Part) -> Iterator[None]:
+        """Let the other scenarios run if this one cannot. It must be the last on its stage, which restores the rows."""
+        try:
+            yield
+        except (NotExamined, Inconclusive) as error:
+            self._add_obstacle(part, as_obstacle(error))
+
+    def _add_obstacle(self, part: Part, obstacle: NotExamined) -> None:
+        recording = part.replayer.recording
+        self._results.endpoint(recording.endpoint).add_obstacle(obstacle)
+        self._results.attribute_to(recording.test)
+
+    def _compete(self, part: Part, contest: Contest, agenda: Agenda) -> None:
+        """Let two users make the request, or let there be enough for only one request."""
+        try:
+            with staged_contest(self._copy, part, contest) as staged:
+                if agenda.admits(contest, staged):
+                    _, races = self._race(*staged, contest.scenario)
+                    lineup = Lineup(staged.parts, part.replayer, contest)
+                    self._report(agenda.news(contest, races), contest.scenario, lineup)
+        except UnfitContest as reason:
+            if not contest.is_guess:
+                self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
 
     def _race(
         self, stage: Stage, parts: Sequence[Part], alone: Sequence[Run], scenario: Scenario
@@ -87,6 +114,18 @@ class Examination:
         found, exploration = explore_crashes(stage, part, once, twice)
         self._results.endpoint(recording.endpoint).explorations.append(exploration)
         self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
+
+
+def as_obstacle(error: Exception) -> NotExamined:
+    match error:
+        case NotExamined():
+            return error
+        case Diverged():
+            return NotExamined("behaves differently each time that it is replayed")
+        case Inconclusive() | ConfigError():
+            return NotExamined(f"cannot be explored ({error})")
+        case _:
+            return InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})")
 
 
 def _may_overwrite(writer: Run, victim: Run) -> bool:

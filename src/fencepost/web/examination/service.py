@@ -11,8 +11,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections import Counter
-from collections.abc import Hashable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 from fencepost.backends.postgres.client import QueryFailed
@@ -22,8 +21,9 @@ from fencepost.races.values import error_text
 from fencepost.storage.directory import remove_tree
 from fencepost.storage.postgres.databases import Databases
 from fencepost.web.channel import Channel
+from fencepost.web.examination.ledger import Ledger
 from fencepost.web.examination.processes import end_with_parent, start_module
-from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job, Progress
+from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job
 from fencepost.web.options import Options
 from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.replay.checkpoint import NICENESS
@@ -31,54 +31,6 @@ from fencepost.web.results import Results
 
 MAX_WAITING_JOBS = 8
 """Each has a fork of the test process, so the tests wait when there are this many."""
-MAX_ATTEMPTS = 3
-"""How often a request that cannot be examined is replaced by a similar one of another test."""
-
-
-class Ledger:
-    """What has been claimed, submitted and found. Any thread may use it."""
-
-    def __init__(self) -> None:
-        self._changed = threading.Condition()
-        self._results = Results()
-        self._claimed: set[Hashable] = set()
-        self._failures: Counter[Hashable] = Counter()
-        self._done = 0
-        self._total = 0
-
-    def claim(self, features: frozenset[Hashable]) -> bool:
-        with self._changed:
-            is_new = not features <= self._claimed
-            self._claimed |= features
-            return is_new
-
-    def begin_job(self) -> None:
-        with self._changed:
-            self._total += 1
-
-    def end_job(self, done: Done) -> None:
-        with self._changed:
-            self._results.add(done.results)
-            for task in done.failed:
-                self._failures.update(task.features)
-                self._claimed -= {feature for feature in task.features if self._failures[feature] < MAX_ATTEMPTS}
-            self._done += 1
-            self._changed.notify_all()
-
-    def add(self, results: Results) -> None:
-        with self._changed:
-            self._results.add(results)
-
-    def await_progress(self, done: int) -> Progress:
-        with self._changed:
-            self._changed.wait_for(lambda: self._done != done or self._done == self._total)
-            return Progress(self._done, self._total)
-
-    def results(self) -> Results:
-        with self._changed:
-            results = Results(unfinished=self._total - self._done)
-            results.add(self._results)
-            return results
 
 
 class Service:
@@ -115,7 +67,7 @@ class Service:
     def _reply(self, message: object, checkpoints: list[Channel]) -> object:
         match message:
             case Claim():
-                return self._ledger.claim(message.features)
+                return self._ledger.claim(message)
             case Job():
                 self._ledger.begin_job()
                 self._jobs.put((message, checkpoints))
@@ -145,7 +97,7 @@ class Service:
                 done = _failure(job, InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})"))
             for checkpoint in checkpoints:
                 checkpoint.close()
-            self._ledger.end_job(done)
+            self._ledger.end_job(job, done)
 
     def _start_examiner(self) -> Channel:
         """The server and the examiners start only when they are needed."""
@@ -171,7 +123,7 @@ class Service:
 
 
 def _failure(job: Job, obstacle: NotExamined) -> Done:
-    done = Done(Results(), [])
+    done = Done()
     for task in job.tasks:
         done.fail(job, task, obstacle)
     return done

@@ -1,13 +1,15 @@
 """Loads the rows on which a request is examined, and makes sure that it does there what it did in its test."""
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
+from fencepost.text import listed
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import NotExamined, TableRows
+from fencepost.web.replay.messages import EffectKind
 
 Rows = Mapping[str, TableRows]
 
@@ -50,4 +52,31 @@ def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
         return NotExamined(f"responds {status} in its test, but {response.status} on the copy")
     if not alone.observation.changed_tables:
         return NotExamined("changes no rows on the copy")
+    # A refusal may have the same status, and still write a session or a log.
+    tables = part.replayer.recording.written_tables
+    if tables and tables.isdisjoint(_written_tables(alone)):
+        return _unwritten(tables)
     return None
+
+
+def omission_of(alone: Run, part: Part) -> NotExamined | None:
+    """Return an obstacle if a replay does only a part of what the request did in the test."""
+    if any(effect.kind is not EffectKind.MAIL for effect in alone.results[0].effects):
+        return None  # the test may have run a task or a function that the replay only records
+    recording = part.replayer.recording
+    contents = alone.stage.seed.contents
+    created_beforehand = {
+        name for name, table in recording.snapshot.tables.items() if contents.get(name) and not table.rows
+    }
+    tables = recording.written_tables - _written_tables(alone) - created_beforehand
+    return _unwritten(tables) if tables else None
+
+
+def _written_tables(run: Run) -> set[str]:
+    """A statement may change no row, and a row may be changed by a statement that cannot be analyzed."""
+    named = {region.name for statement in run.statements for region in statement.effects.writes}
+    return named | set(run.observation.changed_tables)
+
+
+def _unwritten(tables: Collection[str]) -> NotExamined:
+    return NotExamined(f"writes {listed(sorted(tables))} in its test, but not on the copy")

@@ -157,9 +157,10 @@ class Recorder:
             endpoint=request.endpoint,
             test=self.test,
             ordinal=self._ordinals[request.endpoint],
-            status=request.status,
+            status=int(request.status),  # the service could not unpickle an enum of the application
             orm=trace.orm,
             snapshot=trace.snapshot,
+            written_tables=frozenset(use.table for use in trace.writes if use.table in trace.snapshot.tables),
         )
         features: set[Hashable] = set(trace.relevant_uses)
         if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint

@@ -11,14 +11,19 @@ from fencepost.web.recording.recorder import Candidate
 def submit_new(candidates: Sequence[Candidate], service: Channel) -> None:
     """Submit the requests that do something new, and close all checkpoints. Wait while the service is too busy."""
     try:
-        tasks = [task for task in _tasks(candidates) if service.ask(Claim(task.features))]
+        tasks = [task for task in _tasks(candidates) if service.ask(_claim(task, candidates))]
         needed = {index: candidates[index] for task in tasks for index in task.requests}
         if needed:
             job = Job({index: candidate.recording for index, candidate in needed.items()}, tasks)
-            service.ask(job, [candidate.checkpoint.release() for candidate in needed.values()])
+            service.ask(job, [candidate.checkpoint.channel for candidate in needed.values()])
     finally:
         for candidate in candidates:
             candidate.checkpoint.close()
+
+
+def _claim(task: Task, candidates: Sequence[Candidate]) -> Claim:
+    first, *others = task.requests
+    return Claim(task.features, None if others else candidates[first].recording.endpoint)
 
 
 def _tasks(candidates: Sequence[Candidate]) -> Iterator[Task]:

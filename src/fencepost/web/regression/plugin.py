@@ -5,6 +5,7 @@ import inspect
 from collections.abc import Generator
 from dataclasses import replace
 from functools import cached_property
+from pathlib import Path
 
 import pytest
 from _pytest.runner import runtestprotocol
@@ -17,8 +18,10 @@ from fencepost.storage.postgres.databases import Databases
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.configuration import options_of
 from fencepost.web.examination.copies import Copies
+from fencepost.web.examination.workspace import Workspace
+from fencepost.web.options import Options
 from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, copy_node_id, stand_in_for
-from fencepost.web.regression.replays import Replay, Workspace
+from fencepost.web.regression.replays import Replay
 from fencepost.web.regression.runs import OriginalRun, running
 from fencepost.web.settings import parse_settings
 
@@ -66,11 +69,10 @@ def replay_for(test: pytest.Item) -> Replay:
     try:
         options = options_of(test.config)
         own_settings = parse_settings(f"{name}={value!r}" for name, value in marked.settings.items())
-        options = replace(options, settings={**options.settings, **own_settings})
-        workspace = plugin.workspace
+        workspace = plugin.workspace(replace(options, settings={**options.settings, **own_settings}))
     except ConfigError as error:
         raise Inconclusive(str(error)) from None
-    test.stash[_REPLAY] = Replay(original, workspace, options)
+    test.stash[_REPLAY] = Replay(original, workspace)
     return test.stash[_REPLAY]
 
 
@@ -79,15 +81,22 @@ class RegressionTests:
         self._resources = contextlib.ExitStack()
         config.add_cleanup(self._resources.close)
 
+    def workspace(self, options: Options) -> Workspace:
+        return Workspace(self._copies, self._scratch, options)
+
     @cached_property
-    def workspace(self) -> Workspace:
-        """It lasts for the session, so that the tables are created only once."""
+    def _copies(self) -> Copies:
+        """They last for the session, so that the tables are created only once."""
         server = choose_server(None)
         self._resources.callback(Databases(server).drop_all)
-        directory = self._resources.enter_context(scratch_directory()).resolve()
-        (directory / "scratch").mkdir()
-        copies = self._resources.enter_context(contextlib.closing(Copies(server, directory)))
-        return Workspace(copies, str(directory / "scratch"))
+        return self._resources.enter_context(contextlib.closing(Copies(server, self._new_directory())))
+
+    @cached_property
+    def _scratch(self) -> str:
+        return str(self._new_directory())
+
+    def _new_directory(self) -> Path:
+        return self._resources.enter_context(scratch_directory()).resolve()  # the sandbox compares real paths
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:

@@ -9,37 +9,27 @@ from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.examination.actors import Part
-from fencepost.web.examination.copies import Copies, Copy
+from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, usual_stage
-from fencepost.web.options import Options
-from fencepost.web.orms.base import Address
+from fencepost.web.examination.workspace import Workspace
 from fencepost.web.records import NotExamined
 from fencepost.web.regression.actors import Query, Request, Result, Server, inconclusive
 from fencepost.web.regression.contests import contest_again
 from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
-from fencepost.web.replay.messages import Target
 from fencepost.web.results import Scenario
-
-
-@dataclass(frozen=True)
-class Workspace:
-    copies: Copies
-    scratch: str
-    """The only directory that replays may write."""
 
 
 class Replay:
     """The copy of the database is that of ``fencepost.race`` from the first call of ``request`` on."""
 
-    def __init__(self, original: OriginalRun, workspace: Workspace, options: Options) -> None:
+    def __init__(self, original: OriginalRun, workspace: Workspace) -> None:
         self.server = Server()
         self._original = original
         self._workspace = workspace
-        self._options = options
         self._replayers: dict[Checkpoint, Replayer] = {}
         self._staged: tuple[Copy, Stage] | None = None
         self._usual_effects: set[str] = set()
@@ -95,20 +85,13 @@ class Replay:
         candidate = self._original.candidate(endpoint, status, ordinal)
         checkpoint = candidate.checkpoint
         if checkpoint not in self._replayers:
-            self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.release())
+            self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.channel)
             self._resources.callback(self._replayers[checkpoint].close)
         return Part(self._replayers[checkpoint])
 
-    def _target(self, part: Part, address: Address) -> Target:
-        options = self._options
-        return Target(part.replayer.recording.orm, address, options.settings, self._workspace.scratch, options.effects)
-
     def _copy_for(self, part: Part) -> Copy:
-        replayer = part.replayer
-        copy = self._workspace.copies.copy_for(
-            replayer.recording.snapshot, lambda address: replayer.create_tables(self._target(part, address))
-        )
-        replayer.prepare(self._target(part, copy.address))
+        copy = self._workspace.copy_for(part.replayer)
+        self._workspace.prepare(part.replayer, copy)
         return copy
 
     def _begin(self, part: Part) -> Request:
@@ -119,7 +102,7 @@ class Replay:
 
     def _join(self, part: Part) -> Request:
         copy, stage = self._require_stage()
-        part.replayer.prepare(self._target(part, copy.address))
+        self._workspace.prepare(part.replayer, copy)
         alone = stage.run(part)
         if obstacle := obstacle_of(alone, part):
             raise obstacle

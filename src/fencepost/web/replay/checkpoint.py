@@ -28,12 +28,15 @@ _INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGALRM)
 
 
 class Checkpoint:
-    """The test process's side of a checkpoint. Call ``close`` in any case."""
+    """The test process's side of a checkpoint. Call ``close`` in any case.
+
+    Once it is detached, ``channel`` can be passed to an examiner. It then ends when all copies of that are closed.
+    """
 
     def __init__(self, request: Request) -> None:
         self._pid = 0
         positions = file_positions()
-        self._channel, theirs = Channel.pair()
+        self.channel, theirs = Channel.pair()
         # An exception from a signal handler would let the fork return into the test.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
         try:
@@ -44,7 +47,7 @@ class Checkpoint:
                 finally:
                     _exit(0)  # run no finalizer
         except OSError:
-            self._channel.close()
+            self.channel.close()
             raise
         finally:
             theirs.close()
@@ -53,20 +56,16 @@ class Checkpoint:
     def wait_until_detached(self) -> None:
         """Return once the checkpoint holds no lock and no connection of the test, and is no longer its child."""
         try:
-            self._channel.send(None)
-            if not self._channel.is_ready(DETACH_TIMEOUT_S):
+            self.channel.send(None)
+            if not self.channel.is_ready(DETACH_TIMEOUT_S):
                 raise NotExamined("cannot be forked: the new process hangs, perhaps in a lock of another thread")
-            self._channel.receive()
+            self.channel.receive()
         except (EOFError, OSError):
             raise NotExamined("cannot be forked: the new process has exited") from None
         self._reap()
 
-    def release(self) -> Channel:
-        """Return the channel to a detached checkpoint, which ends when all copies of that are closed."""
-        return self._channel
-
     def close(self) -> None:
-        self._channel.close()
+        self.channel.close()
         if self._pid:
             for target in (self._pid, -self._pid):  # the group may not exist yet, and the process no longer
                 with contextlib.suppress(ProcessLookupError):

@@ -3,3 +3,9 @@ from django.db import models
 
 class Visit(models.Model):
     size = models.IntegerField(default=0)
+
+
+class Item(models.Model):
+    name = models.CharField(max_length=20)
+    stock = models.IntegerField()
+    sold = models.IntegerField(default=0)

@@ -1,0 +1,28 @@
+"""Connects checkpoints with the copies, for an examiner and for a regression test alike."""
+
+from dataclasses import dataclass
+
+from fencepost.web.examination.copies import Copies, Copy
+from fencepost.web.examination.replayer import Replayer
+from fencepost.web.options import Options
+from fencepost.web.orms.base import Address
+from fencepost.web.replay.messages import Target
+
+
+@dataclass(frozen=True)
+class Workspace:
+    copies: Copies
+    scratch: str
+    """The only directory that replays may write."""
+    options: Options
+
+    def copy_for(self, replayer: Replayer) -> Copy:
+        """Return a copy with the tables of a request. If there is none yet, its checkpoint creates them."""
+        snapshot = replayer.recording.snapshot
+        return self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._target(replayer, address)))
+
+    def prepare(self, replayer: Replayer, copy: Copy) -> None:
+        replayer.prepare(self._target(replayer, copy.address))
+
+    def _target(self, replayer: Replayer, address: Address) -> Target:
+        return Target(replayer.recording.orm, address, self.options.settings, self.scratch, self.options.effects)

@@ -1,0 +1,92 @@
+"""What was not examined must show in the results, and must not keep anything else from being examined."""
+
+import pytest
+
+from fencepost.races.servers import SERVER_VARIABLE, choose_server
+from fencepost.web.channel import Channel
+from fencepost.web.examination.examiner import Examiner
+from fencepost.web.examination.ledger import MAX_ATTEMPTS, PASSED_OVER, Ledger
+from fencepost.web.examination.workspace import Workspace
+from fencepost.web.jobs import Claim, Done, Job, Task
+from fencepost.web.options import Options
+from fencepost.web.records import InternalFailure, NotExamined, OrmName, Recording, Snapshot
+
+
+def job_for(*endpoints, features=()):
+    recordings = [
+        Recording(endpoint=name, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({})) for name in endpoints
+    ]
+    return Job(dict(enumerate(recordings)), [Task(tuple(range(len(endpoints))), frozenset(features))])
+
+
+def claim(ledger, endpoint, features):
+    return ledger.claim(Claim(frozenset(features), endpoint))
+
+
+def finish(ledger, endpoint, features, obstacle=None):
+    job, done = job_for(endpoint, features=features), Done()
+    if obstacle:
+        done.fail(job, job.tasks[0], NotExamined(obstacle))
+    ledger.begin_job()
+    ledger.end_job(job, done)
+
+
+def obstacles(results):
+    return {name: list(map(str, endpoint.obstacles)) for name, endpoint in results.endpoints.items()}
+
+
+def test_an_endpoint_is_not_covered_by_a_request_that_was_not_examined():
+    ledger = Ledger()
+    assert claim(ledger, "POST /a", "xy")
+    assert not claim(ledger, "POST /a", "xy")
+    assert not claim(ledger, "GET /b", "x")
+    finish(ledger, "POST /a", "xy", "fails")
+    assert obstacles(ledger.results()) == {"POST /a": ["fails"], "GET /b": [PASSED_OVER]}
+
+    assert claim(ledger, "GET /c", "x")
+    finish(ledger, "GET /c", "x")
+    assert obstacles(ledger.results()) == {"POST /a": ["fails"]}
+
+
+def test_a_failure_releases_only_what_nobody_has_examined_and_not_forever():
+    ledger = Ledger()
+    assert claim(ledger, "GET /a", "x")
+    finish(ledger, "GET /a", "x")
+    for _ in range(MAX_ATTEMPTS):
+        assert claim(ledger, "GET /b", "xy")
+        finish(ledger, "GET /b", "xy", "fails")
+        assert not claim(ledger, "GET /a", "x")
+    assert not claim(ledger, "GET /b", "xy")
+
+
+def test_a_bug_in_the_examination_of_a_pair_is_a_failure_of_fencepost():
+    job, done = job_for("POST /a", "POST /b"), Done()
+    done.fail(job, job.tasks[0], InternalFailure("has hit a bug"))
+    assert list(map(type, done.results.endpoints["POST /a"].obstacles)) == [InternalFailure]
+
+
+@pytest.mark.parametrize("is_reachable", [True, False])
+def test_the_loss_of_the_server_is_not_blamed_on_a_request(monkeypatch, tmp_path, is_reachable):
+    def refuse(*_):
+        raise NotExamined("has odd rows")
+
+    monkeypatch.setattr(Workspace, "copy_for", refuse)
+    if not is_reachable:
+        monkeypatch.setenv(SERVER_VARIABLE, f"postgresql://user@/postgres?host={tmp_path}")
+    ours, theirs = Channel.pair()
+    theirs.close()
+    results = Examiner(choose_server(None), tmp_path, Options())._examine(job_for("POST /a"), [ours], None).results
+    assert obstacles(results) == {"POST /a": ["has odd rows" if is_reachable else "has no server for its copy"]}
+    assert bool(results.failures) != is_reachable
+
+
+def test_replays_that_do_less_than_their_tests(project):
+    outcome = project("django_hazards").run("test_stock.py")
+    assert "3 passed" in outcome.output
+    assert outcome.examined == {"POST /take_and_visit", "POST /sell"}
+    assert outcome.obstacles("POST /take_or_visit") == ["writes visits_item in its test, but not on the copy"]
+    assert outcome.obstacles("POST /take_and_visit") == ["writes visits_item in its test, but not on the copy"]
+
+    (obstacle,) = outcome.obstacles("POST /sell")
+    assert "repairs.txt" in obstacle
+    assert outcome.symptoms() == {"POST /sell": {"accepted-twice"}}
