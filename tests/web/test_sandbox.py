@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import fcntl
+import gc
 import mmap
 import multiprocessing
 import os
@@ -155,6 +156,16 @@ def test_an_open_sqlite_connection_is_not_used(sandboxed, tmp_path, journal):
         obstacle = sandboxed(lambda: connection.execute("INSERT INTO t VALUES (1)")).obstacle
         assert obstacle.startswith("uses an SQLite connection that was open before the request")
         assert connection.execute("SELECT count(*) FROM t").fetchone() == (1,)
+
+
+def test_an_sqlite_connection_is_found_even_if_the_garbage_collector_is_frozen(sandboxed):
+    with contextlib.closing(sqlite3.connect(":memory:")) as connection:
+        gc.freeze()
+        try:
+            obstacle = sandboxed(lambda: connection.execute("SELECT 1").fetchone()).obstacle
+        finally:
+            gc.unfreeze()
+    assert obstacle.startswith("uses an SQLite connection that was open before the request")
 
 
 def connect_in_c(address):

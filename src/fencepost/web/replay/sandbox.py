@@ -7,7 +7,6 @@ exactly what that is. Behind it, ``kernel`` stops what a C extension does by its
 import _posixsubprocess
 import contextlib
 import functools
-import gc
 import os
 import posix
 import sys
@@ -17,6 +16,7 @@ from typing import Any, NoReturn
 
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.web.orms.base import Address
+from fencepost.web.orms.instances import instances_of
 from fencepost.web.replay import kernel
 from fencepost.web.replay.descriptors import address_text, path_of
 
@@ -73,10 +73,9 @@ class Sandbox:
         def refuse(*_: object) -> NoReturn:
             self._give_up("uses an SQLite connection that was open before the request")
 
-        for referrer in gc.get_referrers(sqlite.Connection, *sqlite.Connection.__subclasses__()):
-            if issubclass(type(referrer), sqlite.Connection):
-                with contextlib.suppress(sqlite.ProgrammingError):  # it is closed, or belongs to another thread
-                    referrer.set_authorizer(refuse)
+        for connection in instances_of(sqlite.Connection):
+            with contextlib.suppress(sqlite.ProgrammingError):  # it is closed, or belongs to another thread
+                connection.set_authorizer(refuse)
 
     def _complete_audit_events(self) -> None:
         """The event of ``os.open`` lacks its ``dir_fd``, and ``multiprocessing`` starts a process without any."""

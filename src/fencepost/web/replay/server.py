@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
+from fencepost.patching import like_builtin
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
 from fencepost.web.frameworks.base import Production, Request, server_error
@@ -114,7 +115,6 @@ class ForkServer:
             self._redirect(target, lambda _stack: self._link.ask(Executing(())))  # a sign of life
             return self._orm.create_tables(message.snapshot)
 
-        gc.freeze()
         gc.enable()  # migrations leave a lot of garbage
         return _attempt("has tables that cannot be created in PostgreSQL", create, message.target)
 
@@ -123,7 +123,7 @@ class ForkServer:
         self._redirect(target, lambda stack: link.ask(Executing(stack)))
         report_effects(link, target.effects)
         share_caches(link, self._request_time)
-        time.sleep = staticmethod(lambda _seconds: link.ask(Sleeping()))
+        time.sleep = like_builtin(lambda _seconds: link.ask(Sleeping()))
         remember_hashes()
         warmup.load_django_routes()
 
