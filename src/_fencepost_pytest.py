@@ -9,6 +9,17 @@ from pathlib import Path
 
 import pytest
 
+_OPTIONS_THAT_RUN_NO_TEST = (
+    "cacheshow",
+    "collectonly",
+    "help",
+    "markers",
+    "setuponly",
+    "setupplan",
+    "show_fixtures_per_test",
+    "showfixtures",
+)
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("fencepost", "race conditions and crash bugs in web applications")
@@ -60,10 +71,24 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     if not config.getoption("fencepost"):
         _reject_other_options(config)
-    elif not (config.getoption("collectonly") or config.getoption("help")):
+    elif not any(config.getoption(name, default=None) for name in _OPTIONS_THAT_RUN_NO_TEST):
+        if problem := _platform_problem():
+            raise pytest.UsageError(problem)
         from fencepost.web.plugin import register  # noqa: PLC0415 - see above
 
         register(config)
+
+
+def _platform_problem() -> str | None:
+    """Ask this before importing ``fencepost.web``, which is possible only on Linux."""
+    from fencepost.errors import ConfigError  # noqa: PLC0415 - see above
+    from fencepost.host import require_linux  # noqa: PLC0415 - see above
+
+    try:
+        require_linux()
+    except ConfigError as error:
+        return str(error)
+    return None
 
 
 def _reject_other_options(config: pytest.Config) -> None:
@@ -84,7 +109,11 @@ def fencepost_postgres() -> Iterator[str]:
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None, None, None]:
-    if any(item.get_closest_marker("fencepost_replay") for item in items):
+    tests = [item for item in items if item.get_closest_marker("fencepost_replay")]
+    if tests and (problem := _platform_problem()):
+        for test in tests:
+            test.add_marker(pytest.mark.skip(reason=problem))
+    elif tests:
         from fencepost.web.regression.plugin import prepare  # noqa: PLC0415 - see above
 
         prepare(config, items)

@@ -6,13 +6,12 @@ from typing import Any
 import pytest
 
 from fencepost.errors import ConfigError
-from fencepost.host import require_linux
 from fencepost.web.configuration import options_of, report_options_of
 from fencepost.web.examination.client import running_service
 from fencepost.web.options import Options
-from fencepost.web.recording.hooks import Recording
+from fencepost.web.recording.hooks import RecordingHooks
 from fencepost.web.reporting.accepted_file import read_accepted
-from fencepost.web.reporting.hooks import Reporting
+from fencepost.web.reporting.hooks import ReportingHooks
 
 SOCKET_KEY = "fencepost_socket"
 
@@ -29,17 +28,16 @@ def register(config: pytest.Config) -> None:
             path = _register_main_process(config, options, resources)
     except ConfigError as error:
         raise pytest.UsageError(str(error)) from None
-    recording = resources.enter_context(contextlib.closing(Recording(path, options)))
+    recording = resources.enter_context(contextlib.closing(RecordingHooks(path, options)))
     config.pluginmanager.register(recording, "fencepost-recording")
 
 
 def _register_main_process(config: pytest.Config, options: Options, resources: contextlib.ExitStack) -> str:
     """Return the path of the service's socket."""
-    require_linux()
     report_options = report_options_of(config, options)
     entries = read_accepted(report_options.accepted_path)
     path = resources.enter_context(running_service(options))
-    config.pluginmanager.register(Reporting(config, path, report_options, entries), "fencepost-reporting")
+    config.pluginmanager.register(ReportingHooks(config, path, report_options, entries), "fencepost-reporting")
     config.pluginmanager.register(_Workers(path), "fencepost-workers")
     return path
 

@@ -15,7 +15,7 @@ from fencepost.web.results import Results
 from fencepost.web.settings import ineffective_settings
 
 
-class Recording:
+class RecordingHooks:
     def __init__(self, path: str, options: Options) -> None:
         self._path = path
         self._options = options

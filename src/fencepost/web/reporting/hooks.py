@@ -27,7 +27,7 @@ LOG_INTERVAL_S = 30
 SERVICE_DIED = "the process that examines requests has died, so this report is incomplete; the tests were not affected"
 
 
-class Reporting:
+class ReportingHooks:
     def __init__(self, config: pytest.Config, path: str, options: ReportOptions, entries: Sequence[Accepted]) -> None:
         self._config = config
         self._path = path
