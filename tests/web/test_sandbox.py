@@ -129,6 +129,12 @@ def test_a_write_to_an_open_file_is_noticed(sandboxed, precious, mode):
     assert obstacle == f"writes the file {precious}, which was open before the request"
 
 
+def test_python_need_not_have_memfd_create(sandboxed, precious, monkeypatch):
+    monkeypatch.delattr("posix.memfd_create", raising=False)
+    with precious.open("ab", buffering=0) as file:
+        assert sandboxed(lambda: file.write(b"x")).obstacle.startswith("writes the file")
+
+
 def test_an_upload_can_be_read_after_the_test_has_read_it(sandboxed):
     with tempfile.TemporaryFile(buffering=0) as upload:
         upload.write(b"header, body")

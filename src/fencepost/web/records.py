@@ -8,6 +8,7 @@ from typing import NamedTuple, Self
 from urllib.parse import urlsplit
 
 from fencepost.program.call_sites import CallStack
+from fencepost.races.values import error_text
 from fencepost.web.schemas.base import PostgresSchema, Schema
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
@@ -95,3 +96,7 @@ class UnsupportedStack(NotExamined):
 
 class InternalFailure(NotExamined):
     """Fencepost itself has failed, so the run must not pass."""
+
+    @classmethod
+    def of(cls, error: Exception) -> Self:
+        return cls(f"has hit a bug in Fencepost ({error_text(error)})")

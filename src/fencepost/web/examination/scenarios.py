@@ -4,7 +4,6 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from fencepost.errors import ConfigError
-from fencepost.races.values import error_text
 from fencepost.schedules.executions import Diverged, Inconclusive
 from fencepost.schedules.footprints import Region
 from fencepost.web.examination.actors import Part
@@ -125,7 +124,7 @@ def as_obstacle(error: Exception) -> NotExamined:
         case Inconclusive() | ConfigError():
             return NotExamined(f"cannot be explored ({error})")
         case _:
-            return InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})")
+            return InternalFailure.of(error)
 
 
 def _may_overwrite(writer: Run, victim: Run) -> bool:

@@ -17,7 +17,6 @@ from pathlib import Path
 from fencepost.backends.postgres.client import QueryFailed
 from fencepost.errors import ConfigError
 from fencepost.races.servers import Server, choose_server
-from fencepost.races.values import error_text
 from fencepost.storage.directory import remove_tree
 from fencepost.storage.postgres.databases import Databases
 from fencepost.web.channel import Channel
@@ -94,7 +93,7 @@ class Service:
                 examiner = None
                 done = _failure(job, InternalFailure("was being examined by a process that has died"))
             except Exception as error:  # noqa: BLE001 - pytest would wait for this job forever
-                done = _failure(job, InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})"))
+                done = _failure(job, InternalFailure.of(error))
             for checkpoint in checkpoints:
                 checkpoint.close()
             self._ledger.end_job(job, done)

@@ -77,7 +77,7 @@ class Recorder:
         try:
             trace.add(statement)
         except Exception as error:  # noqa: BLE001 - the test must not see it
-            trace.obstacle = InternalFailure(f"has hit a bug in Fencepost ({error_text(error)})")
+            trace.obstacle = InternalFailure.of(error)
 
     @contextlib.contextmanager
     def record(self, request: Request) -> Iterator[None]:

@@ -105,6 +105,14 @@ def trap_shared_memory(on_write: Callable[[list[str]], NoReturn]) -> None:
         _on_fault(signal.SIGSEGV, lambda: on_write(sorted(names)))
 
 
+def create_memory_file() -> int:
+    """Return its descriptor. A Python that was built for an old C library, as conda's is, lacks ``os.memfd_create``."""
+    descriptor: int = _libc.memfd_create(b"copy", 0)
+    if descriptor < 0:
+        raise OSError("cannot create a file in memory")
+    return descriptor
+
+
 def read_proc(name: str) -> str:
     """Read a file about this process, even if the test has replaced ``open``."""
     descriptor = posix.open(f"/proc/self/{name}", os.O_RDONLY)

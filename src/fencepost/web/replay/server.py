@@ -23,7 +23,7 @@ from fencepost.web.orms.base import BeforeStatement, Redirect, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
-from fencepost.web.records import NotExamined, OrmName, Response
+from fencepost.web.records import InternalFailure, NotExamined, OrmName, Response
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
@@ -94,6 +94,8 @@ class ForkServer:
             detach_descriptors(own, file_positions())
             self._link.connect(channel, set_tripwires(each for each in self._inherited if each.number not in own))
             self._link.end(function())
+        except Exception as error:  # noqa: BLE001 - the function catches those of the project
+            channel.send(InternalFailure.of(error))
         finally:
             _exit(1)
 

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from typing import Protocol
 
 from fencepost.web.replay.descriptors import Inherited, path_of, replace_descriptor
+from fencepost.web.replay.kernel import create_memory_file
 
 MAX_COPIED_BYTES = 64 * 2**20
 """Each replay copies the files that are open for both reading and writing. A larger one stays read-only."""
@@ -44,7 +45,7 @@ class _FileTripwire:
 
     def __init__(self, descriptor: Inherited, size: int) -> None:
         self._descriptor = descriptor
-        self._copy = posix.memfd_create("copy")
+        self._copy = create_memory_file()
         if descriptor.is_readable:
             posix.sendfile(self._copy, descriptor.number, 0, size)
         posix.lseek(self._copy, posix.lseek(descriptor.number, 0, os.SEEK_CUR), os.SEEK_SET)
