@@ -123,7 +123,7 @@ def rows_in(server, copy):
 
 def test_values_of_sqlite_arrive_unchanged(server, copy_of):
     rows = random_rows(seed=1)
-    with sa.create_engine("sqlite://").connect() as connection:
+    with sa.create_engine("sqlite://", poolclass=sa.NullPool).connect() as connection:
         VALUES.create(connection)
         connection.execute(VALUES.insert(), rows)
         snapshot = take_snapshot(connection.connection, "sqlite")
@@ -308,7 +308,7 @@ def test_a_table_that_a_migration_has_reflected_does_not_hide_the_declared_one()
     metadata = sa.MetaData()
     sa.Table("link", metadata, sa.Column("id", sa.Uuid))
     sa.Table("linked", metadata, sa.Column("id", sa.Uuid))
-    with sa.create_engine("sqlite://").connect() as connection:
+    with sa.create_engine("sqlite://", poolclass=sa.NullPool).connect() as connection:
         metadata.create_all(connection)
         reflected = sa.Table("link", sa.MetaData(), autoload_with=connection)
         schema = take_snapshot(connection.connection, "sqlite").schema

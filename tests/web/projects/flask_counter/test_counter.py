@@ -1,7 +1,6 @@
 """Each run selects some of these tests, since the first and the last disturb it."""
 
 import os
-import select
 import signal
 import sys
 from pathlib import Path
@@ -13,10 +12,8 @@ from sqlalchemy import create_engine
 def test_killing_the_service() -> None:
     pid = os.getpid()
     (service,) = map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
-    descriptor = os.pidfd_open(service)
     os.kill(service, signal.SIGKILL)
-    select.select([descriptor], [], [])
-    os.close(descriptor)
+    os.waitid(os.P_PID, service, os.WEXITED | os.WNOWAIT)
 
 
 def test_counting() -> None:
