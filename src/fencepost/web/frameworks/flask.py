@@ -4,6 +4,7 @@ import contextlib
 import functools
 import importlib
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,24 +17,36 @@ MODULE = "flask"
 
 @contextlib.contextmanager
 def hook(record: Record, flask: Any) -> Iterator[None]:
+    current: ContextVar[_Request | None] = ContextVar("request", default=None)  # a regression test adds a second hook
     call = flask.Flask.__call__
+    preprocess = flask.Flask.preprocess_request
+
+    @functools.wraps(preprocess)
+    def noting_route(app: Any) -> Any:
+        """A signal would need blinker, which is optional before Flask 2.3."""
+        recorded = current.get()
+        if recorded is not None and recorded.route is None and flask.request.url_rule is not None:
+            recorded.route = flask.request.script_root + flask.request.url_rule.rule
+        return preprocess(app)
 
     @functools.wraps(call)
     def recording(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
+        if current.get() is not None:  # a mounted application
+            return call(app, environ, start_response)
         recorded = _Request(functools.partial(call, app), app.config, environ)
-
-        def note_route(_sender: object, **_: object) -> None:
-            if flask.request.url_rule is not None and recorded.route is None:
-                recorded.route = flask.request.script_root + flask.request.url_rule.rule
 
         def note_status(status: str, *arguments: Any, **options: Any) -> Any:
             recorded.status = int(status.split(maxsplit=1)[0])
             return start_response(status, *arguments, **options)
 
-        with flask.request_started.connected_to(note_route), record(recorded):
-            return call(app, environ, note_status)
+        token = current.set(recorded)
+        try:
+            with record(recorded):
+                return call(app, environ, note_status)
+        finally:
+            current.reset(token)
 
-    with patched(flask.Flask, "__call__", recording):
+    with patched(flask.Flask, "__call__", recording), patched(flask.Flask, "preprocess_request", noting_route):
         yield
 
 

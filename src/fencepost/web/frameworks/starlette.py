@@ -20,11 +20,10 @@ Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
-_current: "ContextVar[_Request | None]" = ContextVar("request", default=None)
-
 
 @contextlib.contextmanager
 def hook(record: Record, module: Any) -> Iterator[None]:
+    current: ContextVar[_Request | None] = ContextVar("request", default=None)  # a regression test adds a second hook
     call = module.Starlette.__call__
     routers = importlib.import_module("starlette.routing").Router
     call_router = routers.__call__
@@ -32,19 +31,17 @@ def hook(record: Record, module: Any) -> Iterator[None]:
     @functools.wraps(call_router)
     async def routing(router: Any, scope: Scope, receive: Receive, send: Send) -> None:
         """A middleware may have passed on a copy of the scope, to which the router then adds the route."""
-        recorded = _current.get()
+        recorded = current.get()
         if recorded is not None and scope.get("path") == recorded.path:
             recorded.routed_scope = scope
         await call_router(router, scope, receive, send)
 
     @functools.wraps(call)
     async def recording(app: Any, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http" or _current.get() is not None:  # a mounted application
+        if scope["type"] != "http" or current.get() is not None:  # a mounted application
             await call(app, scope, receive, send)
             return
-        # The client cannot deliver the body to a fork, so fetch it beforehand. A stream might never end.
-        is_streamed = any(name.lower() == b"transfer-encoding" for name, _ in scope["headers"])
-        body = None if is_streamed else await _read_body(receive)
+        body = await _fetch_body(scope, receive)
         recorded = _Request(functools.partial(call, app), scope, scope["path"], body)
 
         async def note_status(message: Message) -> None:
@@ -52,18 +49,24 @@ def hook(record: Record, module: Any) -> Iterator[None]:
                 recorded.status = message["status"]
             await send(message)
 
-        token = _current.set(recorded)
+        token = current.set(recorded)
         try:
             with record(recorded):
                 await call(app, scope, _beginning_with(body or [], receive), note_status)
         finally:
-            _current.reset(token)
+            current.reset(token)
 
     with patched(module.Starlette, "__call__", recording), patched(routers, "__call__", routing):
         yield
 
 
-async def _read_body(receive: Receive) -> list[Message]:
+async def _fetch_body(scope: Scope, receive: Receive) -> list[Message] | None:
+    """The client cannot deliver the body to a fork, so fetch it beforehand. Return None for a stream."""
+    headers = {name.lower(): value for name, value in scope.get("headers", ())}
+    if b"transfer-encoding" in headers:  # it might never end
+        return None
+    if headers.get(b"content-length", b"0") == b"0":  # a test that calls the application itself may never send any
+        return []
     messages = [await receive()]
     while messages[-1].get("more_body"):
         messages.append(await receive())
@@ -95,7 +98,7 @@ class _Request:
     def replay(self, production: Production) -> Response:
         if self.body is None:
             raise NotExamined("receives its body as a stream")
-        client = _Client(self.body, production)
+        client = _Client(self.body or [{"type": "http.request", "body": b"", "more_body": False}], production)
         try:
             run_in_new_loop(client.request(self.application, self.scope), copy_context())
         except Exception as error:

@@ -1,0 +1,67 @@
+"""The hooks that see each request change nothing for a test, however that calls its application."""
+
+import asyncio
+import contextlib
+from concurrent.futures import ThreadPoolExecutor
+
+import flask
+import pytest
+import starlette.applications
+from starlette.responses import Response
+from starlette.routing import Route
+
+from fencepost.web.frameworks import flask as flask_requests
+from fencepost.web.frameworks import starlette as starlette_requests
+from fencepost.web.frameworks.base import Production
+
+
+@contextlib.contextmanager
+def recorded_by(framework, module):
+    requests = []
+    with framework.hook(lambda request: contextlib.nullcontext(requests.append(request)), module):
+        yield requests
+
+
+def test_a_body_that_is_not_announced_is_not_awaited():
+    async def view(request):
+        return Response(await request.body() if is_replay else b"", status_code=201)
+
+    async def nothing(*_):
+        pass
+
+    async def receive():
+        pytest.fail("the application does not read the body")
+
+    app = starlette.applications.Starlette(routes=[Route("/a", view, methods=["POST"])])
+    is_replay = False
+    with recorded_by(starlette_requests, starlette.applications) as requests:
+        asyncio.run(app({"type": "http", "method": "POST", "path": "/a", "headers": []}, receive, nothing))
+    (request,) = requests
+    is_replay = True
+    assert request.status == request.replay(Production({}, nothing)).status == 201
+
+
+def test_overlapping_flask_requests_keep_their_own_routes():
+    app = flask.Flask(__name__)
+    app.post("/<name>")(lambda name: name)
+    serve = app.wsgi_app
+
+    def overtaken(environ, start_response):
+        if environ["PATH_INFO"] == "/no/route":
+            with ThreadPoolExecutor() as thread:
+                thread.submit(app.test_client().post, "/a").result()
+        return serve(environ, start_response)
+
+    app.wsgi_app = overtaken
+    with recorded_by(flask_requests, flask) as requests:
+        app.test_client().post("/no/route")
+    assert [request.endpoint for request in requests] == ["POST (no route)", "POST /<name>"]
+
+
+def test_flask_need_not_have_signals(monkeypatch):
+    monkeypatch.setattr(flask, "request_started", None)
+    app = flask.Flask(__name__)
+    app.post("/<name>")(lambda name: name)
+    with recorded_by(flask_requests, flask) as requests:
+        assert app.test_client().post("/a").text == "a"
+    assert [request.endpoint for request in requests] == ["POST /<name>"]
