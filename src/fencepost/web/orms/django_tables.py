@@ -2,16 +2,17 @@
 
 import contextlib
 import importlib
-import sys
 from collections.abc import Collection, Iterable
 from typing import Any
 
+import pytest
+
 from fencepost.races.values import error_text
-from fencepost.web.orms.instances import instances_of
+from fencepost.web.instances import active_patchers
 from fencepost.web.records import Snapshot
 from fencepost.web.schemas.base import Declarations
 
-# ruff: noqa: SLF001 - only an override or a patch itself has a public way to undo it
+# ruff: noqa: SLF001 - only an override itself has a public way to undo it
 
 FROM_MODELS = "the copy lacks any constraint that only a migration creates"
 FROM_TESTS = "the copy has only the constraints of the models and of the test database"
@@ -48,15 +49,13 @@ def _undo_overrides() -> None:
 
 
 def _undo_mocks() -> None:
-    """A migration may call what this test has replaced. Neither library lists the patches that are active."""
-    patch_classes = [sys.modules[name]._patch for name in ("unittest.mock", "mock.mock") if name in sys.modules]
-    monkeypatch_class = importlib.import_module("pytest").MonkeyPatch
-    for each in reversed(instances_of(monkeypatch_class, *patch_classes)):
+    """A migration may call what this test has replaced."""
+    for patcher in reversed(active_patchers()):
         with contextlib.suppress(Exception):  # if that matters, the migrations fail, and the summary says so
-            if isinstance(each, monkeypatch_class):
-                each.undo()
-            elif hasattr(each, "temp_original"):
-                each.__exit__(None, None, None)
+            if isinstance(patcher, pytest.MonkeyPatch):
+                patcher.undo()
+            else:
+                patcher.__exit__(None, None, None)
 
 
 def _migrate(connection: Any) -> Declarations:

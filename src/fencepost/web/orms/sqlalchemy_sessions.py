@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.orms.instances import instances_of
+from fencepost.web.instances import instances_of
 from fencepost.web.orms.sqlalchemy_engines import StandIns, call
 
 # ruff: noqa: SLF001 - the public methods would use the connection of the test

@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from fencepost.backends.postgres.client import literal
+from fencepost.web.instances import instances_of
 from fencepost.web.orms.alembic import alembic_caveats
-from fencepost.web.orms.instances import instances_of
 from fencepost.web.schemas.base import Declarations, Definition, Schema, SqliteSchema, TableName
 
 # ruff: noqa: SLF001 - nothing public tells the age of a table, or for which dialect a constraint is meant

@@ -11,7 +11,6 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from fencepost.errors import ConfigError
-from fencepost.host import require_linux
 from fencepost.races.servers import choose_server
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.postgres.databases import Databases
@@ -38,11 +37,8 @@ def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
     for index, item in enumerate(items):
         if item.get_closest_marker(MARKER):
             try:
-                require_linux()
                 items[index] = stand_in_for(item, items)
                 _drop_automatic_fixtures(item)
-            except ConfigError as error:
-                item.add_marker(pytest.mark.skip(reason=str(error)))
             except Inconclusive as error:
                 item.stash[_ORIGINAL_RUN] = error
 

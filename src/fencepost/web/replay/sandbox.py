@@ -15,8 +15,8 @@ from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
 from fencepost.program.postgres_connect import Destination, intercept_connects
+from fencepost.web.instances import instances_of
 from fencepost.web.orms.base import Address
-from fencepost.web.orms.instances import instances_of
 from fencepost.web.replay import kernel
 from fencepost.web.replay.descriptors import address_text, path_of
 

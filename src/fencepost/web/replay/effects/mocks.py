@@ -9,10 +9,11 @@ from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
+from fencepost.web.instances import MOCK_MODULES
 from fencepost.web.replay.effects.http import UNSAFE_METHODS, has_failed, report_request
 from fencepost.web.replay.effects.names import kind_of_effect
 from fencepost.web.replay.effects.replacements import Replacement
-from fencepost.web.replay.effects.reporter import MOCK_MODULES, Reporter, mock_behind
+from fencepost.web.replay.effects.reporter import Reporter, mock_behind
 from fencepost.web.replay.messages import EffectKind
 
 # ruff: noqa: SLF001 - a mock has no public way to watch its calls, or to find its parent

@@ -1,16 +1,12 @@
 """Finds what the test has replaced through ``mock.patch`` or pytest's ``monkeypatch``."""
 
-import gc
-import sys
 import types
 from dataclasses import dataclass
 from typing import Any
 
 import pytest
 
-from fencepost.web.replay.effects.reporter import MOCK_MODULES
-
-# ruff: noqa: SLF001 - neither library has a public list of its patches
+from fencepost.web.instances import active_patchers
 
 _NAMED_TYPES = (type, types.FunctionType, types.MethodType, classmethod, staticmethod)
 
@@ -44,12 +40,11 @@ class Replacement:
 
 
 def find_replacements() -> list[Replacement]:
-    """Ask the garbage collector, so that the test process needs no hook. Unlike ``get_objects``, it copies no page."""
-    patch_classes = [sys.modules[name]._patch for name in MOCK_MODULES if name in sys.modules]
+    """Ask the garbage collector, so that the test process needs no hook."""
     found = []
-    for patcher in gc.get_referrers(pytest.MonkeyPatch, *patch_classes):
-        if type(patcher) is pytest.MonkeyPatch:
-            found += [Replacement(*patch) for patch in patcher._setattr]
-        elif type(patcher) in patch_classes and hasattr(patcher, "target"):  # only while it is active
+    for patcher in active_patchers():
+        if isinstance(patcher, pytest.MonkeyPatch):
+            found += [Replacement(*patch) for patch in patcher._setattr]  # noqa: SLF001 - there is no public list
+        else:
             found.append(Replacement(patcher.target, patcher.attribute, patcher.temp_original))
     return found

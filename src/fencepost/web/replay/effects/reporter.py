@@ -12,11 +12,10 @@ import pytest
 from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.imports import when_imported
 from fencepost.traces import EffectCall
+from fencepost.web.instances import MOCK_MODULES
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.stacks import request_stack
-
-MOCK_MODULES = ("unittest.mock", "mock.mock")
 
 
 class Reporter:
