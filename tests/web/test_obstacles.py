@@ -1,15 +1,20 @@
 """What was not examined must show in the results, and must not keep anything else from being examined."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from fencepost.races.servers import SERVER_VARIABLE, choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.examiner import Examiner
 from fencepost.web.examination.ledger import MAX_ATTEMPTS, PASSED_OVER, Ledger
+from fencepost.web.examination.scenarios import Examination
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Claim, Done, Job, Task
 from fencepost.web.options import Options
 from fencepost.web.records import InternalFailure, NotExamined, OrmName, Recording, Snapshot
+from fencepost.web.replay.server import ForkServer
+from tests.web.replays import in_replay
 
 
 def job_for(*endpoints, features=()):
@@ -78,6 +83,25 @@ def test_the_loss_of_the_server_is_not_blamed_on_a_request(monkeypatch, tmp_path
     results = Examiner(choose_server(None), tmp_path, Options())._examine(job_for("POST /a"), [ours], None).results
     assert obstacles(results) == {"POST /a": ["has odd rows" if is_reachable else "has no server for its copy"]}
     assert bool(results.failures) != is_reachable
+
+
+def test_a_bug_in_a_fork_is_not_blamed_on_the_request():
+    def run(_link):
+        ours, theirs = Channel.pair()
+        _lifeline, their_lifeline = Channel.pair()
+        ForkServer(None, 0, None, [])._in_fork([theirs, their_lifeline], lambda: 1 / 0)
+        return type(ours.receive())
+
+    assert in_replay(run).value is InternalFailure
+
+
+def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path):
+    monkeypatch.setattr(Workspace, "copy_for", lambda *_: SimpleNamespace(caveats=[]))
+    monkeypatch.setattr(Workspace, "prepare", lambda *_: None)
+    monkeypatch.setattr(Examination, "examine_pair", lambda *_: False)
+    job = job_for("POST /a", "POST /b")
+    done = Examiner(None, tmp_path, Options())._examine(job, list(Channel.pair()), None)
+    assert (done.unexamined, obstacles(done.results)) == (job.tasks, {})
 
 
 def test_replays_that_do_less_than_their_tests(project):
