@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.backends.postgres.client import identifier
+from fencepost.backends.postgres.client import Query, identifier
 from fencepost.web.records import NotExamined, Snapshot, TableRows, UnsupportedStack, Value
 from fencepost.web.schemas import postgres, sqlite
 from fencepost.web.schemas.base import Schema, TableName, table_keys
@@ -61,7 +61,7 @@ def _snapshot(schema: Schema, rows: Rows) -> Snapshot:
     return Snapshot(tables, schema)
 
 
-def _select_each(query: sqlite.Query, expressions: Mapping[TableName, str]) -> Iterator[tuple[TableName, Any]]:
+def _select_each(query: Query, expressions: Mapping[TableName, str]) -> Iterator[tuple[TableName, Any]]:
     """Evaluate one expression for each table, in few round trips."""
     tables = iter(expressions)
     while batch := list(itertools.islice(tables, _TABLES_PER_QUERY)):
@@ -69,7 +69,7 @@ def _select_each(query: sqlite.Query, expressions: Mapping[TableName, str]) -> I
         yield from zip(batch, values, strict=True)
 
 
-def _read_sqlite(query: sqlite.Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
+def _read_sqlite(query: Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
     names = {table: f"{sqlite.database_of(table)}.{identifier(table.name)}" for table in columns}
     rows = {}
     for table, has_rows in _select_each(query, {table: f"EXISTS (SELECT 1 FROM {names[table]})" for table in names}):
@@ -80,7 +80,7 @@ def _read_sqlite(query: sqlite.Query, columns: Mapping[TableName, Sequence[str]]
     return rows
 
 
-def _read_postgres(query: postgres.Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
+def _read_postgres(query: Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
     expressions = {}
     for table, names in columns.items():
         values = ", ".join(f"{identifier(name)}::text" for name in names)

@@ -1,15 +1,13 @@
 """Reads the schema of a PostgreSQL database. Unlike ``pg_dump``, this sees what the test has not committed."""
 
 import json
-from collections.abc import Callable, Sequence
 from typing import Any
 
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
+from fencepost.backends.postgres.client import Query
 from fencepost.web.schemas.base import Definition, PostgresSchema, TableName
 
 # ruff: noqa: S608 - the queries are built from the constants of this module
-
-Query = Callable[[str], Sequence[Any]]
 
 _MAX_CACHED = 32
 _cache: dict[tuple[str, ...], PostgresSchema] = {}

@@ -1,10 +1,10 @@
 """Reads the schema of a SQLite database. This runs in the test process, so it parses nothing."""
 
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
-from fencepost.backends.postgres.client import identifier
+from fencepost.backends.postgres.client import Query, identifier
 from fencepost.web.schemas.base import (
     SqliteColumn,
     SqliteForeignKey,
@@ -15,8 +15,6 @@ from fencepost.web.schemas.base import (
 )
 
 # ruff: noqa: S608 - all names are quoted
-
-Query = Callable[[str], Sequence[Any]]
 
 DEFAULT_SCHEMA = "public"
 """What SQLite calls ``main``."""
