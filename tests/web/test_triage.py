@@ -18,6 +18,7 @@ def test_harm_is_told_from_noise(project):
         "POST /harmful/export": {"broken-from-then-on"},
         "POST /harmful/number": {"not-serializable"},
         "POST /harmful/pay": {"applied-twice"},
+        "POST /harmful/pay_and_alert": {"applied-twice"},
         "POST /harmful/pay_with_receipt": {"applied-twice", "half-done"},
         "POST /harmful/refund": {"applied-twice"},
         "POST /harmful/sign_in": {"accepted-twice"},
@@ -26,12 +27,13 @@ def test_harm_is_told_from_noise(project):
         "POST /harmless/append": {"not-serializable"},
         "POST /harmless/view": {"lost-update"},
     }
-    assert len(outcome.examined) == 13
+    assert len(outcome.examined) == 14
     findings = {(each["endpoints"][0], each["scenario"]): each for each in outcome.report["findings"]}
     assert ("POST /harmful/refund", "crash") in findings
     stuck = findings["POST /harmful/export", "crash"]
     assert stuck["key"]["subject"] == "club_export"
     assert "expire" in stuck["help"]
+    assert "alert" in outcome.obstacles("POST /harmful/pay_and_alert")[0]
 
 
 @pytest.mark.parametrize(

@@ -28,12 +28,18 @@ class HarmfulCrash:
 
 def explore_crashes(stage: Stage, part: Part, once: Run, twice: Run) -> tuple[list[HarmfulCrash], Exploration]:
     """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
-    points = list(crash_points(once))
+    crashes = 0
     found: dict[Hashable, HarmfulCrash] = {}
-    for steps in points:
-        if crash := _crash(stage, replace(part, crashes_after=steps), once, twice):
-            found.setdefault((crash.harm.symptom, crash.harm.is_cosmetic), crash)
-    return list(found.values()), Exploration(Scenario.CRASH, len(points))
+    with stage.surviving_obstacle([part]):
+        for steps in crash_points(once):
+            crashing = replace(part, crashes_after=steps)
+            crashed = stage.run(crashing)
+            if crashed.outlines != [CRASHED]:
+                continue
+            if crash := _retry(crashing, crashed, once, twice):
+                found.setdefault((crash.harm.symptom, crash.harm.is_cosmetic), crash)
+            crashes += 1
+    return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete=not stage.obstacles)
 
 
 def crash_points(run: Run) -> Iterator[int]:
@@ -61,11 +67,8 @@ def crash_points(run: Run) -> Iterator[int]:
             yield index + 1
 
 
-def _crash(stage: Stage, crashing: Part, once: Run, twice: Run) -> HarmfulCrash | None:
-    crashed = stage.run(crashing)
-    if crashed.outlines != [CRASHED]:
-        return None
-
+def _retry(crashing: Part, crashed: Run, once: Run, twice: Run) -> HarmfulCrash | None:
+    stage = crashed.stage
     # If all or none of the rows are stored, only the session can make the retry differ, and that does not last.
     is_halfway = crashed.changes and crashed.changes != once.changes
     may_break = is_halfway or any(CACHED_FOR_GOOD in action.marks for action in crashed.execution.actions)

@@ -52,7 +52,8 @@ class RequestRace:
         return Baseline(alone, serial)
 
     def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
-        executor = self._executor
+        """An obstacle ends the search, and is added to those of the stage."""
+        stage, executor = self._stage, self._executor
         first, second = (run.execution for run in baseline.alone)
         # A twin has other ids than the test's user, but normally takes the same steps.
         do_the_same = self._scenario is not Scenario.PAIR and len(first.steps) == len(second.steps)
@@ -61,14 +62,21 @@ class RequestRace:
             executor.run, executor.independence, budget=budget, required_preemptions=1, each_alone=each_alone
         )
         found: dict[Hashable, HarmfulRace] = {}
-        for execution in search:
-            if race := self._latest_harm(baseline):
-                known = found.setdefault(race.harm.cause, race)
-                if complexity(execution) < complexity(known.run.execution):
-                    found[race.harm.cause] = race
-        confirmed = [self._confirmed(self._simplest(race)) for race in found.values()]
+        with stage.surviving_obstacle(self._parts):
+            for execution in search:
+                if race := self._latest_harm(baseline):
+                    known = found.setdefault(race.harm.cause, race)
+                    if complexity(execution) < complexity(known.run.execution):
+                        found[race.harm.cause] = race
         coverage = search.coverage
-        exploration = Exploration(self._scenario, coverage.schedules, coverage.complete, coverage.preemption_bound)
+        if stage.obstacles:
+            exploration = Exploration(self._scenario, coverage.schedules, is_complete=False)
+        else:
+            exploration = Exploration(self._scenario, coverage.schedules, coverage.complete, coverage.preemption_bound)
+        confirmed = []
+        for race in found.values():
+            with stage.surviving_obstacle(self._parts):
+                confirmed.append(self._confirmed(race if stage.obstacles else self._simplest(race)))
         return list(filter(None, confirmed)), exploration
 
     def _latest_harm(self, baseline: Baseline) -> HarmfulRace | None:

@@ -21,7 +21,7 @@ from fencepost.web.examination.staging import obstacle_of, omission_of, stage_wi
 from fencepost.web.options import Options
 from fencepost.web.records import InternalFailure, NotExamined
 from fencepost.web.regression.writer import Lineup, Writer
-from fencepost.web.results import Results, Scenario
+from fencepost.web.results import Exploration, Results, Scenario
 
 
 class Examination:
@@ -40,8 +40,7 @@ class Examination:
                 self._add_obstacle(part, omission)
             baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
             self._report(races, Scenario.DOUBLE_SUBMIT, Lineup([part, part], replayer))
-            with self._noting_obstacle(part):
-                self._crash(stage, part, once, baseline.serial[0])
+            self._crash(stage, part, once, baseline.serial[0])
         self._results.endpoint(replayer.recording.endpoint).examined_requests += 1
         agenda = Agenda(baseline, races)
         for contest in filter(agenda.needs, plan_contests(once)):
@@ -98,8 +97,13 @@ class Examination:
             race = RequestRace(stage, parts, executor, scenario)
             baseline = race.calibrate(alone)
             found, exploration = race.explore(baseline, self._options.budget)
-        self._results.endpoint(parts[0].replayer.recording.endpoint).explorations.append(exploration)
+        self._add_exploration(stage, parts[0], exploration)
         return baseline, found
+
+    def _add_exploration(self, stage: Stage, part: Part, exploration: Exploration) -> None:
+        self._results.endpoint(part.replayer.recording.endpoint).explorations.append(exploration)
+        while stage.obstacles:
+            self._add_obstacle(part, as_obstacle(stage.obstacles.pop(0)))
 
     def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, lineup: Lineup) -> None:
         for race in races:
@@ -111,7 +115,7 @@ class Examination:
     def _crash(self, stage: Stage, part: Part, once: Run, twice: Run) -> None:
         recording = part.replayer.recording
         found, exploration = explore_crashes(stage, part, once, twice)
-        self._results.endpoint(recording.endpoint).explorations.append(exploration)
+        self._add_exploration(stage, part, exploration)
         self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
 
 

@@ -13,13 +13,14 @@ from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement, statements_of
-from fencepost.schedules.executions import Execution, Schedule
+from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, replay
 from fencepost.schedules.threads import ThreadHost
 from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part, Relay, Served, SharedState
 from fencepost.web.examination.changes import Changes, changes_of
+from fencepost.web.records import NotExamined
 
 
 class Stage:
@@ -31,6 +32,8 @@ class Stage:
         self.effect_rules = EffectRules()
         self.contested: frozenset[str] = frozenset()
         """If its rows were arranged so that two requests compete: the tables for which they do."""
+        self.obstacles: list[Exception] = []
+        """What has cut an exploration short, and is still to be reported."""
 
     @contextlib.contextmanager
     def executor(self, parts: Sequence[Part], invariant: Invariant | None = None) -> Iterator[Executor]:
@@ -42,6 +45,17 @@ class Stage:
             for part in parts:
                 part.replayer.end_replays()  # one that hangs would keep its locks
             executor.close()
+
+    @contextlib.contextmanager
+    def surviving_obstacle(self, parts: Sequence[Part]) -> Iterator[None]:
+        """Add to ``obstacles`` instead of raising, so that what other runs have shown is not lost."""
+        try:
+            yield
+        except (NotExamined, Inconclusive) as error:
+            self.obstacles.append(error)
+            for part in parts:
+                part.replayer.end_replays()
+            self.seed.restore(self.seed.contents)
 
     def run(self, *parts: Part, schedule: Schedule = ()) -> "Run":
         """Follow the schedule, and then let the remaining parts take their turns."""

@@ -34,8 +34,10 @@ def usual_stage(copy: Copy, part: Part) -> Iterator[tuple[Stage, Run]]:
             yield stage, once
             return
     with stage_with(copy, {**rows, **singletons}) as stage:
-        with_singletons = stage.run(part)
-        if does_the_same(once, with_singletons, singletons):
+        with_singletons = None
+        with contextlib.suppress(NotExamined):  # the rows are only a guess, and may lead the request elsewhere
+            with_singletons = stage.run(part)
+        if with_singletons and does_the_same(once, with_singletons, singletons):
             yield stage, with_singletons
             return
     with stage_with(copy, rows) as stage:

@@ -2,6 +2,7 @@
 
 import datetime as dt
 import secrets
+from pathlib import Path
 
 from django.core.cache import cache
 from django.db import transaction
@@ -116,6 +117,18 @@ def harmful_refund(request):
         return HttpResponse(status=409)
     Member.objects.update(balance=F("balance") + 10)
     Invoice.objects.update(refunded_at=timezone.now())
+    return HttpResponse()
+
+
+def harmful_pay_and_alert(request):
+    """Only a late crash, and only some schedules, reach the file that a replay must not write."""
+    if Invoice.objects.get().is_paid:
+        return HttpResponse(status=409)
+    if Slide.objects.exists():
+        Path("alert").touch()
+    Member.objects.update(balance=F("balance") - 10)
+    Slide.objects.create(position=0)
+    Invoice.objects.update(is_paid=True)
     return HttpResponse()
 
 
