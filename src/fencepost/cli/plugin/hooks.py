@@ -1,9 +1,10 @@
 """The hooks of the plugin, in the order in which pytest calls them."""
 
+import queue
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
@@ -73,9 +74,8 @@ class GatePlugin:
     def pytest_collection(self, session: pytest.Session) -> bool:
         """Load all files in parallel, and make an item of each selected check."""
         self._files = target_files(session, self._selections, self._settings, self._runner_context)
-        loadings = [self._pool.submit(file.load) for file in self._files]
-        for loading in self._as_completed(loadings, lambda: loading_progress(self._elapsed_s())):
-            loading.result()
+        loaders = [file.load for file in self._files]
+        list(self._run_in_pool(loaders, lambda: loading_progress(self._elapsed_s())))
 
         unique_items = {item.nodeid: item for file in self._files for item in file.collect()}  # selections may overlap
         items = list(unique_items.values())
@@ -97,9 +97,8 @@ class GatePlugin:
             return None  # leave that to pytest's own loop
 
         scheduler = Scheduler(items, self._settings.previous_failures)
-        executions = [self._pool.submit(scheduler.execute_next) for _ in items]
-        for execution in self._as_completed(executions, self._progress):
-            self._record(execution.result())
+        for item in self._run_in_pool([scheduler.execute_next] * len(items), self._progress):
+            self._record(item)
             if session.shouldfail:  # -x or --maxfail
                 self._may_omit_checks = True
                 raise session.Failed(session.shouldfail)
@@ -151,15 +150,34 @@ class GatePlugin:
         paths = {path_of(selection) for selection in self._selections}
         return {path: path.read_bytes() for path in paths if path.is_file()}
 
-    def _as_completed(self, futures: Iterable[Future[T]], progress: Callable[[], Progress]) -> Iterator[Future[T]]:
-        """Yield each future once it is done, and print warnings and progress in the meantime."""
-        waiting = list(futures)
-        while waiting:
-            done, _ = wait(waiting, POLL_INTERVAL_S, FIRST_COMPLETED)
+    def _run_in_pool(self, functions: Sequence[Callable[[], T]], progress: Callable[[], Progress]) -> Iterator[T]:
+        """Yield the result of each function once it has one, and print warnings and progress in the meantime.
+
+        This thread must not wait on the pool's futures. ``concurrent.futures.wait`` locks them one by one, and Ctrl-C
+        can leave one locked. Its worker could then never finish, and neither could the shutdown of the pool.
+        """
+        finished: queue.SimpleQueue[Future[T]] = queue.SimpleQueue()
+
+        def run(function: Callable[[], T]) -> None:
+            outcome: Future[T] = Future()  # the main thread sees it only when it is done
+            try:
+                outcome.set_result(function())
+            except BaseException as error:  # noqa: BLE001 - the main thread raises it
+                outcome.set_exception(error)
+            finished.put(outcome)
+
+        for function in functions:
+            self._pool.submit(run, function)
+        remaining = len(functions)
+        while remaining:
+            try:
+                outcome = finished.get(timeout=POLL_INTERVAL_S)
+            except queue.Empty:
+                outcome = None
             self._display.write(*self._log.take_unprinted())
-            # In the order of submission, so that the output of ``-n 1`` does not depend on timing.
-            yield from [future for future in waiting if future in done]
-            waiting = [future for future in waiting if future not in done]
+            if outcome is not None:
+                remaining -= 1
+                yield outcome.result()
             self._display.show_progress(progress())
         self._display.clear_progress()
 
