@@ -18,6 +18,7 @@ _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _STATISTIC = re.compile(r"(^|_)(views?|hits?|visits?|clicks?|impressions?|searches|additions|login_count)($|_)")
 _ACTIVITY = re.compile(r"last|updated|modified|changed|edited|seen|accessed|viewed|visited", re.IGNORECASE)
 _POSITION = re.compile(r"(^|(?<=, ))(position|ordering|_?order|(sort|display)_?(order|index|key))=-?[\d.]+(?=, |$)")
+# The lookbehinds keep out the words that merely end in "log": catalog, blog, dialog and backlog.
 _LOG_TABLE = re.compile(
     r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)(?<!back)log(s|entry|_entries)?$|audit|histor"
     r"|(^|_)(activity|activities|notifications?)$|_(e?mails?|revisions?|versions?)$",

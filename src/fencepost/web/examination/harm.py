@@ -29,6 +29,7 @@ THE_CACHE = "the cache"
 
 _LOGGED_OUT = ("401", "403")
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+|\b7\d{8}\b")
+"""A time, or one of ``GENERATED_IDS``. Two responses that differ only in these hold no different secrets."""
 
 
 @dataclass(frozen=True)

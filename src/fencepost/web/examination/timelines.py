@@ -17,6 +17,8 @@ LATER_REQUEST = 2
 """The actor that shows an endpoint to be broken. Only its response matters, so it gets no column."""
 MAX_STATEMENTS = 4  # of one actor, apart from its commits
 STATEMENT_WIDTH = 90
+STRING_WIDTH = 20
+"""A longer string is mostly a time, a hash or a token, so only its start is shown."""
 SUMMARY_WIDTH = 30
 """A longer row is not shown. It would be hard to read, and may hold a password hash or a token."""
 
@@ -24,7 +26,7 @@ _SQL = re.compile(r"(SELECT|INSERT|UPDATE|DELETE FROM) ")
 _JOIN = re.compile(r" JOIN | FROM \S+( AS \S+)?, ")
 _COLUMN_LIST = re.compile(r"^SELECT [^(),]+,[^()]+? FROM\b")
 _QUALIFIER = re.compile(r"""(?P<string>'[^']*')|"?\b\w+"?\.(?=["a-z_])""")
-_LONG_STRING = re.compile(r"'([^']{0,12})([^']*)'")
+_STRING = re.compile(r"'(?P<start>[^']{0,12})(?P<rest>[^']*)'")
 _NOISE = re.compile(r"(?P<string>'[^']*')|::\w+| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
 
 
@@ -68,7 +70,7 @@ class RequestTimeline(Timeline):
         if _SQL.match(text) and not _JOIN.search(text) and text.count("SELECT") <= 1:
             text = _QUALIFIER.sub(lambda match: match["string"] or "", text)
         text = _NOISE.sub(lambda match: match["string"] or "", text)
-        text = _LONG_STRING.sub(lambda match: f"'{match[1]}...'" if len(match[2]) > 8 else match[0], text)
+        text = _STRING.sub(_shortened_string, text)
         return shorten(super().describe_request(_COLUMN_LIST.sub("SELECT ... FROM", text)), STATEMENT_WIDTH)
 
     def describe_response(self, response: Response) -> str:
@@ -89,3 +91,8 @@ class RequestTimeline(Timeline):
 def _irrelevance(statement: Statement, evidence: Collection[int]) -> tuple[bool, bool, bool, int]:
     distance = min((abs(statement.began - index) for index in evidence), default=0)
     return distance > 0, not statement.response.error, not statement.effects.writes, distance
+
+
+def _shortened_string(match: re.Match[str]) -> str:
+    is_long = len(match["start"]) + len(match["rest"]) > STRING_WIDTH
+    return f"'{match['start']}...'" if is_long else match[0]
