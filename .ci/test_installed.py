@@ -1,6 +1,7 @@
 """Tests of the installed package. ``tox run -e install`` installs the wheel next to other pytest plugins."""
 
 import importlib.util
+import re
 import shutil
 import subprocess
 import sys
@@ -120,6 +121,11 @@ def test_the_explanations_are_shipped(tmp_path):
     assert "BEGIN IMMEDIATE" in process.stdout
 
 
+def pytest_options(directory, *arguments):
+    usage = run_module(directory, "pytest", "--help", *arguments).stdout
+    return set(re.findall(r"^  (?:-\w.*?, )?(--[\w-]+)", usage, re.MULTILINE))
+
+
 def test_the_tests_of_another_project_are_not_affected(tmp_path):
     for name in ("model", "chaos", "stateful_tests"):
         (tmp_path / name).mkdir()
@@ -130,7 +136,11 @@ def test_the_tests_of_another_project_are_not_affected(tmp_path):
     process = run_module(tmp_path, "pytest", "--profile", "-p", "randomly")
     assert process.returncode == 0, process.stdout + process.stderr
     assert "--randomly-seed" in process.stdout
-    assert "fencepost" not in run_module(tmp_path, "pytest", "--help").stdout
+    assert "= fencepost =" not in process.stdout
+    # Every option that Fencepost adds has its name, so none can collide with one of the project.
+    own_options = pytest_options(tmp_path) - pytest_options(tmp_path, "-p", "no:fencepost")
+    assert "--fencepost" in own_options
+    assert all(option.startswith("--fencepost") for option in own_options)
 
 
 def test_the_plugin_offers_its_fixture_without_importing_the_package(tmp_path):
