@@ -9,7 +9,7 @@ from fencepost.backends.sql.analyzer import Analyzer
 from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
 from fencepost.backends.sql.dialects import POSTGRES
 from fencepost.races.observations import TableRow
-from fencepost.web.examination.rivals.rows import Rows, Usage
+from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.examination.rivals.scarcity import MAX_GUESSES, guess_scarcities
 from fencepost.web.examination.rivals.twins import make_twin
 from fencepost.web.examination.rivals.users import evidently_owns, presumably_owns, requesting_user
@@ -47,7 +47,7 @@ def row(name, *values):
 
 
 def rows_of(tables, found):
-    return Rows(tables, {name: [each.values for each in found if each.table == name] for name in tables})
+    return RowGraph(tables, {name: [each.values for each in found if each.table == name] for name in tables})
 
 
 def usage_of(*statements, tables=TABLES, **changes):

@@ -140,6 +140,10 @@ class Diverged(Inconclusive):
     """The same schedule has led to different steps, so the actors are not deterministic."""
 
 
+class Stalled(Inconclusive):
+    """An actor has made no progress within the time limit. It may hang, or the machine may be overloaded."""
+
+
 class HiddenWait(Inconclusive):
     """An actor's thread waited for a lock in memory, at a line where that had not happened before.
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import assert_never
 
-from fencepost.schedules.executions import ACTOR_NAMES, Inconclusive, Outcome, Request, Wait
+from fencepost.schedules.executions import ACTOR_NAMES, Outcome, Request, Stalled, Wait
 from fencepost.schedules.footprints import Footprint, conflict
 from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Finished, InServer, LockBusy, Paused, Stop, Woken
@@ -100,9 +100,9 @@ class Participant:
         if self.wait is Wait.FOR_LOCK and conflict(self.awaited, writes):
             self.wait = None
 
-    def stalled(self, complaint: str) -> Inconclusive:
+    def stalled(self, complaint: str) -> Stalled:
         last_request = f"; its last request was {self.request.text!r}" if self.request else ""
-        return Inconclusive(f"actor {ACTOR_NAMES[self.number]} {complaint} for {STALL_TIMEOUT_S:g} s{last_request}")
+        return Stalled(f"actor {ACTOR_NAMES[self.number]} {complaint} for {STALL_TIMEOUT_S:g} s{last_request}")
 
     def _look_intervals(self) -> Iterator[float]:
         deadline = time.monotonic() + STALL_TIMEOUT_S

@@ -33,13 +33,13 @@ class Job:
 
 @dataclass(frozen=True)
 class AwaitProgress:
-    """Asks for the ``Progress``, once the number of jobs that are done differs from this one, or none is left."""
+    """Asks for the ``JobCounts``, once the number of jobs that are done differs from this one, or none is left."""
 
     done: int
 
 
 @dataclass(frozen=True)
-class Progress:
+class JobCounts:
     done: int
     total: int
 

@@ -140,6 +140,10 @@ class Results:
     """Failures of Fencepost itself that concern no single endpoint."""
     has_deselected_tests: bool = False
 
+    @property
+    def is_complete(self) -> bool:
+        return not self.unfinished and not self.failures
+
     def endpoint(self, name: str) -> EndpointResult:
         return self.endpoints.setdefault(name, EndpointResult())
 

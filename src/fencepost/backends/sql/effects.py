@@ -121,6 +121,19 @@ class Effects:
         return self.reads | self.shared_locks | self.locks | self.writes
 
     @property
+    def updates(self) -> Regions:
+        """The existing rows that it changes or deletes."""
+        return self.writes - self.inserts
+
+    @property
+    def tables(self) -> frozenset[str]:
+        return frozenset(region.name for region in self.regions)
+
+    @property
+    def written_tables(self) -> frozenset[str]:
+        return frozenset(region.name for region in self.writes)
+
+    @property
     def is_local(self) -> bool:
         """Whether it touches nothing outside of its session, like ``SET`` or ``SELECT 1``. See also ``controls``."""
         return not (self.regions or self.advisory_locks or self.order_writes or self.reads_schema or self.is_opaque)

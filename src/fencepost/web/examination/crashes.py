@@ -49,7 +49,7 @@ def crash_points(run: Run) -> Iterator[int]:
     """
     lasting: dict[int, Hashable] = {}
     for statement in run.statements:
-        tables = frozenset(region.name for region in statement.effects.writes) - SESSION_TABLES
+        tables = statement.effects.written_tables - SESSION_TABLES
         if tables and statement.has_committed_writes:
             lasting.setdefault(int(statement.committed), (statement.request.stack, tables))
     has_cache_lock = False

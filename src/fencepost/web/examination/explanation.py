@@ -154,7 +154,7 @@ def _about(harm: Harm, run: Run) -> set[int]:
     if harm.effect is not None:
         actions = enumerate(run.execution.actions)
         return {index for index, action in actions if action.request and action.request.stack == harm.effect.stack}
-    writes = [each for each in run.statements if harm.subject in {region.name for region in each.effects.writes}]
+    writes = [each for each in run.statements if harm.subject in each.effects.written_tables]
     return set({statement.actor: statement.began for statement in reversed(writes)}.values())
 
 

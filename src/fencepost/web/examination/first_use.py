@@ -41,7 +41,7 @@ def does_the_same(once: Run, with_rows: Run, rows: Mapping[str, TableRows]) -> b
 
 
 def _is_looked_up_first(once: Run, table: str) -> bool:
-    uses = [each for each in once.statements if table in {region.name for region in each.effects.regions}]
+    uses = [each for each in once.statements if table in each.effects.tables]
     return bool(uses) and not uses[0].effects.writes
 
 

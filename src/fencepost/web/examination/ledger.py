@@ -4,7 +4,7 @@ import threading
 from collections import Counter, defaultdict
 from collections.abc import Hashable
 
-from fencepost.web.jobs import Claim, Done, Job, Progress
+from fencepost.web.jobs import Claim, Done, Job, JobCounts
 from fencepost.web.records import NotExamined
 from fencepost.web.results import Results
 
@@ -56,10 +56,10 @@ class Ledger:
         with self._changed:
             self._results.add(results)
 
-    def await_progress(self, done: int) -> Progress:
+    def await_progress(self, done: int) -> JobCounts:
         with self._changed:
             self._changed.wait_for(lambda: self._done != done or self._done == self._total)
-            return Progress(self._done, self._total)
+            return JobCounts(self._done, self._total)
 
     def results(self) -> Results:
         with self._changed:

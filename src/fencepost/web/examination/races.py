@@ -134,7 +134,7 @@ class RequestRace:
         alone = baseline.alone[0]
         changed = {change.table for change in alone.changes}
         for statement in alone.statements:
-            tables = {region.name for region in statement.effects.regions}
+            tables = statement.effects.tables
             if tables & changed:
                 return False
             if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own

@@ -135,7 +135,7 @@ def _may_overwrite(writer: Run, victim: Run) -> bool:
     """Return whether one request updates a row in which the other changes more than a time."""
 
     def updated(run: Run) -> set[Region]:
-        return {region for each in run.statements for region in each.effects.writes - each.effects.inserts}
+        return {region for each in run.statements for region in each.effects.updates}
 
     tables = {change.table for change in victim.changes if change.verb is Verb.UPDATE and not change.is_timestamp}
     return any(ours.name in tables and ours.overlaps(theirs) for ours in updated(writer) for theirs in updated(victim))

@@ -10,7 +10,7 @@ from fencepost.backends.database import Seed
 from fencepost.model.effects import EffectRules
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
-from fencepost.races.normalization import Normalizer
+from fencepost.races.normalization import Normalizer, State
 from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import Execution, Inconclusive, Schedule
@@ -95,10 +95,13 @@ class Run:
         return [[effect.call for effect in result.effects] for result in self.results]
 
     @property
-    def changes(self) -> Changes:
+    def state(self) -> State:
         """Not cached, since the stage may learn of further volatile values."""
-        state = self.stage.normalizer.state(self.observation, (), names_identifiers=False)
-        return changes_of(state, self.stage.seed.catalog)
+        return self.stage.normalizer.state(self.observation, (), names_identifiers=False)
+
+    @property
+    def changes(self) -> Changes:
+        return changes_of(self.state, self.stage.seed.catalog)
 
     @cached_property
     def statements(self) -> list[Statement]:

@@ -11,11 +11,9 @@ from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import NotExamined, TableRows
 from fencepost.web.replay.messages import EffectKind
 
-Rows = Mapping[str, TableRows]
-
 
 @contextlib.contextmanager
-def stage_with(copy: Copy, rows: Rows) -> Iterator[Stage]:
+def stage_with(copy: Copy, rows: Mapping[str, TableRows]) -> Iterator[Stage]:
     copy.load(rows)
     with copy.database.seed() as seed:
         yield Stage(seed)
@@ -76,7 +74,7 @@ def omission_of(alone: Run, part: Part) -> NotExamined | None:
 
 def _written_tables(run: Run) -> set[str]:
     """A statement may change no row, and a row may be changed by a statement that cannot be analyzed."""
-    named = {region.name for statement in run.statements for region in statement.effects.writes}
+    named = {table for statement in run.statements for table in statement.effects.written_tables}
     return named | set(run.observation.changed_tables)
 
 

@@ -8,7 +8,7 @@ from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, literal
 from fencepost.web.records import NotExamined
 from fencepost.web.schemas.base import Declarations, Definition, Schema, SqliteSchema, TableName
-from fencepost.web.schemas.translation import translate
+from fencepost.web.schemas.sqlite_to_postgres import translate
 
 # ruff: noqa: S608 - all names and values are quoted
 

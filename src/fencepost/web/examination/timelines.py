@@ -45,16 +45,12 @@ class RequestTimeline(Timeline):
 
     def choose(self, evidence: Collection[int]) -> set[int]:
         statements = self._run.statements
-        tables = {region.name for each in statements if each.began in evidence for region in each.effects.writes}
+        tables = {table for each in statements if each.began in evidence for table in each.effects.written_tables}
         chosen = set(evidence)
         for actor in self._results:
             own = [each for each in statements if each.actor == actor]
             related = [
-                each
-                for each in own
-                if each.response.error
-                or each.began in evidence
-                or tables & {part.name for part in each.effects.regions}
+                each for each in own if each.response.error or each.began in evidence or tables & each.effects.tables
             ]
             related.sort(key=lambda each: _irrelevance(each, evidence))
             for statement in related[:MAX_STATEMENTS]:

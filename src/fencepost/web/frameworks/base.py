@@ -12,6 +12,9 @@ from fencepost.program.call_sites import raising_stack
 from fencepost.races.values import error_text
 from fencepost.web.records import Response
 
+NO_ROUTE = "(no route)"
+"""In the name of an endpoint, if the URL matches none."""
+
 ResultT = TypeVar("ResultT")
 
 

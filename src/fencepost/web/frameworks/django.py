@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.frameworks.base import Production, Record, run_in_new_loop, server_error
+from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
 from fencepost.web.records import Response
 from fencepost.web.stacks import tracking_awaits
 
@@ -62,7 +62,7 @@ class _Request:
     def endpoint(self) -> str:
         match = self.request.resolver_match
         if match is None:
-            return f"{self.request.method} (no route)"
+            return f"{self.request.method} {NO_ROUTE}"
         route = _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
         return f"{self.request.method} /{route}"
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.frameworks.base import Production, Record, server_error
+from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, server_error
 from fencepost.web.records import Response
 
 MODULE = "flask"
@@ -60,7 +60,7 @@ class _Request:
 
     @property
     def endpoint(self) -> str:
-        return f"{self.environ['REQUEST_METHOD']} {self.route or '(no route)'}"
+        return f"{self.environ['REQUEST_METHOD']} {self.route or NO_ROUTE}"
 
     def replay(self, production: Production) -> Response:
         self.config.update({name: value for name, value in production.settings.items() if name.isupper()})

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.frameworks.base import Production, Record, run_in_new_loop, server_error
+from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
 from fencepost.web.records import NotExamined, Response
 
 MODULE = "starlette.applications"
@@ -145,7 +145,7 @@ class _Client:
 def route_template(path: str, scope: Scope) -> str:
     """Return the path with the names of its parameters. The route knows only the part after any mount or prefix."""
     if "endpoint" not in scope:
-        return "(no route)"
+        return NO_ROUTE
     parameters = dict(scope.get("path_params", {}))
     route = scope.get("route")
     start = _start_of_route(path, route, parameters) if hasattr(route, "endpoint") else None

@@ -12,7 +12,7 @@ MISSES_COPY = "uses a connection that cannot be pointed at the copy"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Statement:
+class OrmStatement:
     """A statement that the ORM is about to execute for a test."""
 
     sql: str
@@ -27,7 +27,7 @@ class Statement:
     """Why a request that executes this statement cannot be replayed."""
 
 
-Trace = Callable[[Statement], None]
+Trace = Callable[[OrmStatement], None]
 
 
 @dataclass(frozen=True, kw_only=True)

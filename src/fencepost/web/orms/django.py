@@ -2,13 +2,13 @@
 
 import contextlib
 import functools
-import importlib
 import importlib.util
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.patching import patched
-from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, Statement, Trace
+from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
+from fencepost.web.orms.django_modules import django_module
 from fencepost.web.orms.django_tables import create_tables
 from fencepost.web.records import NotExamined, OrmName, Snapshot, UnsupportedStack
 from fencepost.web.schemas.base import Declarations
@@ -27,8 +27,8 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
         @functools.wraps(execute)
         def traced(cursor: Any, sql: Any, *arguments: Any) -> Any:
             wrapper = cursor.db
-            is_default = _is_default(wrapper.alias, _django("db").connections.settings)
-            statement = Statement(
+            is_default = _is_default(wrapper.alias, django_module("db").connections.settings)
+            statement = OrmStatement(
                 sql=str(sql),
                 orm=OrmName.DJANGO,
                 database=ALIAS if is_default else wrapper.alias,
@@ -58,28 +58,28 @@ class DjangoRedirection:
         self._address = address
         self._before_statement = before_statement
         self._has_missed_copy = False
-        connections = _django("db").connections
+        connections = django_module("db").connections
         # A connection that is garbage-collected would be closed.
         self._inherited = connections._connections  # noqa: SLF001 - no public method forgets those of all threads
         connections._connections = type(connections)()._connections  # noqa: SLF001 - as above
-        _django("db.utils").load_backend("django.db.backends.postgresql")  # so that no replay has to
+        django_module("db.utils").load_backend("django.db.backends.postgresql")  # so that no replay has to
         databases = dict(connections.settings)
         for alias in databases:
             connections.settings[alias] = _redirected(alias, databases, address, settings)
 
         for name, value in {"DEBUG_PROPAGATE_EXCEPTIONS": False, **settings}.items():
             if name not in (*DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL):
-                setattr(_django("conf").settings, name, value)
-        wrappers = _django("db.backends.base.base").BaseDatabaseWrapper
-        if "sqlite" in databases[ALIAS]["ENGINE"] and not _django("conf").settings.USE_TZ:
+                setattr(django_module("conf").settings, name, value)
+        wrappers = django_module("db.backends.base.base").BaseDatabaseWrapper
+        if "sqlite" in databases[ALIAS]["ENGINE"] and not django_module("conf").settings.USE_TZ:
             wrappers.timezone_name = "UTC"  # in which the naive times of the snapshot have been loaded
-        cursors = _django("db.backends.utils").CursorWrapper
+        cursors = django_module("db.backends.utils").CursorWrapper
         _call_before(cursors, "_execute_with_wrappers", lambda cursor: self._announce(cursor.db))
         _call_before(wrappers, "_commit", self._announce)
         _call_before(wrappers, "_rollback", self._announce)
 
     def create_tables(self, snapshot: Snapshot) -> Declarations:
-        return create_tables(_django("db").connections[ALIAS], snapshot)
+        return create_tables(django_module("db").connections[ALIAS], snapshot)
 
     async def commit_injected(self) -> None:
         """Do nothing: Django ends its transactions itself."""
@@ -93,10 +93,6 @@ class DjangoRedirection:
             self._has_missed_copy = True  # and may catch the exception
             self.require_copy()
         self._before_statement(request_stack())
-
-
-def _django(module: str) -> Any:
-    return importlib.import_module(f"django.{module}")
 
 
 def _is_default(alias: str, databases: Mapping[str, Mapping[str, Any]]) -> bool:
@@ -124,7 +120,7 @@ def _redirected(
     if "sqlite" in database["ENGINE"]:
         options = {}
     if level := settings.get(ISOLATION_LEVEL):
-        levels = _django("db.backends.postgresql.psycopg_any").IsolationLevel
+        levels = django_module("db.backends.postgresql.psycopg_any").IsolationLevel
         options["isolation_level"] = levels[str(level).replace(" ", "_")]
     redirected = database | {
         "ENGINE": "django.db.backends.postgresql",

@@ -1,7 +1,6 @@
 """Creates the tables of a Django project in the copy: by its migrations if possible, and else from its models."""
 
 import contextlib
-import importlib
 from collections.abc import Collection, Iterable
 from typing import Any
 
@@ -9,6 +8,7 @@ import pytest
 
 from fencepost.races.values import error_text
 from fencepost.web.instances import active_patchers
+from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import Snapshot
 from fencepost.web.schemas.base import Declarations
 
@@ -19,7 +19,7 @@ FROM_TESTS = "the copy has only the constraints of the models and of the test da
 
 
 def create_tables(connection: Any, snapshot: Snapshot) -> Declarations:
-    models = _django("apps").apps.get_models(include_swapped=True)  # a test may have installed further apps
+    models = django_module("apps").apps.get_models(include_swapped=True)  # a test may have installed further apps
     _undo_overrides()
     _undo_mocks()
     declarations = _migrate(connection)
@@ -30,21 +30,17 @@ def create_tables(connection: Any, snapshot: Snapshot) -> Declarations:
     return declarations
 
 
-def _django(module: str) -> Any:
-    return importlib.import_module(f"django.{module}")
-
-
 def _undo_overrides() -> None:
     """All tests share the tables, so those must not depend on the settings of the one that happens to be first."""
-    conf = _django("conf")
+    conf = django_module("conf")
     holder = conf.settings._wrapped
     while isinstance(getattr(holder, "default_settings", None), conf.Settings | conf.UserSettingsHolder):
         holder = holder.default_settings
     conf.settings._wrapped = holder
-    apps = _django("apps").apps
+    apps = django_module("apps").apps
     while apps.stored_app_configs:
         apps.unset_installed_apps()
-    router = _django("db").router
+    router = django_module("db").router
     router.routers = type(router)().routers
 
 
@@ -59,9 +55,9 @@ def _undo_mocks() -> None:
 
 
 def _migrate(connection: Any) -> Declarations:
-    command = _django("core.management.commands.migrate").Command()  # pytest-django and projects replace it
+    command = django_module("core.management.commands.migrate").Command()  # pytest-django and projects replace it
     try:
-        _django("core.management").call_command(
+        django_module("core.management").call_command(
             command, run_syncdb=True, interactive=False, skip_checks=True, verbosity=0
         )
     except Exception as error:  # noqa: BLE001 - a migration may have been written for SQLite only
@@ -77,8 +73,8 @@ def _migrate(connection: Any) -> Declarations:
 
 def _skips_migrations() -> bool:
     """Return whether the migrations of any app are turned off, as by ``--no-migrations``."""
-    loader = _django("db.migrations.loader").MigrationLoader
-    apps = _django("apps").apps.get_app_configs()
+    loader = django_module("db.migrations.loader").MigrationLoader
+    apps = django_module("apps").apps.get_app_configs()
     return any(loader.migrations_module(app.label)[0] is None for app in apps)
 
 
@@ -90,6 +86,6 @@ def _create_from_models(connection: Any, models: Iterable[Any], tables: Collecti
         if meta.db_table in tables and not meta.proxy:
             by_table.setdefault(meta.db_table, model)
     # If a model does not suit PostgreSQL, the tables are created from their definitions in the test database.
-    with contextlib.suppress(_django("db").Error), connection.schema_editor() as editor:
+    with contextlib.suppress(django_module("db").Error), connection.schema_editor() as editor:
         for model in by_table.values():
             editor.create_model(model)

@@ -7,7 +7,7 @@ from collections.abc import Hashable, Iterator, Mapping
 from typing import Any
 
 from fencepost.program.call_sites import CallStack
-from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, Statement, Trace
+from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.orms.sqlalchemy_engines import StandIns
 from fencepost.web.orms.sqlalchemy_sessions import InheritedSessions, is_flushing_set_up
@@ -30,7 +30,7 @@ def hook(trace: Trace, sqlalchemy: Any) -> Iterator[None]:
     def before_execute(connection: Any, _cursor: object, sql: str, *_: object) -> None:
         if is_flushing_set_up():
             return
-        statement = Statement(
+        statement = OrmStatement(
             sql=sql,
             orm=OrmName.SQLALCHEMY,
             database=_database_of(connection.engine),

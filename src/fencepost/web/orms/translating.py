@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from fencepost.patching import patched
+from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import OrmName
 from fencepost.web.translation import Translator
 
@@ -24,7 +25,7 @@ def translating(orm: OrmName, translator: Translator) -> Iterator[None]:
 
 
 def _django_statements(translator: Translator) -> contextlib.AbstractContextManager[None]:
-    cursors = importlib.import_module("django.db.backends.utils").CursorWrapper
+    cursors = django_module("db.backends.utils").CursorWrapper
     execute = cursors._execute_with_wrappers  # noqa: SLF001 - `execute_wrapper` is per connection
 
     def translated(cursor: Any, sql: Any, parameters: Any, many: bool, executor: Any) -> Any:  # noqa: FBT001 - Django's
@@ -52,7 +53,7 @@ def _forced_user(translator: Translator) -> contextlib.AbstractContextManager[No
 
 
 def _twin_of(instance: Any, translator: Translator) -> Any:
-    if not isinstance(instance, importlib.import_module("django.db.models").Model):
+    if not isinstance(instance, django_module("db.models").Model):
         return instance
     twin = copy.copy(instance)
     values = vars(twin)

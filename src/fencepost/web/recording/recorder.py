@@ -16,7 +16,7 @@ from fencepost.web.frameworks import flask, starlette
 from fencepost.web.frameworks.base import Request
 from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
-from fencepost.web.orms.base import Statement
+from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording.traces import RequestTrace
 from fencepost.web.records import InternalFailure, NotExamined, Recording
@@ -70,7 +70,7 @@ class Recorder:
             self._ordinals.clear()
         return candidates
 
-    def trace(self, statement: Statement) -> None:
+    def trace(self, statement: OrmStatement) -> None:
         trace = self._current_trace()
         if trace is None or getpid() != self._pid:
             return

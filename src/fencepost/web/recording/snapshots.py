@@ -16,7 +16,7 @@ from fencepost.web.schemas.base import Schema, TableName, table_keys
 MAX_ROWS = 50_000
 """In one table. Each schedule reads the tables that a request writes, so more would take too long."""
 
-Rows = dict[TableName, list[tuple[Value, ...]]]
+_RowsByTable = dict[TableName, list[tuple[Value, ...]]]
 
 _VENDOR_NAMES = {"mysql": "MySQL", "mariadb": "MariaDB", "oracle": "Oracle", "mssql": "SQL Server"}
 _TABLES_PER_QUERY = 500
@@ -52,7 +52,7 @@ def take_snapshot(connection: Any, vendor: str) -> Snapshot:
     return _snapshot(schema, rows)
 
 
-def _snapshot(schema: Schema, rows: Rows) -> Snapshot:
+def _snapshot(schema: Schema, rows: _RowsByTable) -> Snapshot:
     columns = schema.columns
     tables = {key: TableRows(columns[table], rows.get(table, [])) for table, key in table_keys(columns).items()}
     for name, table in tables.items():
@@ -69,7 +69,7 @@ def _select_each(query: Query, expressions: Mapping[TableName, str]) -> Iterator
         yield from zip(batch, values, strict=True)
 
 
-def _read_sqlite(query: Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
+def _read_sqlite(query: Query, columns: Mapping[TableName, Sequence[str]]) -> _RowsByTable:
     names = {table: f"{sqlite.database_of(table)}.{identifier(table.name)}" for table in columns}
     rows = {}
     for table, has_rows in _select_each(query, {table: f"EXISTS (SELECT 1 FROM {names[table]})" for table in names}):
@@ -80,7 +80,7 @@ def _read_sqlite(query: Query, columns: Mapping[TableName, Sequence[str]]) -> Ro
     return rows
 
 
-def _read_postgres(query: Query, columns: Mapping[TableName, Sequence[str]]) -> Rows:
+def _read_postgres(query: Query, columns: Mapping[TableName, Sequence[str]]) -> _RowsByTable:
     expressions = {}
     for table, names in columns.items():
         values = ", ".join(f"{identifier(name)}::text" for name in names)

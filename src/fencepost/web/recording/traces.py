@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
-from fencepost.web.orms.base import Statement
+from fencepost.web.orms.base import OrmStatement
 from fencepost.web.recording.snapshots import take_snapshot
 from fencepost.web.records import SESSION_TABLES, NotExamined, OrmName, Snapshot, UnsupportedStack
 from fencepost.web.stacks import request_stack
@@ -55,7 +55,7 @@ class RequestTrace:
     def updated_tables(self) -> set[str]:
         return {use.table for use in self.writes if use.verb == UPDATE}
 
-    def add(self, statement: Statement) -> None:
+    def add(self, statement: OrmStatement) -> None:
         """Take note of a statement before it is executed."""
         accesses = accesses_of(statement.sql)
         if not accesses:
@@ -77,7 +77,7 @@ class RequestTrace:
             return UnsupportedStack("uses several databases, which is not supported")
         return None
 
-    def _take_snapshot(self, statement: Statement) -> None:
+    def _take_snapshot(self, statement: OrmStatement) -> None:
         try:
             self.snapshot = take_snapshot(statement.connection, statement.vendor)
         except NotExamined as obstacle:

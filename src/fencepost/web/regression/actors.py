@@ -33,21 +33,21 @@ class Result:
 
 
 @dataclass(frozen=True)
-class Request:
+class RequestActor:
     """An actor that serves a recorded request, in a new process each time."""
 
     part: Part
     alone: Run
-    server: "Server"
+    dispatcher: "Dispatcher"
 
     def __call__(self) -> Result:
-        return self.server.serve(self)
+        return self.dispatcher.serve(self)
 
-    def crashes(self) -> list["Request"]:
+    def crashes(self) -> list["RequestActor"]:
         """Return a variant for each commit and each effect after which more is to come. Its process dies there."""
         return [replace(self, part=replace(self.part, crashes_after=steps)) for steps in crash_points(self.alone)]
 
-    def later(self, *, seconds: float) -> "Request":
+    def later(self, *, seconds: float) -> "RequestActor":
         """Return a variant whose clock is ahead, so that timeouts have expired."""
         return replace(self, part=replace(self.part, delay_s=seconds))
 
@@ -62,12 +62,12 @@ class Query:
     def __call__(self) -> object:
         return self.read()
 
-    def after(self, *requests: Request) -> object:
+    def after(self, *requests: RequestActor) -> object:
         """Return the value after these requests have run one after the other. Do not call this within a race."""
         return read_after(self.stage, [request.part for request in requests], self.read)
 
 
-class Server:
+class Dispatcher:
     """Serves the requests of one test, in all of its races."""
 
     def __init__(self) -> None:
@@ -76,7 +76,7 @@ class Server:
         self._shared = SharedState()
         self._actors_seen: set[int] = set()
 
-    def serve(self, request: Request) -> Result:
+    def serve(self, request: RequestActor) -> Result:
         try:
             served = Relay(request.part, self._shared_state()).run()
         except NotExamined as obstacle:

@@ -42,7 +42,7 @@ def has_uncommitted_writes(alone: Run, steps: int) -> bool:
 def has_committed_all(alone: Run, steps: int) -> bool:
     """Return whether a request has committed all of its writes within so many steps."""
     for statement in alone.statements:
-        tables = {region.name for region in statement.effects.writes} - SESSION_TABLES
+        tables = statement.effects.written_tables - SESSION_TABLES
         if tables and statement.has_committed_writes and statement.committed >= steps:
             return False
     return True

@@ -19,15 +19,15 @@ from fencepost.web.configuration import options_of
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.options import Options
+from fencepost.web.regression.fixture import ReplayFixture
 from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, copy_node_id, stand_in_for
-from fencepost.web.regression.replays import Replay
 from fencepost.web.regression.runs import OriginalRun, running
 from fencepost.web.settings import parse_settings
 
 PLUGIN_NAME = "fencepost-regression"
 
 _ORIGINAL_RUN = pytest.StashKey[OriginalRun | Inconclusive]()
-_REPLAY = pytest.StashKey[Replay]()
+_FIXTURE = pytest.StashKey[ReplayFixture]()
 
 
 def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -51,7 +51,7 @@ def _drop_automatic_fixtures(test: pytest.Item) -> None:
         test.fixturenames = [name for name in test.fixturenames if name in requested]
 
 
-def replay_for(test: pytest.Item) -> Replay:
+def replay_for(test: pytest.Item) -> ReplayFixture:
     """The caller must close it."""
     __tracebackhide__ = True
     marked = Marked.on(test)
@@ -68,8 +68,8 @@ def replay_for(test: pytest.Item) -> Replay:
         workspace = plugin.workspace(replace(options, settings={**options.settings, **own_settings}))
     except ConfigError as error:
         raise Inconclusive(str(error)) from None
-    test.stash[_REPLAY] = Replay(original, workspace)
-    return test.stash[_REPLAY]
+    test.stash[_FIXTURE] = ReplayFixture(original, workspace)
+    return test.stash[_FIXTURE]
 
 
 class RegressionTests:
@@ -115,5 +115,5 @@ class RegressionTests:
         try:
             return (yield)
         finally:
-            if (replay := item.stash.get(_REPLAY, None)) and replay.server.obstacle:
-                raise replay.server.obstacle.with_traceback(None) from None
+            if (fixture := item.stash.get(_FIXTURE, None)) and fixture.dispatcher.obstacle:
+                raise fixture.dispatcher.obstacle.with_traceback(None) from None

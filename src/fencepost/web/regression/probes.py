@@ -31,27 +31,27 @@ class Probe:
 
 
 @dataclass(frozen=True)
-class Trial:
+class RunPlan:
     """Requests that follow a schedule, or else run one after the other."""
 
     parts: Sequence[Part]
     schedule: Schedule = ()
 
 
-def find_probe(copy: Copy, harm: Harm, run: Run, harmful: Trial, correct: Sequence[Trial]) -> Probe | None:
-    """Return a probe that has the same value each time that a correct trial runs, and another in the harmful one."""
+def find_probe(copy: Copy, harm: Harm, run: Run, harmful: RunPlan, correct: Sequence[RunPlan]) -> Probe | None:
+    """Return a probe that has the same value each time that a correct plan runs, and another in the harmful one."""
     before = dict(_readable(copy, _Candidates(copy, run).for_harm(harm)))
 
     def read() -> dict[Probe, object]:
         values = {probe: value_of(copy.query(probe.sql)) for probe in before}
         return {probe: value != before[probe] if probe.is_volatile else value for probe, value in values.items()}
 
-    def values_after(trial: Trial) -> dict[Probe, object]:
-        return read_after(run.stage, trial.parts, read, trial.schedule)
+    def values_after(plan: RunPlan) -> dict[Probe, object]:
+        return read_after(run.stage, plan.parts, read, plan.schedule)
 
     actual = values_after(harmful)
-    allowed = [values_after(trial) for trial in correct]
-    again = [values_after(trial) for trial in correct]
+    allowed = [values_after(plan) for plan in correct]
+    again = [values_after(plan) for plan in correct]
     stable = [probe for probe in before if [each[probe] for each in allowed] == [each[probe] for each in again]]
 
     def tells_apart(*probes: Probe) -> bool:
@@ -110,9 +110,7 @@ class _Candidates:
 
     def _for_new_rows(self, table: str) -> Iterator[Probe]:
         """Leave out generated ids and times, which may differ between two schedules without any harm."""
-        run = self._run
-        state = run.stage.normalizer.state(run.observation, (), names_identifiers=False)
-        cells = [cell for row in state.added if row.table == table for cell in row.cells]
+        cells = [cell for row in self._run.state.added if row.table == table for cell in row.cells]
         masked = {path for path, text in cells if _MASK.search(text)}
         for path in dict.fromkeys(path for path, _ in cells if path not in masked):
             name, cell = self._cell(path)

@@ -15,7 +15,7 @@ from fencepost.web.examination.stage import Stage
 from fencepost.web.options import Options
 from fencepost.web.regression.contests import scarce_column
 from fencepost.web.regression.measures import count_effects, has_committed_all
-from fencepost.web.regression.probes import Trial, find_probe
+from fencepost.web.regression.probes import RunPlan, find_probe
 from fencepost.web.regression.source import FIXTURE, INDENT, Source
 from fencepost.web.results import Finding, Results, Symptom
 
@@ -81,16 +81,16 @@ class Writer:
         if race.harm.effect is not None:
             _check_effects_of_race(source, race)
         else:
-            self._check_rows_of_race(source, race, Trial(lineup.parts, schedule), names)
+            self._check_rows_of_race(source, race, RunPlan(lineup.parts, schedule), names)
         arguments = f"check=check, schedule={format_schedule(schedule)!r}, budget={BUDGET}"
         source.add(f"fencepost.race({', '.join(names)}, {arguments})")
 
-    def _check_rows_of_race(self, source: Source, race: HarmfulRace, harmful: Trial, names: Sequence[str]) -> None:
+    def _check_rows_of_race(self, source: Source, race: HarmfulRace, harmful: RunPlan, names: Sequence[str]) -> None:
         accepted = sum(race.baseline.accepted(race.run))
         orders = _correct_orders(race, accepted)
         if names[0] == names[1]:
             orders = list(dict.fromkeys((0,) * len(order) for order in orders))
-        correct = [Trial([harmful.parts[actor] for actor in order]) for order in orders]
+        correct = [RunPlan([harmful.parts[actor] for actor in order]) for order in orders]
         if probe := find_probe(self._copy, race.harm, race.run, harmful, correct):
             query = source.add_probe(probe)
             statements = _expect(source, query, [[names[actor] for actor in order] for order in orders])
@@ -115,8 +115,8 @@ class Writer:
 
     def _check_rows_of_crash(self, source: Source, crash: HarmfulCrash, name: str) -> None:
         part = Part(crash.parts[0].replayer)
-        correct = [Trial([part]), Trial([part, part])]
-        if probe := find_probe(self._copy, crash.harm, crash.run, Trial(crash.parts), correct):
+        correct = [RunPlan([part]), RunPlan([part, part])]
+        if probe := find_probe(self._copy, crash.harm, crash.run, RunPlan(crash.parts), correct):
             query = source.add_probe(probe)
             source.add_check("crashed, retried", _expect(source, query, [[name], [name, name]]))
         elif crash.run.outlines[-1] not in crash.twice.outlines:

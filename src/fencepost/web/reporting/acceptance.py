@@ -35,8 +35,7 @@ class Acceptance:
         return one_line(endpoint) in self._entries
 
     def stale_entries(self) -> list[Accepted]:
-        results = self._results
-        if not self._scope.is_finished or results.unfinished or results.failures:
+        if not (self._scope.is_finished and self._results.is_complete):
             return []
         return [entry for entry in self._entries.values() if self._is_stale(entry)]
 

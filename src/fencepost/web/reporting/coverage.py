@@ -75,6 +75,6 @@ def _by_obstacle(endpoints: Mapping[str, EndpointResult]) -> dict[str, list[str]
 def _why_passed_over(endpoint: EndpointResult, results: Results) -> str:
     if not endpoint.writing_requests:
         return "wrote nothing in any test"
-    if results.unfinished or results.failures:
+    if not results.is_complete:
         return "was not reached before the run ended"
     return "writes only what was examined at another endpoint"

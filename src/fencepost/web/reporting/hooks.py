@@ -1,19 +1,18 @@
 """The hooks of the main pytest process, which waits for the examination and reports on it."""
 
 import contextlib
-import select
 import time
 from collections.abc import Generator, Sequence
 from typing import Any
 
 import pytest
 
-from fencepost.report import progress
 from fencepost.report.display import Display
+from fencepost.report.progress import Progress
 from fencepost.text import counted, one_line
 from fencepost.web.channel import Channel
 from fencepost.web.configuration import scope_of
-from fencepost.web.jobs import AwaitProgress, Collect, Progress
+from fencepost.web.jobs import AwaitProgress, Collect, JobCounts
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import accept_findings, write_results
@@ -86,27 +85,25 @@ class ReportingHooks:
             service = stack.enter_context(contextlib.closing(Channel.connect(self._path)))
             if display is not None:
                 stack.callback(display.clear_progress)
-            state = service.ask(AwaitProgress(-1))
-            while state.done < state.total:
+            jobs = service.ask(AwaitProgress(-1))
+            while jobs.done < jobs.total:
                 self._results = service.ask(Collect())  # these are kept even if the service dies
-                service.send(AwaitProgress(state.done))
+                service.send(AwaitProgress(jobs.done))
                 if display is not None:
-                    self._show_progress_until_readable(service, display, state, started)
-                state = service.receive()
+                    self._show_progress_until_readable(service, display, jobs, started)
+                jobs = service.receive()
 
     def _show_progress_until_readable(
-        self, service: Channel, display: Display, state: Progress, started: float
+        self, service: Channel, display: Display, jobs: JobCounts, started: float
     ) -> None:
         failing = self._current_report().failing
         found = counted(len(failing), "new finding") if failing else ""
         interval_s = LOG_INTERVAL_S if display.width is None else REDRAW_INTERVAL_S
-        poller = select.poll()
-        poller.register(service, select.POLLIN)
         while True:
             elapsed_s = time.monotonic() - started
-            text = f"fencepost: examined the requests of {state.done} of {state.total} tests ({elapsed_s:.0f} s)"
-            display.show_progress(progress.Progress(text, state.done / state.total, found))
-            if poller.poll(interval_s * 1000):
+            text = f"fencepost: examined the requests of {jobs.done} of {jobs.total} tests ({elapsed_s:.0f} s)"
+            display.show_progress(Progress(text, jobs.done / jobs.total, found))
+            if service.is_ready(interval_s):
                 return
 
     def _finish(self) -> Report:

@@ -94,7 +94,7 @@ class Report:
 
     @property
     def is_complete(self) -> bool:
-        return self.scope.is_finished and not self.results.unfinished and not self.results.failures
+        return self.scope.is_finished and self.results.is_complete
 
     @property
     def status(self) -> Status:

@@ -75,5 +75,5 @@ def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> b
     """A refusal may also look like success, as with a flash message. The request then leaves the tables alone."""
     if serial.outlines[1] != second_alone.outlines[0]:
         return True
-    writes = [each.effects.writes for each in serial.statements if each.actor == 1 and each.has_committed_writes]
-    return not any(region.name in tables for regions in writes for region in regions)
+    writes = [each for each in serial.statements if each.actor == 1 and each.has_committed_writes]
+    return all(statement.effects.written_tables.isdisjoint(tables) for statement in writes)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
-from fencepost.web.examination.rivals.rows import Rows, Usage
+from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.examination.rivals.scarcity import Scarcity, guess_scarcities
 from fencepost.web.examination.rivals.twins import Twin, make_twin
 from fencepost.web.examination.rivals.users import evidently_owns, is_loaded_first, presumably_owns, requesting_user
@@ -39,8 +39,8 @@ class Contest:
         return f"{who} with {self.scarcity}" if self.scarcity else who
 
     @property
-    def rows(self) -> Rows:
-        rows = Rows.before(self.once)
+    def rows(self) -> RowGraph:
+        rows = RowGraph.before(self.once)
         if self.twin:
             rows = rows.with_added(self.twin.copies)
         if self.scarcity:
@@ -65,7 +65,7 @@ class StagedContest(NamedTuple):
 
 def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Contest]:
     """Return first the contests of two users, beginning with the plain one, and then those of a double submit."""
-    rows = Rows.before(once)
+    rows = RowGraph.before(once)
     usage = Usage.of(once, rows)
     if includes_blind_writes:
         usage = replace(usage, statements=[replace(each, reads=each.regions) for each in usage.statements])
@@ -79,7 +79,7 @@ def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Con
     return [*contests, *(_scarce(once, guess, None) for guess in guess_scarcities(rows, usage))]
 
 
-def _twins(rows: Rows, usage: Usage) -> Iterator[tuple[Twin, bool]]:
+def _twins(rows: RowGraph, usage: Usage) -> Iterator[tuple[Twin, bool]]:
     """Yield a twin, and then perhaps one that shares more with the test's user. The flag says that it is a guess."""
     user = requesting_user(rows, usage)
     if user is None:
@@ -102,7 +102,7 @@ class UnfitContest(NotExamined):
 @contextlib.contextmanager
 def staged_contest(copy: Copy, part: Part, contest: Contest) -> Iterator[StagedContest]:
     """Raise ``UnfitContest`` unless each of the two requests works by itself."""
-    rows = Rows.before(contest.once)
+    rows = RowGraph.before(contest.once)
     if contest.twin and (table := contest.twin.ambiguous_table(rows, Usage.of(contest.once, rows))):
         raise UnfitContest(f"it locks its user, who in the test also owns the row in {table}")
     with contextlib.ExitStack() as stack:
@@ -140,7 +140,7 @@ def _changed_tables(run: Run) -> set[str]:
 
 def _written_as_original(run: Run, twin: Twin) -> str | None:
     """Return a table in which a run changes a row of the test's user, or adds one, for lack of a translation."""
-    rows = Rows.before(run)
+    rows = RowGraph.before(run)
     usage = Usage.of(run, rows)
     changed = [row for row in usage.changed if row in twin.originals]
     added = [row for row in usage.inserted if any(parent in twin.originals for _, parent in rows.parents(row))]

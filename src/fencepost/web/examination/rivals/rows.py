@@ -19,7 +19,7 @@ from fencepost.web.records import TableRows
 Cells = dict[str, str | None]
 
 
-class Rows:
+class RowGraph:
     def __init__(self, tables: Mapping[str, Table], contents: Contents) -> None:
         self.tables = tables
         self._contents = contents
@@ -30,16 +30,16 @@ class Rows:
         seed = run.stage.seed
         return cls(seed.catalog.tables, seed.contents)
 
-    def with_added(self, added: Sequence[TableRow]) -> "Rows":
+    def with_added(self, added: Sequence[TableRow]) -> "RowGraph":
         contents = {name: list(rows) for name, rows in self._contents.items()}
         for row in added:
             contents[row.table].append(row.values)
-        return Rows(self.tables, contents)
+        return RowGraph(self.tables, contents)
 
-    def with_value(self, row: TableRow, column: str, value: str) -> "Rows":
+    def with_value(self, row: TableRow, column: str, value: str) -> "RowGraph":
         changed = tuple((self.cells(row) | {column: value}).values())
         rows = [changed if values == row.values else values for values in self._contents[row.table]]
-        return Rows(self.tables, self._contents | {row.table: rows})
+        return RowGraph(self.tables, self._contents | {row.table: rows})
 
     def as_tables(self) -> dict[str, TableRows]:
         return {name: TableRows(table.stored_columns, self._contents[name]) for name, table in self.tables.items()}
@@ -107,7 +107,7 @@ class Usage:
     """For rows of the seed, what has become of them. None if they were deleted."""
 
     @classmethod
-    def of(cls, run: Run, rows: Rows) -> Self:
+    def of(cls, run: Run, rows: RowGraph) -> Self:
         tables = {change.table for change in run.changes if not (change.is_activity or change.is_statistic)}
         added = [row for row in run.observation.added if row.table in tables]
         by_key = {rows.key(row): row for row in added}

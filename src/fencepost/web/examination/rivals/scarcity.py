@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from fencepost.backends.sql.catalog import Comparison
 from fencepost.races.observations import TableRow
-from fencepost.web.examination.rivals.rows import Rows, Usage
+from fencepost.web.examination.rivals.rows import RowGraph, Usage
 
 MAX_GUESSES = 4
 
@@ -51,7 +51,7 @@ class _Step(NamedTuple):
     after: Decimal
 
 
-def guess_scarcities(rows: Rows, usage: Usage, private: Collection[TableRow] = ()) -> list[Scarcity]:
+def guess_scarcities(rows: RowGraph, usage: Usage, private: Collection[TableRow] = ()) -> list[Scarcity]:
     """Return the most promising guesses first. They leave the ``private`` rows alone."""
     changes = [(old, new) for old, new in usage.changed.items() if new and old.table in usage.read_tables]
     steps = [step for old, new in changes if old not in private for step in _steps(rows, old, new)]
@@ -64,7 +64,7 @@ def guess_scarcities(rows: Rows, usage: Usage, private: Collection[TableRow] = (
     return list(guesses.values())[:MAX_GUESSES]
 
 
-def _steps(rows: Rows, old: TableRow, new: TableRow) -> list[_Step]:
+def _steps(rows: RowGraph, old: TableRow, new: TableRow) -> list[_Step]:
     """A counter may begin as NULL."""
     before = _numbers(rows, old)
     return [_Step(old, column, before.get(column, Decimal(0)), after) for column, after in _numbers(rows, new).items()]
@@ -76,12 +76,12 @@ def _remainder(step: _Step) -> Scarcity:
     return Scarcity(step.row, step.column, f"{taken:f}", step.row.table)
 
 
-def _limits_of_counter(rows: Rows, usage: Usage, step: _Step) -> Iterator[Scarcity]:
+def _limits_of_counter(rows: RowGraph, usage: Usage, step: _Step) -> Iterator[Scarcity]:
     """For a number that rises, like the tickets sold."""
     return _limits(rows, usage, step.row, step.after, step.row.table)
 
 
-def _limits_of_children(rows: Rows, usage: Usage, private: Collection[TableRow]) -> Iterator[Scarcity]:
+def _limits_of_children(rows: RowGraph, usage: Usage, private: Collection[TableRow]) -> Iterator[Scarcity]:
     """For a new row that the request counts with its siblings, like a booking."""
     families = defaultdict(list)
     for child in usage.inserted:
@@ -93,7 +93,7 @@ def _limits_of_children(rows: Rows, usage: Usage, private: Collection[TableRow])
                 yield from _limits(rows, usage, parent, total, table)
 
 
-def _numbers(rows: Rows, row: TableRow) -> dict[str, Decimal]:
+def _numbers(rows: RowGraph, row: TableRow) -> dict[str, Decimal]:
     cells = rows.cells(row)
     return {
         column: Decimal(value)
@@ -102,7 +102,7 @@ def _numbers(rows: Rows, row: TableRow) -> dict[str, Decimal]:
     }
 
 
-def _quantity_columns(rows: Rows, row: TableRow) -> Iterator[str]:
+def _quantity_columns(rows: RowGraph, row: TableRow) -> Iterator[str]:
     table = rows.tables[row.table]
     keys = rows.references(row.table).union(*(unique.columns for unique in table.unique_keys))
     for column in table.columns:
@@ -111,7 +111,7 @@ def _quantity_columns(rows: Rows, row: TableRow) -> Iterator[str]:
             yield column.name
 
 
-def _limits(rows: Rows, usage: Usage, row: TableRow, used: Decimal, table: str) -> Iterator[Scarcity]:
+def _limits(rows: RowGraph, usage: Usage, row: TableRow, used: Decimal, table: str) -> Iterator[Scarcity]:
     """Yield a guess for each column that would allow more than what is now used. NULL often stands for no limit."""
     cells = rows.cells(row)
     afterwards = rows.cells(usage.changed.get(row) or row)
@@ -122,7 +122,7 @@ def _limits(rows: Rows, usage: Usage, row: TableRow, used: Decimal, table: str) 
             yield Scarcity(row, column, f"{used.normalize():f}", table)
 
 
-def _totals(rows: Rows, children: Sequence[TableRow]) -> Iterator[Decimal]:
+def _totals(rows: RowGraph, children: Sequence[TableRow]) -> Iterator[Decimal]:
     """Yield the number of some rows, and the sum of each of their quantities."""
     yield Decimal(len(children))
     numbers = [_numbers(rows, row) for row in children]

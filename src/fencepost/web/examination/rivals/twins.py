@@ -11,7 +11,7 @@ from fencepost.backends.database import GENERATED_IDS
 from fencepost.backends.sql.catalog import Comparison, UniqueKey
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
-from fencepost.web.examination.rivals.rows import Rows, Usage, is_spelled
+from fencepost.web.examination.rivals.rows import RowGraph, Usage, is_spelled
 from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
 from fencepost.web.translation import Translation
 
@@ -30,14 +30,14 @@ class Twin:
     copies: Sequence[TableRow]
     translation: Translation
 
-    def contested_tables(self, rows: Rows, usage: Usage) -> set[str]:
+    def contested_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
         """Return the tables in which one of the two users would read what the other one writes."""
         changed = {row.table for row in usage.changed if row not in self.originals} & usage.read_tables
         shared_reads = [region for region in usage.reads if not self._is_private(region)]
         seen = {row.table for row in usage.inserted for region in shared_reads if rows.is_within(row, region)}
         return changed | seen
 
-    def ambiguous_table(self, rows: Rows, usage: Usage) -> str | None:
+    def ambiguous_table(self, rows: RowGraph, usage: Usage) -> str | None:
         """Return the table of a shared row that refers to the user, if the request then locks the row of the user.
 
         It may mean to lock the owner of that row, whoever asks. The twin would lock itself, and so exclude nobody.
@@ -62,7 +62,7 @@ class Twin:
         return False
 
 
-def make_twin(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Twin:
+def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Twin:
     originals = _belongings(rows, usage, user, follows)
     keys = _Keys(rows)
     for row in originals:
@@ -78,7 +78,7 @@ def make_twin(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Twi
     return Twin(user, frozenset(originals), copies, keys.translation)
 
 
-def _belongings(rows: Rows, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:
+def _belongings(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:
     """Return the user, the sessions, and what refers to the user, directly or not, as far as the request needs it."""
     touched = {region.name for region in usage.regions} & rows.tables.keys()
     needed = _reachable(touched, lambda table: (key.parent for key in rows.tables[table].foreign_keys))
@@ -113,7 +113,7 @@ def _reachable(roots: Iterable[NodeT], neighbors: Callable[[NodeT], Iterable[Nod
     return found
 
 
-def _can_be_copied(rows: Rows, row: TableRow, copied: Collection[TableRow]) -> bool:
+def _can_be_copied(rows: RowGraph, row: TableRow, copied: Collection[TableRow]) -> bool:
     """There cannot be a second ticket for the same seat."""
     return all(
         not unique.columns
@@ -124,7 +124,7 @@ def _can_be_copied(rows: Rows, row: TableRow, copied: Collection[TableRow]) -> b
     )
 
 
-def _is_bound_to(rows: Rows, row: TableRow, unique: UniqueKey, copied: Collection[TableRow]) -> bool:
+def _is_bound_to(rows: RowGraph, row: TableRow, unique: UniqueKey, copied: Collection[TableRow]) -> bool:
     """Return whether a unique key includes a reference to another row that is copied, and so will differ anyway."""
     return any(
         parent in copied and parent != row and set(key.columns) <= set(unique.columns)
@@ -132,14 +132,14 @@ def _is_bound_to(rows: Rows, row: TableRow, unique: UniqueKey, copied: Collectio
     )
 
 
-def _renewable_column(rows: Rows, table: str, unique: UniqueKey) -> str | None:
+def _renewable_column(rows: RowGraph, table: str, unique: UniqueKey) -> str | None:
     """Prefer an integer, a string or a UUID, since another digit may make a date invalid."""
     free = set(unique.columns) - rows.references(table)
     columns = [column for column in rows.tables[table].columns if column.name in free and not column.is_computed]
     return min(columns, key=lambda column: column.comparison is None).name if columns else None
 
 
-def _identifying_columns(rows: Rows, usage: Usage, row: TableRow, user: TableRow) -> Iterator[str]:
+def _identifying_columns(rows: RowGraph, usage: Usage, row: TableRow, user: TableRow) -> Iterator[str]:
     """Yield the columns by which an application may look up a user or a token, even if they are not declared unique."""
     if row != user and not is_credential(row.table):
         return
@@ -156,7 +156,7 @@ def _identifying_columns(rows: Rows, usage: Usage, row: TableRow, user: TableRow
 class _Keys:
     """The new values. Within a column, equal values stay equal."""
 
-    def __init__(self, rows: Rows) -> None:
+    def __init__(self, rows: RowGraph) -> None:
         self._rows = rows
         self._taken: dict[str, set[str]] = {}
         self._numbers: dict[tuple[str, str], Iterator[str]] = {}

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from fencepost.backends.sql.catalog import ForeignKey
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
-from fencepost.web.examination.rivals.rows import Rows, Usage
+from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.records import SESSION_TABLES
 
 _PASSWORD = re.compile(r"(hashed_|encrypted_|_)?password(_hash|_digest)?|pw_?hash", re.IGNORECASE)
@@ -24,7 +24,7 @@ Follows = Callable[[str, ForeignKey], bool]
 """Whether the rows that refer to the user through this foreign key of that table belong to the user."""
 
 
-def requesting_user(rows: Rows, usage: Usage) -> TableRow | None:
+def requesting_user(rows: RowGraph, usage: Usage) -> TableRow | None:
     """Return the row of the user. Of several, prefer the one that is looked up first, and else one that is stored."""
     stored = {parent for row in usage.written for _, parent in rows.parents(row)}
     regions = dict.fromkeys(usage.regions)
@@ -34,9 +34,9 @@ def requesting_user(rows: Rows, usage: Usage) -> TableRow | None:
     return None
 
 
-def is_loaded_first(rows: Rows, usage: Usage, user: TableRow) -> bool:
+def is_loaded_first(rows: RowGraph, usage: Usage, user: TableRow) -> bool:
     """Return whether the request begins as authentication does. Otherwise the test may have handed it the user."""
-    first = next((effects for effects in usage.statements if not _is_about_sessions(effects.regions)), None)
+    first = next((effects for effects in usage.statements if effects.tables - SESSION_TABLES), None)
     if first is None or first.locks or first.writes:
         return False
     return any(user in _named_users(rows, region, {user.table}) for region in first.regions)
@@ -46,7 +46,7 @@ def is_credential(table: str) -> bool:
     return bool(_CREDENTIALS.search(table))
 
 
-def sessions(rows: Rows, usage: Usage) -> list[TableRow]:
+def sessions(rows: RowGraph, usage: Usage) -> list[TableRow]:
     """Return the sessions that the request names. They refer to their user only within their encoded data."""
     regions = [region for region in usage.regions if region.name in SESSION_TABLES and region.where]
     return list(dict.fromkeys(row for region in regions for row in rows.within(region)))
@@ -61,7 +61,7 @@ def presumably_owns(usage: Usage) -> Follows:
     return follows
 
 
-def evidently_owns(rows: Rows, usage: Usage) -> Follows:
+def evidently_owns(rows: RowGraph, usage: Usage) -> Follows:
     """Only what is plainly personal. An event may have an ``owner``, and still be open to everyone."""
 
     def follows(table: str, key: ForeignKey) -> bool:
@@ -72,12 +72,12 @@ def evidently_owns(rows: Rows, usage: Usage) -> Follows:
 
 
 def _is_looked_up_by(usage: Usage, table: str, key: ForeignKey) -> bool:
-    updated = {region for effects in usage.statements for region in effects.writes - effects.inserts}
+    updated = {region for effects in usage.statements for region in effects.updates}
     regions = [region for region in usage.reads | updated if region.name == table]
     return any(set(key.columns) <= dict(region.where).keys() for region in regions)
 
 
-def _user_tables(rows: Rows) -> Iterator[set[str]]:
+def _user_tables(rows: RowGraph) -> Iterator[set[str]]:
     """Yield the tables with the strongest sign first. Django's user model has a password, whatever its name is."""
     tables = rows.tables
     with_password = {name for name, table in tables.items() if any(map(_PASSWORD.fullmatch, table.stored_columns))}
@@ -87,7 +87,7 @@ def _user_tables(rows: Rows) -> Iterator[set[str]]:
         yield {name for name in found if not any(key.parent in found - {name} for key in tables[name].foreign_keys)}
 
 
-def _named_users(rows: Rows, region: Region, tables: set[str]) -> Iterator[TableRow]:
+def _named_users(rows: RowGraph, region: Region, tables: set[str]) -> Iterator[TableRow]:
     """Yield the users that a region names: by their key, by a foreign key, or by a token of theirs."""
     where = dict(region.where)
     if not where or region.name not in rows.tables:
@@ -102,7 +102,3 @@ def _named_users(rows: Rows, region: Region, tables: set[str]) -> Iterator[Table
         if key.parent in tables and set(key.columns) <= where.keys():
             pairs = zip(key.parent_columns, (where[column] for column in key.columns), strict=True)
             yield from rows.within(Region(key.parent, frozenset(pairs)))
-
-
-def _is_about_sessions(regions: frozenset[Region]) -> bool:
-    return all(region.name in SESSION_TABLES for region in regions)

@@ -15,7 +15,7 @@ from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, usual_stage
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.records import NotExamined
-from fencepost.web.regression.actors import Query, Request, Result, Server, inconclusive
+from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
 from fencepost.web.regression.contests import contest_again
 from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
@@ -23,11 +23,11 @@ from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.results import Scenario
 
 
-class Replay:
-    """The copy of the database is that of ``fencepost.race`` from the first call of ``request`` on."""
+class ReplayFixture:
+    """From the first call of ``request`` or ``two_users`` on, ``fencepost.race`` uses the copy as its database."""
 
     def __init__(self, original: OriginalRun, workspace: Workspace) -> None:
-        self.server = Server()
+        self.dispatcher = Dispatcher()
         self._original = original
         self._workspace = workspace
         self._replayers: dict[Checkpoint, Replayer] = {}
@@ -38,7 +38,7 @@ class Replay:
     def close(self) -> None:
         self._resources.close()
 
-    def request(self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None) -> Request:
+    def request(self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None) -> RequestActor:
         """Return a request of the original test. The copy has the rows which the first of these requests found there.
 
         Args:
@@ -56,7 +56,9 @@ class Replay:
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
 
-    def two_users(self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None) -> list[Request]:
+    def two_users(
+        self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None
+    ) -> list[RequestActor]:
         """Like ``request``, but also return the same request as a copy of its user makes it."""
         __tracebackhide__ = True
         try:
@@ -94,13 +96,13 @@ class Replay:
         self._workspace.prepare(part.replayer, copy)
         return copy
 
-    def _begin(self, part: Part) -> Request:
+    def _begin(self, part: Part) -> RequestActor:
         copy = self._copy_for(part)
         stage, once = self._resources.enter_context(usual_stage(copy, part))
         self._hand_to_race(copy, stage)
         return self._request(part, once)
 
-    def _join(self, part: Part) -> Request:
+    def _join(self, part: Part) -> RequestActor:
         copy, stage = self._require_stage()
         self._workspace.prepare(part.replayer, copy)
         alone = stage.run(part)
@@ -108,7 +110,7 @@ class Replay:
             raise obstacle
         return self._request(part, alone)
 
-    def _begin_contest(self, part: Part, scenario: Scenario, scarce: str | None) -> list[Request]:
+    def _begin_contest(self, part: Part, scenario: Scenario, scarce: str | None) -> list[RequestActor]:
         if self._staged is not None:
             raise Inconclusive("two_users() and scarce= change the rows, so they must come before any other request")
         copy = self._copy_for(part)
@@ -118,9 +120,9 @@ class Replay:
         self._hand_to_race(copy, staged.stage)
         return [self._request(each, alone) for each, alone in zip(staged.parts, staged.alone, strict=True)]
 
-    def _request(self, part: Part, alone: Run) -> Request:
+    def _request(self, part: Part, alone: Run) -> RequestActor:
         self._usual_effects.update(call.name for call in alone.effect_calls[0])
-        return Request(part, alone, self.server)
+        return RequestActor(part, alone, self.dispatcher)
 
     def _hand_to_race(self, copy: Copy, stage: Stage) -> None:
         self._resources.enter_context(using(_Staged(stage)))
