@@ -80,9 +80,6 @@ class ClientProcesses:
         while self._forks:
             self._forks.popitem()[1].kill()
 
-    def is_running(self, client: int) -> bool:
-        return client in self._forks
-
     def fork_of(self, client: int) -> Fork:
         if client not in self._forks:
             self._forks[client] = self._session.fork(self._serve)

@@ -38,10 +38,8 @@ class Lock:
 
     acquire: Call
     release: Call
-    granted: object
-    """The result of ``acquire`` if the lock is free."""
     refused: object
-    """Its result if another client holds the lock."""
+    """The result of ``acquire`` if another client holds the lock."""
     filling: Script
     """The calls after which only one more client gets the lock. Empty unless it is a semaphore."""
     has_owner: bool
@@ -207,7 +205,6 @@ class _Candidate:
         return Lock(
             acquire=self._acquire,
             release=release,
-            granted=self._granted,
             refused=self._refused,
             filling=self._filling,
             has_owner=has_owner,

@@ -160,10 +160,6 @@ class FaultWriter:
         """Define the function that runs ``prelude`` and the rivals, if there are any."""
         return self._define(self.rival_name, [*prelude, *self.rival_lines]) if self._event.rivals else []
 
-    def define_call_with_own_handle(self) -> list[str]:
-        """Define the call as an ordinary function that opens a handle, for the tools that see only new connections."""
-        return self.define_synchronously(self.call_name, with_own_handle(self.calls, self.call_lines, client=0))
-
     def define_processes(self, *, marks_each_call: bool) -> tuple[dict[int, str], list[str]]:
         """Define a function for each client, which opens a handle and makes its calls. Also return their names."""
         names = {}

@@ -1,7 +1,5 @@
 import pytest
 
-from fencepost.backends.sql.commands import session_effects
-from fencepost.backends.sql.dialects import POSTGRES
 from fencepost.backends.sql.effects import Isolation
 from fencepost.backends.sql.transactions import Completion, Session
 from fencepost.schedules.footprints import OPAQUE, Space
@@ -97,12 +95,6 @@ SERIALIZABLE_BY_DEFAULT = "SET default_transaction_isolation TO 'SERIALIZABLE'"
 def test_the_isolation_level_is_followed(statements, expected):
     _, details = execute(Session(), *statements, UPDATE)
     assert details.isolation is Isolation(expected)
-
-
-def test_a_session_is_followed_without_a_catalog():
-    session = Session()
-    session.complete(session_effects(SERIALIZABLE_BY_DEFAULT, POSTGRES), Completion(in_transaction=False))
-    assert touched(execute(session, UPDATE)[0], Space.SERIALIZATION) == "*"
 
 
 def test_a_script_runs_at_the_level_that_it_sets():

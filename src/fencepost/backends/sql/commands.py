@@ -4,9 +4,9 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.backends.sql.dialects import Dialect, lower
-from fencepost.backends.sql.effects import Control, Effects, Isolation, Verb, combine
-from fencepost.backends.sql.tokens import Kind, NotUnderstood, Token, split_statements
+from fencepost.backends.sql.dialects import lower
+from fencepost.backends.sql.effects import Control, Effects, Isolation, Verb
+from fencepost.backends.sql.tokens import Kind, Token
 
 _LEVEL = re.compile(r"read\s+uncommitted|read\s+committed|repeatable\s+read|serializable")
 _UNLOCK_ALL = Control(Verb.UNLOCK_ALL)
@@ -21,15 +21,6 @@ _CONNECTION_PRAGMAS = frozenset(
 )
 _LONGEST_COMMAND = 40
 """The number of tokens after which no command has anything of interest."""
-
-
-def session_effects(sql: str, dialect: Dialect) -> Effects:
-    """Return only the ``controls`` of some SQL. That is enough to follow a session between executions."""
-    try:
-        statements = split_statements(sql, dialect)
-    except NotUnderstood:
-        return Effects()
-    return combine([command_effects(tokens) or Effects() for tokens in statements])
 
 
 def command_effects(tokens: Sequence[Token]) -> Effects | None:
