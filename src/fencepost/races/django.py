@@ -11,8 +11,8 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.backends.database import Database, UncommittedSeed
-from fencepost.backends.postgres.client import identifier
 from fencepost.backends.postgres.database import PostgresDatabase
+from fencepost.backends.sql.quoting import identifier
 from fencepost.errors import ConfigError
 from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
 from fencepost.program.postgres_proxy import PostgresProxy

@@ -4,6 +4,7 @@ import contextlib
 import sqlite3
 from collections.abc import Iterator
 
+from fencepost.backends.sql.quoting import identifier
 from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.sqlite_files import FORMAT_VERSIONS, ROLLBACK_JOURNAL_VERSIONS
@@ -37,18 +38,18 @@ def with_part_of(data: bytes, other: bytes, part: Part) -> bytes:
         field = HEADER_FIELDS[part.name]
         return data[: field.start] + (other[field] or bytes(field.stop - field.start)) + data[field.stop :]
 
-    table = _quoted(part.name)
+    table = identifier(part.name)
     with _in_memory(data) as connection:
         connection.execute("ATTACH ':memory:' AS other")
         if other:
             connection.deserialize(_without_wal(other), name="other")
         triggers = connection.execute("SELECT name, sql FROM sqlite_master WHERE type = 'trigger'").fetchall()
         for name, _ in triggers:  # they would change other tables, too
-            connection.execute(f"DROP TRIGGER {_quoted(name.decode())}")
+            connection.execute(f"DROP TRIGGER {identifier(name.decode())}")
         connection.execute(f"DELETE FROM main.{table}")
         if connection.execute("SELECT 1 FROM other.sqlite_master WHERE name = ?", (part.name,)).fetchall():
             stored = connection.execute("SELECT name FROM pragma_table_info(?, 'other')", (part.name,)).fetchall()
-            columns = ", ".join(_quoted(name.decode()) for (name,) in stored)
+            columns = ", ".join(identifier(name.decode()) for (name,) in stored)
             connection.execute(f"INSERT INTO main.{table} ({columns}) SELECT {columns} FROM other.{table}")
         for _, sql in triggers:
             connection.execute(sql.decode())
@@ -86,9 +87,4 @@ def _rows(connection: sqlite3.Connection, table: str) -> list[object]:
     """Include the rowid if it is the only key. In other tables, ``REPLACE`` changes it even if the row is the same."""
     unique_indexes = connection.execute('SELECT 1 FROM pragma_index_list(?) WHERE "unique"', (table,)).fetchall()
     columns = "*" if unique_indexes else "_rowid_, *"
-    return connection.execute(f"SELECT {columns} FROM {_quoted(table)}").fetchall()
-
-
-def _quoted(name: str) -> str:
-    escaped = name.replace('"', '""')
-    return f'"{escaped}"'
+    return connection.execute(f"SELECT {columns} FROM {identifier(table)}").fetchall()

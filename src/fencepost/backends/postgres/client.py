@@ -42,7 +42,7 @@ class QueryFailed(Exception):
 class Client:
     """A connection in autocommit mode, which is opened when it is needed. Any thread may use it.
 
-    Statements take no parameters, since the drivers disagree about them. Use ``literal`` and ``identifier``.
+    Statements take no parameters, since the drivers disagree about them. Use ``literal`` for values.
     """
 
     def __init__(self, connect: Connect, setup: str = "") -> None:
@@ -85,11 +85,6 @@ def literal(value: str | None) -> str:
     if value is None:
         return "NULL"
     return "E'" + value.replace("\\", "\\\\").replace("'", "''") + "'"
-
-
-def identifier(*parts: str) -> str:
-    """Quote a name, which may be qualified."""
-    return ".".join('"' + part.replace('"', '""') + '"' for part in parts)
 
 
 def open_connection(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:

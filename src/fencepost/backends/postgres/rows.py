@@ -5,8 +5,9 @@ from collections import Counter
 from collections.abc import Collection, Mapping
 
 from fencepost.backends.database import Contents, Row
-from fencepost.backends.postgres.client import Client, QueryFailed, identifier, literal
+from fencepost.backends.postgres.client import Client, QueryFailed, literal
 from fencepost.backends.sql.catalog import Table
+from fencepost.backends.sql.quoting import identifier
 
 # ruff: noqa: S608 - all names and values are quoted
 

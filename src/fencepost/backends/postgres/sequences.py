@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 from fencepost.backends.database import GENERATED_IDS
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
-from fencepost.backends.postgres.client import Client, identifier, literal
+from fencepost.backends.postgres.client import Client, literal
+from fencepost.backends.sql.quoting import identifier
 
 # ruff: noqa: S608 - all names are quoted
 

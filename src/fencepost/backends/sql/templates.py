@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from fencepost.backends.sql.catalog import Comparison
 from fencepost.backends.sql.effects import Effects
+from fencepost.backends.sql.quoting import identifier, string_literal
 from fencepost.backends.sql.tokens import Kind, Token
 from fencepost.schedules.footprints import Region
 
@@ -33,14 +34,14 @@ def make_template(tokens: Sequence[Token]) -> Template:
     has_ordering = False
     for kind, text in tokens:
         if kind is Kind.NAME:
-            parts.append('"' + text.replace('"', '""') + '"')
+            parts.append(identifier(text))
         elif kind is Kind.UNKNOWN_VALUE:
             parts.append("''")
         elif kind not in (Kind.STRING, Kind.NUMBER):
             has_ordering |= text == "by"
             parts.append(text)
         elif _is_part_of_form(kind, text, parts, has_ordering=has_ordering):
-            parts.append(text if kind is Kind.NUMBER else "'" + text.replace("'", "''") + "'")
+            parts.append(text if kind is Kind.NUMBER else string_literal(text))
         else:
             marker = _FIRST_MARKER + len(literals)
             parts.append(str(marker) if kind is Kind.NUMBER else f"'{marker}'")

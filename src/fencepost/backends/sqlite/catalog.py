@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
 from fencepost.backends.sql.dialects import SQLITE
+from fencepost.backends.sql.quoting import identifier
 
 # No pragma reports these clauses. A match within a name or a comment only makes the catalog coarser.
 _IS_VIRTUAL = re.compile(r"CREATE\s+VIRTUAL\b", re.IGNORECASE)
@@ -32,10 +33,6 @@ def read_catalog(connection: sqlite3.Connection) -> Catalog:
     tables = {name: table for name in definitions if (table := reader.table(name))}
     views = {name for kind, name, _, _ in schema if kind in ("table", "view") and name not in tables}
     return Catalog(SQLITE, tables, views=frozenset(views))
-
-
-def quoted(name: str) -> str:
-    return '"' + name.replace('"', '""') + '"'
 
 
 class _Reader:
@@ -71,14 +68,14 @@ class _Reader:
 
     def _is_readable(self, virtual_table: str) -> bool:
         try:
-            self._query(f"SELECT * FROM {quoted(virtual_table)} LIMIT 1").fetchall()  # noqa: S608 - quoted
+            self._query(f"SELECT * FROM {identifier(virtual_table)} LIMIT 1").fetchall()  # noqa: S608 - quoted
         except sqlite3.OperationalError:  # its module is in an extension that only the user's connections load
             return False
         return True
 
     def _is_internal(self, name: str) -> bool:
         """Return whether a table holds the index of a virtual table. Its bytes depend on the order of the writes."""
-        types = self._query(f"PRAGMA main.table_list({quoted(name)})").fetchall()  # empty before SQLite 3.37
+        types = self._query(f"PRAGMA main.table_list({identifier(name)})").fetchall()  # empty before SQLite 3.37
         return any(table_type == "shadow" for _, _, table_type, *_ in types)
 
     def _columns(self, table: str) -> list[_ColumnInfo]:

@@ -8,8 +8,9 @@ from pathlib import Path
 from fencepost.backends.database import Contents, Database, Row, Seed, UncommittedSeed
 from fencepost.backends.sql.analyzer import Analyzer
 from fencepost.backends.sql.catalog import Catalog
+from fencepost.backends.sql.quoting import identifier
 from fencepost.backends.sqlite.backend import AnalyzedFile, SqliteBackend
-from fencepost.backends.sqlite.catalog import quoted, read_catalog
+from fencepost.backends.sqlite.catalog import read_catalog
 from fencepost.backends.sqlite.responses import is_busy_error
 from fencepost.backends.sqlite.unseen import UnseenConnections
 from fencepost.drivers.sqlite import connect_unwatched
@@ -140,8 +141,8 @@ def _copy_pages(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
 def _read(connection: sqlite3.Connection, catalog: Catalog, tables: Collection[str]) -> Contents:
     contents: Contents = {}
     for name in tables:
-        columns = ", ".join(f"{quoted(name)}.{quoted(column)}" for column in catalog.tables[name].stored_columns)
-        rows = connection.execute(f"SELECT {columns} FROM {quoted(name)} NOT INDEXED")  # noqa: S608 - quoted
+        columns = ", ".join(identifier(name, column) for column in catalog.tables[name].stored_columns)
+        rows = connection.execute(f"SELECT {columns} FROM {identifier(name)} NOT INDEXED")  # noqa: S608 - quoted
         contents[name] = [_as_text(row) for row in rows]
     return contents
 

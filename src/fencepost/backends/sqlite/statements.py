@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from fencepost.backends.sql.quoting import string_literal
+
 MAX_LITERAL_LENGTH = 200
 """A longer value remains a placeholder."""
 
@@ -163,7 +165,7 @@ def _as_literal(value: object) -> str | None:
     if type(value) is float and math.isfinite(value):
         return repr(value)
     if type(value) is str and len(value) <= MAX_LITERAL_LENGTH and "\0" not in value:
-        return "'" + value.replace("'", "''") + "'"
+        return string_literal(value)
     if type(value) is bytes and len(value) <= MAX_LITERAL_LENGTH:
         return f"x'{value.hex()}'"
     return None

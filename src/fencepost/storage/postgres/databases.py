@@ -5,7 +5,8 @@ import secrets
 from pathlib import Path
 from typing import Any, Protocol
 
-from fencepost.backends.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, identifier, literal
+from fencepost.backends.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal
+from fencepost.backends.sql.quoting import identifier
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import SCRATCH_PREFIX
 

@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
-from fencepost.backends.postgres.client import Client, QueryFailed, identifier, literal
+from fencepost.backends.postgres.client import Client, QueryFailed, literal
 from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.backends.postgres.rows import DISABLE_TRIGGERS, SETTINGS
+from fencepost.backends.sql.quoting import identifier
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.servers import Server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases

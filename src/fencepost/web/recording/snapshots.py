@@ -6,7 +6,8 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.backends.postgres.client import Query, identifier
+from fencepost.backends.postgres.client import Query
+from fencepost.backends.sql.quoting import identifier
 from fencepost.web.records import NotExamined, Snapshot, TableRows, UnsupportedStack, Value
 from fencepost.web.schemas import postgres, sqlite
 from fencepost.web.schemas.base import Schema, TableName, table_keys

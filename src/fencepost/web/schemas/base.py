@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.backends.postgres.client import identifier
+from fencepost.backends.sql.quoting import identifier
 
 
 class TableName(NamedTuple):
