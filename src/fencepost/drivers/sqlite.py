@@ -13,7 +13,7 @@ from typing import Any
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.sql_time import follow_clock
-from fencepost.drivers.sqlite_calls import RoutedConnection, Watch, extended
+from fencepost.drivers.sqlite_connections import RoutedConnection, Watch, extended
 from fencepost.drivers.sqlite_library import database_pointer, set_busy_timeout
 from fencepost.failpoints import Failpoint, FailpointKind, announce
 from fencepost.patching import patched

@@ -16,7 +16,8 @@ from fencepost.backends.sqlite.locks import Lock
 from fencepost.backends.sqlite.responses import Responder, is_busy_error
 from fencepost.backends.sqlite.session import Attempt, Session
 from fencepost.backends.sqlite.statements import Kind, Statement, classify, with_literals
-from fencepost.drivers.sqlite_calls import Call, CallHandler, Fetch, RoutedConnection, is_open, routed_to
+from fencepost.drivers.sqlite_calls import Call, CallHandler, Fetch, routed_to
+from fencepost.drivers.sqlite_connections import RoutedConnection, is_open
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.footprints import OPAQUE
 

@@ -5,7 +5,7 @@ import contextlib
 import sqlite3
 from weakref import WeakValueDictionary
 
-from fencepost.drivers.sqlite_calls import RoutedConnection, is_open, query_unseen, reset, transaction_control
+from fencepost.drivers.sqlite_connections import RoutedConnection, is_open, query_unseen, reset, transaction_control
 
 
 class Leftovers:

@@ -4,7 +4,8 @@ import sqlite3
 
 from fencepost.backends.sql.effects import Effects, Isolation, StatementDetails
 from fencepost.backends.sqlite.statements import Kind
-from fencepost.drivers.sqlite_calls import Call, Fetch, is_open
+from fencepost.drivers.sqlite_calls import Call, Fetch
+from fencepost.drivers.sqlite_connections import is_open
 from fencepost.schedules.actor import Actor
 from fencepost.schedules.executions import Refusal, Response
 

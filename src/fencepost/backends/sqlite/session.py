@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from fencepost.backends.sqlite.data import Data, everything
 from fencepost.backends.sqlite.locks import LOCKS_BY_KIND, Lock, Locks, lock_access
 from fencepost.backends.sqlite.statements import Kind
-from fencepost.drivers.sqlite_calls import (
+from fencepost.drivers.sqlite_connections import (
     RoutedConnection,
     begins_implicitly,
     files_of,

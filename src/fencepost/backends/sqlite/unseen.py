@@ -14,7 +14,7 @@ from urllib.parse import unquote, urlsplit
 
 import psutil
 
-from fencepost.drivers.sqlite_calls import RoutedConnection, files_of, is_open
+from fencepost.drivers.sqlite_connections import RoutedConnection, files_of, is_open
 from fencepost.errors import ConfigError
 from fencepost.schedules.actor import current_actor
 
