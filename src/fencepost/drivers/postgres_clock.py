@@ -78,8 +78,12 @@ class PostgresClock:
 
 def _is_blocked(exchange: Exchange) -> bool:
     """Return whether the backend waits for a lock or a timer: it sleeps, but has not sent a result."""
+    return is_backend_asleep(exchange.session.backend_pid) and not exchange.has_response()
+
+
+def is_backend_asleep(pid: int) -> bool:
+    """Return whether a process of a server on this machine sleeps. One that has exited does not."""
     try:
-        is_asleep = psutil.Process(exchange.session.backend_pid).status() == psutil.STATUS_SLEEPING
+        return bool(psutil.Process(pid).status() == psutil.STATUS_SLEEPING)
     except (psutil.NoSuchProcess, ProcessLookupError):  # the latter if the backend exits during the read
         return False
-    return is_asleep and not exchange.has_response()

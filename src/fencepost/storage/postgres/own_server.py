@@ -1,16 +1,21 @@
 """A temporary PostgreSQL server that Fencepost starts, and may therefore crash."""
 
 import select
+from concurrent.futures import ThreadPoolExecutor
 
 import psutil
 
+from fencepost.backends.sql.analyzer import load_parser
+from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.server_clock import ServerClock
+from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
 from fencepost.errors import ConfigError
 from fencepost.guard import environment
-from fencepost.storage.faketime import Faketime
+from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
 from fencepost.storage.postgres.server import PostgresServer
 from fencepost.storage.resources import Resources
+from fencepost.storage.scratch import scratch_directory
 
 PROBE_TIME_S = 10**9  # in 2001, so no real clock shows it
 
@@ -52,3 +57,19 @@ class OwnPostgresServer(PostgresServer):
             ((server_time_s,),) = connection.execute("SELECT extract(epoch FROM now())::float").fetchall()
             clock.shift(0)
         return bool(abs(server_time_s - PROBE_TIME_S) < 1)
+
+
+def start_own_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
+    """Start the server. That is mostly waiting, so meanwhile load the SQL parser, which each fork then inherits."""
+    with ThreadPoolExecutor(1, ENGINE_THREAD_PREFIX) as executor:
+        executor.submit(load_parser)  # if that fails, it fails again where the parser is needed
+        return _new_server(instruments, resources)
+
+
+def _new_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
+    library = provide_libfaketime(resources)
+    if library is None:
+        return OwnPostgresServer(resources)
+    # The server's directory is private and may belong to another user, so the clock's file gets a separate one.
+    directory = resources.enter_context(scratch_directory())
+    return OwnPostgresServer(resources, Faketime(library, directory, instruments.clock))

@@ -5,26 +5,22 @@ import os
 import socket
 import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 from random import Random
 from typing import Any
 
-import psutil
 import psycopg
 from psycopg import sql
 
 from fencepost.backends.files.backend import file_backend
 from fencepost.backends.postgres.backend import PostgresBackend
-from fencepost.backends.sql.analyzer import load_parser
 from fencepost.backends.sqlite.backend import scheduled_sqlite
 from fencepost.drivers.base import Interceptor
 from fencepost.drivers.instruments import Instruments
 from fencepost.drivers.postgres import PostgresInterceptor, is_driver_return
 from fencepost.drivers.postgres_clock import PostgresClock
 from fencepost.drivers.server_clock import ServerClock
-from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerKind, ServerURL
 from fencepost.guard.rules import guard
@@ -34,13 +30,13 @@ from fencepost.program.postgres_admin import lock_all_tables, relation_names
 from fencepost.program.postgres_session import ProxySession
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
-from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
 from fencepost.storage.postgres.external_server import ExternalPostgresServer
 from fencepost.storage.postgres.faults import connection_faults
-from fencepost.storage.postgres.own_server import OwnPostgresServer
+from fencepost.storage.postgres.own_server import OwnPostgresServer, start_own_server
 from fencepost.storage.postgres.server import AdminConnection, PostgresServer
+from fencepost.storage.postgres.sessions import are_advisory_locks_settled, has_sessions, terminate_sessions
 from fencepost.storage.postgres.snapshots import (
     PostgresSnapshot,
     Schema,
@@ -52,7 +48,6 @@ from fencepost.storage.postgres.snapshots import (
 )
 from fencepost.storage.redirection import FORGET_OVERRIDES_OF_HOST, hiding_other_servers
 from fencepost.storage.resources import Resources
-from fencepost.storage.scratch import scratch_directory
 
 REPRODUCER_DATABASE = "fencepost_reproducer"
 NO_LOCK_TIMEOUT = 0
@@ -60,17 +55,6 @@ SHORTEST_LOCK_TIMEOUT_MS = 5  # stands in for "do not wait", which `lock_timeout
 BARRIER_TIMEOUT_S = 0.01  # some calls never arrive: they are paused or killed before their first statement
 POLL_INTERVAL_S = 0.001
 SEQUENCE_SHIFT = 1000  # more than the ids that any scenario generates
-
-# The sessions of all other clients in the database that is given as a parameter.
-_OTHER_SESSIONS = (
-    "FROM pg_stat_activity WHERE datname = %s AND pid <> pg_backend_pid() AND backend_type = 'client backend'"
-)
-_BUSY_SESSIONS = f"{_OTHER_SESSIONS} AND state <> 'idle'"
-_ADVISORY_LOCK_HOLDERS = (
-    "SELECT pid, wait_event = 'ClientRead' FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)"
-    " WHERE locktype = 'advisory' AND granted AND pid <> pg_backend_pid()"
-    " AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) ORDER BY pid"
-)
 
 
 class Postgres(ServerStorage[PostgresSnapshot]):
@@ -86,11 +70,11 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         self._instruments = instruments
         self._own_server: OwnPostgresServer | None = None
         self._server: PostgresServer
-        self._clock: ServerClock | None = None
+        self._server_clock: ServerClock | None = None
         if url is None:
-            self._own_server = _start_server(instruments, resources)
+            self._own_server = start_own_server(instruments, resources)
             self._server = self._own_server
-            self._clock = self._own_server.clock
+            self._server_clock = self._own_server.clock
         else:
             self._server = ExternalPostgresServer(url)
         self.databases = Databases(self._server)
@@ -98,7 +82,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             resources.callback(self.databases.drop_all)
         resources.callback(self._disconnect)
 
-        self._clocks = PostgresClock(instruments.clock, self._clock)
+        self._clocks = PostgresClock(instruments.clock, self._server_clock)
         self._interceptor = PostgresInterceptor(self._clocks)
         self._initial_state = PostgresSnapshot()
         self._templates: dict[Schema, str] = {}  # for each schema that a snapshot has, a database to copy it from
@@ -178,10 +162,9 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             self.set_lock_timeout(directory, max(timeout_ms, SHORTEST_LOCK_TIMEOUT_MS))
 
         # Terminate the sessions that the last trial left behind, such as the open transaction of a cancelled task.
-        leftovers = _BUSY_SESSIONS if in_use else _OTHER_SESSIONS
         while True:
             was_busy = self._interceptor.is_busy()  # then a statement may have yet to reach the server
-            connection.execute(f"SELECT pg_terminate_backend(pid) {leftovers}", [name])
+            terminate_sessions(connection, name, only_busy=in_use)
             if not was_busy:
                 break
         self.wait_until_idle(directory)
@@ -313,19 +296,13 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def wait_until_idle(self, directory: Path) -> None:
         """Wait until no other session is active or in a transaction. A killed client's session lingers briefly."""
         guard.use(self._url(directory), owns_server=self.is_ours)  # this may be the first use of the database
-        while self._interceptor.is_busy() or self._any_session(directory, _BUSY_SESSIONS):
+        while self._interceptor.is_busy() or self._has_sessions(directory, only_busy=True):
             time.sleep(POLL_INTERVAL_S)
         self._clocks.freeze()
 
     def settle(self, directory: Path) -> None:
-        """Wait until each holder of an advisory lock sleeps. Closing a connection wakes its server process at once.
-
-        Only the processes of Fencepost's own server can be seen.
-        """
-        while self.is_ours and (holders := self._connection(directory).execute(_ADVISORY_LOCK_HOLDERS).fetchall()):
-            are_asleep = all(is_reading and _is_asleep(pid) for pid, is_reading in holders)
-            if are_asleep and holders == self._connection(directory).execute(_ADVISORY_LOCK_HOLDERS).fetchall():
-                return
+        """Wait until clients that have gone have lost their advisory locks. This needs Fencepost's own server."""
+        while self.is_ours and not are_advisory_locks_settled(self._connection(directory)):
             time.sleep(POLL_INTERVAL_S)
 
     def wait_until_available(self) -> None:
@@ -335,7 +312,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     def has_connections(self, directory: Path) -> bool:
         """Return whether any other client is connected to the database."""
-        return self._any_session(directory, _OTHER_SESSIONS)
+        return self._has_sessions(directory, only_busy=False)
 
     def serves(self, connection: socket.socket) -> bool:
         """Return whether a socket is connected to a proxy of this process."""
@@ -349,9 +326,9 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     def shift_clock(self, seconds: float) -> bool:
         """Shift the server's clock, if it runs under libfaketime."""
-        if self._clock is None:
+        if self._server_clock is None:
             return False
-        self._clock.shift(seconds)
+        self._server_clock.shift(seconds)
         return True
 
     def share(self, address: str) -> None:
@@ -367,9 +344,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def _url(self, directory: Path) -> ServerURL:
         return replace(self._server.url, database=self.databases.name_for(directory))
 
-    def _any_session(self, directory: Path, sessions: str) -> bool:
-        name = self.databases.name_for(directory)
-        return self._connection(directory).execute(f"SELECT 1 {sessions}", [name]).fetchone() is not None
+    def _has_sessions(self, directory: Path, *, only_busy: bool) -> bool:
+        return has_sessions(self._connection(directory), self.databases.name_for(directory), only_busy=only_busy)
 
     def _connection(self, directory: Path) -> AdminConnection:
         """Return this process's connection. It stays open, since connecting takes longer than a whole restore."""
@@ -386,26 +362,3 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def _disconnect(self) -> None:
         if connection := self._connections.pop(os.getpid(), None):
             connection.close()
-
-
-def _start_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
-    """Start the server. That is mostly waiting, so meanwhile load the SQL parser, which each fork then inherits."""
-    with ThreadPoolExecutor(1, ENGINE_THREAD_PREFIX) as executor:
-        executor.submit(load_parser)  # if that fails, it fails again where the parser is needed
-        return _new_server(instruments, resources)
-
-
-def _new_server(instruments: Instruments, resources: Resources) -> OwnPostgresServer:
-    library = provide_libfaketime(resources)
-    if library is None:
-        return OwnPostgresServer(resources)
-    # The server's directory is private and may belong to another user, so the clock's file gets a separate one.
-    directory = resources.enter_context(scratch_directory())
-    return OwnPostgresServer(resources, Faketime(library, directory, instruments.clock))
-
-
-def _is_asleep(pid: int) -> bool:
-    try:
-        return bool(psutil.Process(pid).status() == psutil.STATUS_SLEEPING)
-    except psutil.NoSuchProcess:
-        return False
