@@ -20,13 +20,14 @@ from fencepost.guard.rules import guard
 from fencepost.patching import patched
 from fencepost.program import network as reproducer_tools
 from fencepost.schedules.actor import Backend
-from fencepost.storage.base import ConnectionFault, ConnectionFaultKind, Dialect, LockUnavailable, ServerStorage
+from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
 from fencepost.storage.faketime import Faketime, provide_libfaketime
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.redirection import hiding_other_servers
 from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.redis.confinement import Confinement, reject_all
 from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
+from fencepost.storage.redis.faults import connection_faults
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, part_of, read_snapshot, restore_commands
 from fencepost.storage.redis.traffic import TrafficMeter
@@ -73,11 +74,7 @@ class Redis(ServerStorage[RedisSnapshot]):
 
     @property
     def connection_faults(self) -> Sequence[ConnectionFault]:
-        return [
-            ConnectionFault(ConnectionFaultKind.REQUEST_LOST, "the command is lost", self._lose_request),
-            ConnectionFault(ConnectionFaultKind.RESPONSE_LOST, "the response is lost", self._lose_response),
-            ConnectionFault(ConnectionFaultKind.SESSION_ENDED, "the server closes the connection", self._end_session),
-        ]
+        return connection_faults(self._interceptor, self._disconnect_client)
 
     @property
     def is_ours(self) -> bool:
@@ -321,32 +318,10 @@ class Redis(ServerStorage[RedisSnapshot]):
         faketime = Faketime(self._libfaketime, directory, self._instruments.clock)
         return OwnRedisServer(directory, self._resources, faketime)
 
-    # Connection faults
-
-    def _lose_request(self) -> bool:
-        connection = self._interceptor.last_connection
-        if connection is None:
-            return False
-        try:
-            connection.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            return False
-        return True
-
-    def _lose_response(self) -> bool:
-        self._interceptor.discard_next_result()
-        return True
-
-    def _end_session(self) -> bool:
-        connection = self._interceptor.last_connection
-        if connection is None:
-            return False
-        try:
-            host, port, *_ = connection.getsockname()
-            self._traffic.invalidate()
-            if self._server.admin.execute("CLIENT", "KILL", "ADDR", Endpoint(host, port)):
-                return True
-            # Behind a forwarded port, the server knows the client by another address, so disconnect all clients.
-            return isinstance(self._server, BorrowedDatabase) and self._server.disconnect_clients()
-        except OSError:
-            return False
+    def _disconnect_client(self, client: Endpoint) -> bool:
+        """Let the server close the connection from this address. Return whether it has closed any."""
+        self._traffic.invalidate()
+        if self._server.admin.execute("CLIENT", "KILL", "ADDR", client):
+            return True
+        # Behind a forwarded port, the server knows the client by another address, so disconnect all clients.
+        return isinstance(self._server, BorrowedDatabase) and self._server.disconnect_clients()
