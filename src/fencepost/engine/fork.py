@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import pickle
 import tempfile
 import traceback
 from collections.abc import Callable
@@ -12,6 +11,8 @@ from pathlib import Path
 from typing import Any, NoReturn, Self
 
 import psutil
+
+from fencepost.engine.pickling import Unpicklable, pickled_copy
 
 TEMPORARY_DIRECTORY = "tmp"
 """The name of the directory, within the scratch directory of a check, that ``tempfile`` uses."""
@@ -87,8 +88,8 @@ def _picklable(error: Exception) -> Exception:
     """
     formatted = "".join(traceback.format_exception(error))
     try:
-        error = pickle.loads(pickle.dumps(error))  # noqa: S301 - pickled just now
-    except Exception:  # noqa: BLE001 - pickling runs arbitrary code
+        error = pickled_copy(error)
+    except Unpicklable:
         error = RuntimeError(f"{type(error).__name__}: {error}")
     error.add_note(f"In the forked process:\n{formatted}")
     return error

@@ -2,12 +2,12 @@
 
 import contextlib
 import os
-import pickle
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from multiprocessing.connection import Connection
 
 from fencepost.engine.fork import Fork
+from fencepost.engine.pickling import Unpicklable, pickled_copy
 from fencepost.program.call_sites import CallSite
 from fencepost.schedules import sleeping
 from fencepost.schedules.actor import Actor, Backend, forget_scheduler
@@ -120,8 +120,8 @@ class PipeLink:
 
 def _picklable(outcome: Outcome) -> Outcome:
     try:
-        pickle.loads(pickle.dumps(outcome))  # noqa: S301 - pickled just now
-    except Exception as error:  # noqa: BLE001 - pickling runs arbitrary code
-        cause = outcome.error or error
+        pickled_copy(outcome)
+    except Unpicklable as error:
+        cause = outcome.error or error.__cause__
         return Outcome(error=RuntimeError(f"{type(cause).__name__}: {cause}"))
     return outcome

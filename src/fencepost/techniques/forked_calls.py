@@ -1,13 +1,13 @@
 """Passes the outcome of a call from a fork to its parent: its result, its tickets and its trace."""
 
 import contextlib
-import pickle
 import signal
 from dataclasses import dataclass
 from multiprocessing.connection import Connection
 
 from fencepost.engine.calling import Tickets
 from fencepost.engine.fork import Fork
+from fencepost.engine.pickling import Unpicklable, pickled_copy
 from fencepost.engine.session import Session
 from fencepost.failpoints import Failpoint, FailpointKind
 from fencepost.kinds import Trigger
@@ -37,12 +37,12 @@ def send_outcome(session: Session, pipe: Connection, operation: Operation) -> bo
 
     The fork should then exit, so that its parent treats the call as killed.
     """
+    message = _Finished(operation.result, session.progress.tickets, operation.trace)
     try:
-        message = pickle.dumps(_Finished(operation.result, session.progress.tickets, operation.trace))
-        pickle.loads(message)  # noqa: S301 - some objects fail only when they are unpickled
-    except Exception:  # noqa: BLE001 - pickling runs arbitrary code
+        pickled_copy(message)
+    except Unpicklable:
         return False
-    pipe.send_bytes(message)
+    pipe.send(message)
     return True
 
 
@@ -50,8 +50,8 @@ def portable_tickets(session: Session) -> Tickets:
     """In the fork: return the tickets whose objects can be sent to the parent."""
     portable = {}
     for ticket, value in session.progress.tickets.items():
-        with contextlib.suppress(Exception):  # pickling runs arbitrary code
-            portable[ticket] = pickle.loads(pickle.dumps(value))  # noqa: S301 - pickled just now
+        with contextlib.suppress(Unpicklable):
+            portable[ticket] = pickled_copy(value)
     return portable
 
 

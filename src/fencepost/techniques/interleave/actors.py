@@ -2,7 +2,6 @@
 
 import contextlib
 import mmap
-import pickle
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
@@ -12,6 +11,7 @@ from functools import partial
 from fencepost.engine.activity import Activity
 from fencepost.engine.calling import Tickets
 from fencepost.engine.clients import FIRST_CLIENT
+from fencepost.engine.pickling import Unpicklable, pickled_copy
 from fencepost.engine.process_host import ProcessHost
 from fencepost.engine.session import Session
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
@@ -136,8 +136,8 @@ class Caller:
         log = self.make_calls(FIRST_CLIENT)
         for operation in log.operations:
             try:
-                pickle.loads(pickle.dumps(operation))  # noqa: S301 - pickled just now
-            except Exception as error:  # noqa: BLE001 - pickling runs arbitrary code
+                pickled_copy(operation)
+            except Unpicklable as error:
                 raise Inconclusive(f"the result of {operation.call.function}() cannot be pickled: {error}") from None
         log.tickets = portable_tickets(self._session)
         return log
