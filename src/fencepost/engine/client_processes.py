@@ -5,7 +5,6 @@ threads apart, and only the death of a real process shows what the kernel or a s
 """
 
 import ctypes
-import mmap
 import signal
 from collections.abc import Callable
 from dataclasses import replace
@@ -15,6 +14,7 @@ from typing import Any, Self
 
 from fencepost.engine.fork import Fork
 from fencepost.engine.session import Session
+from fencepost.engine.shared_clock import SharedClock
 from fencepost.model.base import WAIT
 from fencepost.model.clients import KILL, ClientCall
 from fencepost.model.history import INDETERMINATE, Operation
@@ -23,26 +23,6 @@ from fencepost.storage.server_process import PR_SET_PDEATHSIG
 
 Order = Callable[["Client"], object]
 """A function for a client's process to run. It and its result, which must not be None, are pickled."""
-
-
-class SharedClock:
-    """Passes the frozen time of day from process to process."""
-
-    def __init__(self, session: Session) -> None:
-        self._clock = session.clock
-        self._values = memoryview(mmap.mmap(-1, 16)).cast("d")
-        self.publish()
-
-    def publish(self) -> None:
-        """Call this before another process runs."""
-        self._values[0] = max(self._values[0], self._clock.now())
-        self._values[1] = max(self._values[1], self._clock.storage_lag_s)
-
-    def catch_up(self) -> None:
-        """Call this after another process has run."""
-        if self._values[0] > self._clock.now():
-            self._clock.move_to(self._values[0])
-        self._clock.storage_lag_s = self._values[1]
 
 
 class Client:
@@ -69,7 +49,7 @@ class ClientProcesses:
     """
 
     def __init__(self, session: Session) -> None:
-        self.clock = SharedClock(session)
+        self.clock = SharedClock(session.clock)
         self._session = session
         self._forks: dict[int, Fork] = {}
 

@@ -1,7 +1,6 @@
 """The actors of one execution: each makes its calls on a handle of its own, in a thread or in a fork."""
 
 import contextlib
-import mmap
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
@@ -14,6 +13,7 @@ from fencepost.engine.clients import FIRST_CLIENT
 from fencepost.engine.pickling import Unpicklable, pickled_copy
 from fencepost.engine.process_host import ProcessHost
 from fencepost.engine.session import Session
+from fencepost.engine.shared_clock import SharedClock
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.model.base import WAIT, Call
 from fencepost.model.history import Operation
@@ -50,8 +50,7 @@ class Actors(Backend):
             Caller(session, number, calls, pauses_at_start=race.lets_time_pass and number == 0)
             for number, calls in enumerate(race.actors)
         ]
-        # Each fork has a frozen clock of its own, so they pass the time on in shared memory.
-        self._shared_time: memoryview[float] | None = None
+        self._shared_clock: SharedClock | None = None  # threads need none
 
     def run_in_threads(self, choose: Chooser) -> Execution:
         """Open a handle for each actor, unless it has one, and run an execution. The outcomes are ``ActorLog``s."""
@@ -75,8 +74,7 @@ class Actors(Backend):
     def run_in_processes(self, choose: Chooser) -> Execution:
         """Like ``run_in_threads``, with a new process and a new handle for each actor. All handles must be closed."""
         session = self._session
-        self._shared_time = memoryview(mmap.mmap(-1, 8)).cast("d")
-        self._shared_time[0] = session.clock.now()
+        self._shared_clock = SharedClock(session.clock)
         session.progress.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
         hosts = [
             ProcessHost(caller.make_calls_in_fork, on_entry=session.clients.open, on_exit=session.clients.close)
@@ -88,17 +86,16 @@ class Actors(Backend):
         for outcome in execution.outcomes.values():
             if isinstance(outcome.value, ActorLog):
                 session.progress.tickets.update(outcome.value.tickets)
-        session.clock.move_to(self._shared_time[0])
+        self._shared_clock.catch_up()
         return execution
 
     def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - the protocol passes them
-        if self._shared_time is not None:
-            self._shared_time[0] = max(self._shared_time[0], self._session.clock.now())
+        if self._shared_clock:
+            self._shared_clock.publish()
 
     def resume(self, actor: Actor) -> None:
-        clock = self._session.clock
-        if self._shared_time is not None and self._shared_time[0] > clock.now():
-            clock.move_to(self._shared_time[0])
+        if self._shared_clock:
+            self._shared_clock.catch_up()
         self._callers[actor.number].resume()
 
     @contextlib.contextmanager
