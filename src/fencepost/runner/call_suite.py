@@ -12,7 +12,8 @@ from fencepost.engine.baseline import Baseline
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
-from fencepost.engine.lock_model import LockModel, find_lock, reduced_coverage_warnings
+from fencepost.engine.lock_model import LockModel, reduced_coverage_warnings
+from fencepost.engine.lock_recognition import find_lock
 from fencepost.engine.unobserved import unobserved_data_warnings
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import Exercise
