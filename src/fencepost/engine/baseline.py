@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, PrefixOutcome, Query, Reply, Request, serve
+from fencepost.engine.baseline_process import CALL_TIMEOUT_S, Blocked, PrefixOutcome, Query, Request, Response, serve
 from fencepost.engine.deadline import check_signals_delayed
 from fencepost.engine.fork import Fork
 from fencepost.engine.imprints import Imprint
@@ -117,19 +117,19 @@ class Baseline:
             self._resources.keep_between_checks(process.pid)
 
     def _ask(self, query: Query) -> list[Any]:
-        """Return the answer of each process. Raise ``ConfigError`` if a call hangs or exits the process."""
+        """Return the result of each process. Raise ``ConfigError`` if a call hangs or exits the process."""
         started = time.monotonic()
-        replies = self._exchange(query)
-        answers = [reply.answer for reply in replies if reply is not None]
-        is_blocked = any(isinstance(answer, Blocked) for answer in answers)
-        if len(answers) == len(replies) and not is_blocked:
-            return answers
+        responses = self._exchange(query)
+        results = [response.result for response in responses if response is not None]
+        is_blocked = any(isinstance(result, Blocked) for result in results)
+        if len(results) == len(responses) and not is_blocked:
+            return results
         self.stop()
         timed_out = time.monotonic() - started > CALL_TIMEOUT_S - TIMEOUT_SLACK_S
         raise self._failure(query.prefix, hangs=is_blocked or timed_out)
 
-    def _exchange(self, query: Query) -> list[Reply | None]:
-        """Return the reply of each process, or None for one that has exited."""
+    def _exchange(self, query: Query) -> list[Response | None]:
+        """Return the response of each process, or None for one that has exited."""
         if not self._processes:  # if a check has to start them, they end with that check
             self._start()
         request = Request(os.getpid(), query)
@@ -139,11 +139,11 @@ class Baseline:
                 for process in processes:
                     _send(process, request)
                 return [_receive(process, request) for process in processes]
-            replies = []
+            responses = []
             for process in processes:  # one at a time, because a server has one clock for both
                 _send(process, request)
-                replies.append(_receive(process, request))
-            return replies
+                responses.append(_receive(process, request))
+            return responses
 
     def _failure(self, prefix: Prefix, *, hangs: bool) -> ConfigError:
         calls = prefix or (Call("open"),)
@@ -169,9 +169,9 @@ def _send(process: Fork, request: Request) -> None:
         process.pipe.send(request)
 
 
-def _receive(process: Fork, request: Request) -> Reply | None:
-    """Return the reply to a request. A check that was killed may have left its own reply in the pipe."""
+def _receive(process: Fork, request: Request) -> Response | None:
+    """Return the response to a request. A check that was killed may have left its own response in the pipe."""
     while True:
-        reply: Reply | None = process.receive()
-        if reply is None or reply.sender_pid == request.sender_pid:
-            return reply
+        response: Response | None = process.receive()
+        if response is None or response.sender_pid == request.sender_pid:
+            return response

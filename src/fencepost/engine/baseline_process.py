@@ -48,7 +48,7 @@ class Query:
     undone: Part | None = None
     """A part that is observed as it was before the last call."""
     keeps_handles: bool = False
-    """Whether the prefix is a ``Script``. The answer is then the result of each of its calls."""
+    """Whether the prefix is a ``Script``. The result is then a list with that of each call."""
 
 
 @dataclass(frozen=True)
@@ -60,10 +60,10 @@ class Request:
 
 
 @dataclass(frozen=True)
-class Reply:
+class Response:
     sender_pid: int
-    """The ``sender_pid`` of the request that this answers."""
-    answer: object
+    """The ``sender_pid`` of the request."""
+    result: object
 
 
 @dataclass(frozen=True)
@@ -79,11 +79,11 @@ class PrefixOutcome:
 
 @dataclass(frozen=True)
 class Blocked:
-    """The answer if a call keeps waiting for another client. The process exits after sending it."""
+    """The result if a call keeps waiting for another client. The process exits after sending it."""
 
 
 def serve(target: Target, clock_offset_s: float, pipe: Connection) -> None:
-    """Answer requests until the pipe is closed."""
+    """Respond to requests until the pipe is closed."""
     signal.signal(signal.SIGALRM, signal.SIG_DFL)  # the alarm kills this process, even while it hangs in C
     with scratch_directory() as scratch:
         confine_to(scratch)
@@ -112,26 +112,26 @@ def _prepare_initial_snapshot(session: Session, clock_offset_s: float) -> None:
 
 
 class _Responder:
-    """Answers each query once, and from a cache after that: the checks ask many of the same queries."""
+    """Runs each query once, and caches its result: the checks ask many of the same queries."""
 
     def __init__(self, session: Session, pipe: Connection) -> None:
         self._session = session
         self._pipe = pipe
-        self._answers: dict[Query, object] = {}
+        self._results: dict[Query, object] = {}
         self._digests = functools.lru_cache(DIGEST_CACHE_SIZE)(self._compute_digests)
 
     def respond(self, request: Request) -> None:
         query = request.query
-        if query not in self._answers:
-            with _giving_up_eventually(functools.partial(self._pipe.send, Reply(request.sender_pid, Blocked()))):
+        if query not in self._results:
+            with _giving_up_eventually(functools.partial(self._pipe.send, Response(request.sender_pid, Blocked()))):
                 try:
-                    self._answers[query] = self._answer(query)
+                    self._results[query] = self._run(query)
                 except Exception:  # noqa: BLE001 - a check may have crashed the shared server, so retry once
                     self._session.storage.wait_until_available()
-                    self._answers[query] = self._answer(query)
-        self._pipe.send(Reply(request.sender_pid, self._answers[query]))
+                    self._results[query] = self._run(query)
+        self._pipe.send(Response(request.sender_pid, self._results[query]))
 
-    def _answer(self, query: Query) -> object:
+    def _run(self, query: Query) -> object:
         if query.keeps_handles:
             return _results_of_script(self._session, cast(Script, query.prefix))
         if query.probes is None:

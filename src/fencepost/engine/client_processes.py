@@ -21,12 +21,12 @@ from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.storage.base import RestlessStorage
 from fencepost.storage.server_process import PR_SET_PDEATHSIG
 
-Order = Callable[["Client"], object]
+ClientAction = Callable[["Client"], object]
 """A function for a client's process to run. It and its result, which must not be None, are pickled."""
 
 
 class Client:
-    """What an order can use within the process of a client. There, the handle is that of the session's first client."""
+    """What an action can use in the process of a client. There, its handle is the session's first one."""
 
     def __init__(self, session: Session, pipe: Connection, clock: SharedClock) -> None:
         self.session = session
@@ -35,9 +35,9 @@ class Client:
 
     def serve(self) -> None:
         while True:
-            order: Order = self.pipe.recv()
+            action: ClientAction = self.pipe.recv()
             self.clock.catch_up()
-            response = order(self)
+            response = action(self)
             self.clock.publish()
             self.pipe.send(response)
 
@@ -65,10 +65,10 @@ class ClientProcesses:
             self._forks[client] = self._session.fork(self._serve)
         return self._forks[client]
 
-    def run(self, client: int, order: Order) -> Any:
-        """Return the result of an order, or None if the process exits."""
+    def run(self, client: int, action: ClientAction) -> Any:
+        """Return the result of an action, or None if the process exits."""
         fork = self.fork_of(client)
-        fork.pipe.send(order)
+        fork.pipe.send(action)
         response = fork.receive()
         if fork.has_exited:
             self.kill(client)
@@ -111,7 +111,7 @@ class ClientProcesses:
 
 
 def make_call(call: ClientCall, client: Client) -> Operation:
-    """An order: make a call, and open the handle first if necessary."""
+    """In the client's process: make a call, and open the handle first if necessary."""
     return as_made_by(call, client.session.invoker.call(call.plain))
 
 

@@ -7,10 +7,10 @@ from typing import Any
 
 from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.effect_oracle import Outcome
+from fencepost.engine.final_wait import WAITS_FOR_LEFTOVERS, Checkpoint, final_wait
 from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import NEVER_OPENED
-from fencepost.engine.waiting import WAITS_FOR_LEFTOVERS, Checkpoint, final_wait
 from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, on_failpoint
 from fencepost.model.base import WAIT, Call

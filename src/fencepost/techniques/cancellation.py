@@ -10,9 +10,9 @@ from functools import partial
 from typing import TypeVar
 
 from fencepost.engine.context import CheckContext
+from fencepost.engine.final_wait import ends_with_wait
 from fencepost.engine.tasks import TaskPlan
 from fencepost.engine.trial import BOTH_CLIENTS, NO_CLIENTS, Trial
-from fencepost.engine.waiting import ends_with_wait
 from fencepost.model.base import Call, Raised
 from fencepost.model.explore import Scenario
 from fencepost.model.history import INDETERMINATE

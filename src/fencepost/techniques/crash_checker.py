@@ -8,12 +8,12 @@ from enum import IntEnum, auto
 from typing import Any
 
 from fencepost.engine.calling import Tickets
+from fencepost.engine.final_wait import ends_with_wait
 from fencepost.engine.observer import probes_of
 from fencepost.engine.probes import Probes
 from fencepost.engine.session import Session
 from fencepost.engine.snapshots import Snapshot
 from fencepost.engine.trial import Trial
-from fencepost.engine.waiting import ends_with_wait
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.kinds import Trigger
 from fencepost.model.base import WAIT

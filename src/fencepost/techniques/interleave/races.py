@@ -70,7 +70,7 @@ class Race:
                     yield replace(self, rivals=tuple(filter(None, rivals)))
 
 
-class _Effect(NamedTuple):
+class _Transition(NamedTuple):
     """What the last of some calls does."""
 
     before: object
@@ -82,16 +82,16 @@ class _Effect(NamedTuple):
         return bool(self.after != self.before)
 
 
-def _effect(model: Model, state: object, calls: Sequence[Call]) -> _Effect | None:
+def _last_transition(model: Model, state: object, calls: Sequence[Call]) -> _Transition | None:
     """Follow the first outcome of each call. Return None if one of them has none, for lack of a ticket."""
-    effect = None
+    transition = None
     for call in calls:
         outcomes = steps(model, state, call)
         if not outcomes:
             return None
-        effect = _Effect(state, *outcomes[0])
-        state = effect.after
-    return effect
+        transition = _Transition(state, *outcomes[0])
+        state = transition.after
+    return transition
 
 
 @dataclass(frozen=True)
@@ -207,9 +207,9 @@ class Races:
         if not self._is_possible(race):
             return None
         ((rival,),) = race.rivals
-        rival_first = _effect(self._model, scenario.before, [rival])
-        rival_second = _effect(self._model, scenario.after, [rival])
-        call_second = _effect(self._model, scenario.before, [rival, scenario.call])
+        rival_first = _last_transition(self._model, scenario.before, [rival])
+        rival_second = _last_transition(self._model, scenario.after, [rival])
+        call_second = _last_transition(self._model, scenario.before, [rival, scenario.call])
         if rival_first is None or rival_second is None or call_second is None:
             return None
         keeps_its_result = same_result(rival_first.result, rival_second.result)
@@ -234,21 +234,21 @@ class Races:
     def _changes_outcome(self, calls: Sequence[Call]) -> bool:
         """Return whether it matters if these calls come before or after the call of the scenario."""
         scenario = self.scenario
-        call_last = _effect(self._model, scenario.before, [*calls, scenario.call])
-        call_first = _effect(self._model, scenario.after, calls)
+        call_last = _last_transition(self._model, scenario.before, [*calls, scenario.call])
+        call_first = _last_transition(self._model, scenario.after, calls)
         if call_last is None or call_first is None:
             return False
         return call_last.after != call_first.after or not same_result(call_last.result, scenario.result)
 
     def _writers_after(self, calls: Sequence[Call]) -> list[Call]:
         """Return some calls that change the state after these."""
-        effect = _effect(self._model, self.scenario.before, calls)
-        if effect is None:
+        transition = _last_transition(self._model, self.scenario.before, calls)
+        if transition is None:
             return []
         operations = [name for name in self._model.operations if name != WAIT]
-        candidates = [call for operation in operations for call in self._sample(operation, effect.after)]
-        effects = {call: _effect(self._model, effect.after, [call]) for call in candidates}
-        return [call for call, effect in effects.items() if effect and effect.writes]
+        candidates = [call for operation in operations for call in self._sample(operation, transition.after)]
+        transitions = {call: _last_transition(self._model, transition.after, [call]) for call in candidates}
+        return [call for call, transition in transitions.items() if transition and transition.writes]
 
     # Building a race
 
@@ -278,10 +278,10 @@ def _loses_by_waiting(model: Model, scenario: Scenario, rivals: Calls) -> bool:
     Only then is it a bug if the call acts on the old time. A call that merely starts a lease with the old time gets a
     shorter lease. No sequential order explains that, but no code can prevent it.
     """
-    late = _effect(model, scenario.before, [*rivals, scenario.call])
+    late = _last_transition(model, scenario.before, [*rivals, scenario.call])
     if late is None or late.writes:
         return False
-    timely = _effect(model, scenario.before, [*rivals[1:2], scenario.call])
+    timely = _last_transition(model, scenario.before, [*rivals[1:2], scenario.call])
     if timely is None or not same_result(timely.result, scenario.result):
         return False
     return timely.writes or not same_result(late.result, scenario.result)

@@ -126,7 +126,7 @@ def _kill_at(call: ClientCall, number: int, trial: LockTrial) -> bool:
 
 
 def _die_at(call: ClientCall, number: int, client: Client) -> Operation:
-    """An order: make the call, and stop for good before its statement or file operation with this number."""
+    """In the client's process: make the call, and die before its statement or file operation with this number."""
     trace = CallTrace()
     counts: Counter[str] = Counter()
 
@@ -195,7 +195,7 @@ def _cancel(call: ClientCall, plan: TaskPlan, trial: LockTrial) -> bool:
 
 
 def _run_task(call: ClientCall, plan: TaskPlan, fault: TaskCancelled, client: Client) -> TaskOutcome:
-    """An order: make the call according to the plan."""
+    """In the client's process: make the call according to the plan."""
     return client.session.tasks.run(call.plain, plan, fault)
 
 
@@ -232,7 +232,7 @@ def _end_child(ending: str, trial: LockTrial) -> bool:
 
 
 def _fork_and_end(ending: str, client: Client) -> bool:
-    """An order: let a child close the handle, or exit."""
+    """In the client's process: let a child close the handle, or exit."""
 
     def end(_pipe: Connection) -> None:
         with contextlib.suppress(Exception):  # a library may refuse to use an inherited handle

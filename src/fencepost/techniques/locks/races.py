@@ -112,8 +112,8 @@ class _Explorer:
             hosts = []
             for client, calls in zip(RACERS, [(race.call,), race.rivals], strict=True):
                 trial.open(client)
-                order = partial(_act, race, calls)
-                hosts.append(_RunningHost(trial.processes.fork_of(client), order))
+                action = partial(_act, race, calls)
+                hosts.append(_RunningHost(trial.processes.fork_of(client), action))
             execution = self._latest = Scheduler().run(hosts, choose)
             trial.processes.settle()
             raise_actors_error(trial, execution)
@@ -128,8 +128,8 @@ class _Explorer:
 class _RunningHost(ProcessHost):
     """The process of a client, which was there before the execution and outlives it."""
 
-    def __init__(self, fork: Fork, order: partial[bool]) -> None:
-        super().__init__(order)
+    def __init__(self, fork: Fork, action: partial[bool]) -> None:
+        super().__init__(action)
         self._fork = fork
 
     def prepare(self, number: int, backends: Sequence[Backend]) -> None:  # noqa: ARG002 - the process has its own
@@ -141,7 +141,7 @@ class _RunningHost(ProcessHost):
 
 
 def _act(race: _Race, calls: Script, client: Client) -> bool:
-    """An order: make these calls as an actor of the scheduler."""
+    """In the client's process: make these calls as an actor of the scheduler."""
     number = calls[0].client
     plain_calls = tuple(call.plain for call in calls)
     caller = Caller(client.session, number, plain_calls, pauses_at_start=race.lets_time_pass and number == FIRST_CLIENT)
