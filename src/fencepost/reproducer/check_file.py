@@ -96,15 +96,7 @@ class CheckFile:
         """Return what these lines need from the check file, from ``WRITER_MODULES`` and from ``extra_imports``."""
         defined = {name for statement in self._statements for name in defined_names(statement)}
         modules = [f"import {name}" for name in sorted(WRITER_MODULES - defined - {"urllib"})]
-        statements = [
-            *parse(
-                [
-                    *modules,
-                    "import urllib.parse",
-                ]
-            ).body,
-            *self._statements,
-        ]
+        statements = [*parse([*modules, "import urllib.parse"]).body, *self._statements]
         imported = set(unparse(statement for statement in statements if isinstance(statement, Import)))
         statements += parse(line for line in extra_imports if line not in imported).body  # these may need the setup
         setup = self._setup if with_setup else []

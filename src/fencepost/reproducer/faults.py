@@ -10,8 +10,6 @@ from signal import Signals
 
 from fencepost.model.base import CLOSE, EXIT
 from fencepost.program.effect_log import killed_at_effect
-from fencepost.program.file_calls import FileVerb
-from fencepost.program.file_patch import file_operations
 from fencepost.program.forks import (
     beside_a_copy,
     child_ends_within,
@@ -25,16 +23,13 @@ from fencepost.program.shared_connections import forks_share_connection
 from fencepost.program.signals import interrupted
 from fencepost.program.tasks import cancelled, meanwhile
 from fencepost.program.threads import at_once, in_two_threads
-from fencepost.program.turns import CALL, COMMIT, STATEMENT, TURN_TIMEOUT_S, in_turns
+from fencepost.program.turns import CALL, TURN_TIMEOUT_S, in_turns
 from fencepost.reproducer.calls import ANYIO_SCOPE_OPTION
 from fencepost.reproducer.expectation import ACTUAL
 from fencepost.reproducer.fault_writer import FaultWriter, Tool, with_own_handle
+from fencepost.reproducer.in_turns import EXPLANATION, call_of_in_turns, turn_argument, watchers_for
 from fencepost.reproducer.lines import indented, suppressing_errors
 from fencepost.reproducer.turns import Turn
-from fencepost.storage.base import Dialect
-from fencepost.text import one_line, shorten
-
-MAX_REQUEST_WIDTH = 60
 
 
 @dataclass(frozen=True)
@@ -58,21 +53,11 @@ class Killed:
     statement: int | None
 
     def render(self, writer: FaultWriter) -> list[str]:
-        body = [*writer.opening_for_program(), *writer.call_lines]  # a local handle would be closed on return
+        tool = writer.storage_tool("killed")
         if self.statement is None:
-            body += writer.calls.announce(f"{writer.function}() returned")
-            arguments = []
-            when = "as soon as the call has returned"
-        else:
-            arguments = [self.statement]
-            when = _before(self.statement)
-        return [
-            *writer.no_handles(),  # the child process must not inherit an open handle
-            *writer.handles.declare(client=0),
-            *writer.define_synchronously(writer.call_name, body),
-            *writer.comment(f"Run the call in a child process, and kill that process {when}."),
-            *writer.invoke(writer.storage_tool("killed"), *arguments),
-        ]
+            announcement = writer.calls.announce(f"{writer.function}() returned")
+            return [*_define_victim(writer, "as soon as the call has returned", announcement), *writer.invoke(tool)]
+        return [*_define_victim(writer, _before(self.statement)), *writer.invoke(tool, self.statement)]
 
 
 @dataclass(frozen=True)
@@ -84,14 +69,18 @@ class KilledAtEffect:
 
     def render(self, writer: FaultWriter) -> list[str]:
         when = f"just {'after' if self.is_after else 'before'} its effect number {self.number}"
-        body = [*writer.opening_for_program(), *writer.call_lines]
-        return [
-            *writer.no_handles(),
-            *writer.handles.declare(client=0),
-            *writer.define_synchronously(writer.call_name, body),
-            *writer.comment(f"Run the call in a child process, and kill that process {when}."),
-            *writer.invoke(killed_at_effect, self.number, f"after={self.is_after}"),
-        ]
+        return [*_define_victim(writer, when), *writer.invoke(killed_at_effect, self.number, f"after={self.is_after}")]
+
+
+def _define_victim(writer: FaultWriter, when: str, epilogue: Sequence[str] = ()) -> list[str]:
+    """Define the function of a child process that opens a handle and makes the call, and say when it is killed."""
+    body = [*writer.opening_for_program(), *writer.call_lines, *epilogue]  # a local handle would be closed on return
+    return [
+        *writer.no_handles(),  # the child process must not inherit an open handle
+        *writer.handles.declare(client=0),
+        *writer.define_synchronously(writer.call_name, body),
+        *writer.comment(f"Run the call in a child process, and kill that process {when}."),
+    ]
 
 
 @dataclass(frozen=True)
@@ -131,40 +120,16 @@ class Scheduled:
         point_names = {turn.point_name for turn in self.turns}
         handles = writer.no_handles()
         names, definitions = writer.define_processes(marks_each_call=CALL in point_names)
-        arguments = [_turn_argument(turn, names[turn.actor]) for turn in self.turns]
+        turns = [turn_argument(names[turn.actor], turn.point, _comment_on(turn)) for turn in self.turns]
         watchers = watchers_for(point_names, writer.calls.dialect)
-        if watchers:
-            arguments.append(f"watch=[{', '.join(map(writer.use, watchers))}],")
-        if writer.sleep_s:
-            arguments.append(f"timeout_s={writer.sleep_s + TURN_TIMEOUT_S:g},")
+        timeout_s = writer.sleep_s + TURN_TIMEOUT_S if writer.sleep_s else None
+        writer.tools += [*watchers, in_turns]
         writer.may_block = False  # the waits must be real
-        return [
-            *handles,
-            *definitions,
-            *writer.comment(
-                "Let the processes take turns. Each runs up to, but not including, the point that is named."
-            ),
-            f"{writer.use(in_turns)}(",
-            *indented(arguments),
-            ")",
-        ]
+        return [*handles, *definitions, *writer.comment(EXPLANATION), *call_of_in_turns(turns, watchers, timeout_s)]
 
 
-def watchers_for(point_names: set[str], dialect: Dialect) -> list[Tool]:
-    """Return the tools with which ``in_turns`` sees the points of these names."""
-    watchers = [dialect.tools.statements] if STATEMENT in point_names else []
-    if COMMIT in point_names:
-        watchers.append(dialect.tools.automatic_commits)
-    if point_names & {verb.value for verb in FileVerb}:
-        watchers.append(file_operations)
-    return watchers
-
-
-def _turn_argument(turn: Turn, function: str) -> str:
-    line = f"({function}, {turn.point!r}),"
-    if turn.waits:
-        return f"{line}  # it has to wait for a lock before that"
-    return f"{line}  # {shorten(one_line(turn.request), MAX_REQUEST_WIDTH)}" if turn.request else line
+def _comment_on(turn: Turn) -> str:
+    return "it has to wait for a lock before that" if turn.waits else turn.request
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from fencepost.notices import post_internal_error
 from fencepost.reproducer.draft import Draft
-from fencepost.reproducer.lines import paragraphs
+from fencepost.reproducer.lines import escaped_for_triple_quotes, paragraphs
 from fencepost.text import one_line
 
 LINE_LENGTH = 88  # the default of Black
@@ -55,7 +55,7 @@ def docstring(draft: Draft, message: str, python_path: Sequence[str]) -> list[st
 
 def docstring_lines(text: str) -> list[str]:
     """Return untrusted text as lines of a docstring."""
-    escaped = one_line(text).replace("\\", r"\\").replace('"""', r"\"\"\"")
+    escaped = escaped_for_triple_quotes(one_line(text))
     return textwrap.wrap(escaped, LINE_LENGTH - len('"""'), break_long_words=False, break_on_hyphens=False)
 
 

@@ -9,18 +9,17 @@ from fencepost.model.history import Operation
 from fencepost.program.turns import CALL, END, SIGKILL, TURN_TIMEOUT_S, begin_call, in_turns
 from fencepost.reproducer.calls import CallWriter, Display
 from fencepost.reproducer.fault_writer import FaultWriter, Sequel, Tool, in_own_loop_if_needed
-from fencepost.reproducer.faults import Scheduled, watchers_for
+from fencepost.reproducer.faults import Scheduled
 from fencepost.reproducer.handles import Handles
-from fencepost.reproducer.lines import define_function, indented, paragraphs
+from fencepost.reproducer.in_turns import EXPLANATION, call_of_in_turns, turn_argument, watchers_for
+from fencepost.reproducer.lines import define_function, paragraphs
 from fencepost.reproducer.names import letter_of
 from fencepost.reproducer.steps import Step, sleep_s
-from fencepost.reproducer.symptoms import Symptom, Unfinished, WrongCall, WrongCalls
+from fencepost.reproducer.symptoms import Symptom, WrongCall, expected_of_last_step
 from fencepost.reproducer.turns import Turn
-from fencepost.text import one_line, shorten
 from fencepost.timeline import FaultEvent
 
 CALL_TIMEOUT_S = 30  # if no turn waits for a lock, the timeout only has to outlast a call on a busy machine
-COMMENT_WIDTH = 60
 
 
 @dataclass(frozen=True)
@@ -78,9 +77,9 @@ class HolderWriter:
             for process in self._processes.values()
         ]
         timeout_s = sleep_s(steps) + (TURN_TIMEOUT_S if self._has_waits else CALL_TIMEOUT_S)
-        arguments = [*self._turns, *self._watch_argument(), f"timeout_s={timeout_s:g},"]
-        comment = "# Let the processes take turns. Each runs up to, but not including, the point that is named."
-        return paragraphs(*definitions, [comment, "in_turns(", *indented(arguments), ")"])
+        watchers = watchers_for(self._point_names, self._calls.dialect)
+        self.tools += watchers
+        return paragraphs(*definitions, [f"# {EXPLANATION}", *call_of_in_turns(self._turns, watchers, timeout_s)])
 
     def _operation(self, operation: Operation, *, is_last: bool) -> None:
         function = operation.call.function
@@ -138,12 +137,8 @@ class HolderWriter:
         return self._calls.call(operation.call, operation.result, operation.client, display)
 
     def _expectation(self, *, is_last: bool) -> list[str]:
-        match self._symptom:
-            case WrongCall(expected) | WrongCalls(expected) if is_last:
-                return self._calls.expect(expected)
-            case Unfinished() if is_last:
-                return self._calls.expect("the program finishes")
-        return []
+        expected = expected_of_last_step(self._symptom)
+        return self._calls.expect(expected) if is_last and expected is not None else []
 
     def _process_of(self, client: int) -> _Process:
         """The letters follow the order of appearance, as in the timeline."""
@@ -173,10 +168,4 @@ class HolderWriter:
         self._add_turn(process, f"{CALL} {process.calls}, {point}", comment)
 
     def _add_turn(self, process: _Process, point: str, comment: str = "") -> None:
-        line = f"({process.name}, {point!r}),"
-        self._turns.append(f"{line}  # {shorten(one_line(comment), COMMENT_WIDTH)}" if comment else line)
-
-    def _watch_argument(self) -> list[str]:
-        watchers = watchers_for(self._point_names, self._calls.dialect)
-        self.tools += watchers
-        return [f"watch=[{', '.join(watcher.__name__ for watcher in watchers)}],"] if watchers else []
+        self._turns.append(turn_argument(process.name, point, comment))

@@ -32,6 +32,12 @@ def call_expression(function: CheckFunction, values: Sequence[object]) -> str:
     return f"await {call}" if function.is_coroutine else call
 
 
+def synchronous_call(function: CheckFunction, values: Sequence[object]) -> str:
+    """Like ``call_expression``, for a place outside of any event loop."""
+    call = call_expression(function, values)
+    return f"asyncio.run({call.removeprefix('await ')})" if function.is_coroutine else call
+
+
 def as_expression(function: CheckFunction, values: Sequence[object]) -> str:
     """Write an expression that has the effect and the result of the call."""
     match _inlined(function, values):

@@ -13,9 +13,15 @@ from fencepost.reproducer.expectation import ACTUAL, Ending
 from fencepost.reproducer.fault_writer import FaultWriter, Sequel, Tool
 from fencepost.reproducer.faults import IN_CHILD_PROCESSES, TaskCancelled
 from fencepost.reproducer.handles import Handles
-from fencepost.reproducer.inliner import Expression, call_expression
+from fencepost.reproducer.inliner import Expression, synchronous_call
 from fencepost.reproducer.lines import awaits, finally_running
-from fencepost.reproducer.symptoms import Symptom, Unfinished, WrongCall, WrongCalls, WrongObservation
+from fencepost.reproducer.symptoms import (
+    Symptom,
+    Unfinished,
+    WrongCall,
+    WrongObservation,
+    expected_of_last_step,
+)
 from fencepost.target.async_libraries import uses_anyio
 from fencepost.text import counted, shorten
 from fencepost.timeline import (
@@ -138,9 +144,7 @@ class StepWriter:
         if not isinstance(symptom, WrongObservation):
             return []
         observe = self._calls.check_file.function("observe")
-        call = call_expression(observe, [Expression(self._calls.address)])
-        if observe.is_coroutine:
-            call = f"asyncio.run({call.removeprefix('await ')})"
+        call = synchronous_call(observe, [Expression(self._calls.address)])
         if isinstance(symptom.actual, Raised):
             return [*self._calls.expect(symptom.expected), *self._calls.fail(call, symptom.actual)]
         return [*self._calls.expect(symptom.expected), *self._calls.show(ACTUAL, call, symptom.actual)]
@@ -190,12 +194,8 @@ class StepWriter:
 
     def _expectation(self) -> list[str]:
         """Return the line that precedes the last step, if the symptom is in that step."""
-        match self._symptom:
-            case WrongCall(expected) | WrongCalls(expected):
-                return self._calls.expect(expected)
-            case Unfinished():
-                return self._calls.expect("the program finishes")
-        return []
+        expected = expected_of_last_step(self._symptom)
+        return [] if expected is None else self._calls.expect(expected)
 
     def _closing(self, steps: Sequence[Step], lines: Sequence[str]) -> list[str]:
         """Close the handles if that matters, and show a symptom that comes with closing them."""

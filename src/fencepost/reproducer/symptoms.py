@@ -25,6 +25,9 @@ from fencepost.reproducer.expectation import Ending
 from fencepost.timeline import Leak
 from fencepost.violations import Violation
 
+PROGRAM_FINISHES = "the program finishes"
+"""What is expected of a program that hangs or exits."""
+
 
 @dataclass(frozen=True)
 class WrongCall:
@@ -134,6 +137,17 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return symptom_of(replace(violation, problem=problem), has_observe=has_observe)
         case _:
             return Invisible("it runs the calls, but does not inspect what they leave behind")
+
+
+def expected_of_last_step(symptom: Symptom) -> str | None:
+    """Return what the last step should give, or None if the symptom shows only after that step."""
+    match symptom:
+        case WrongCall(expected) | WrongCalls(expected):
+            return expected
+        case Unfinished():
+            return PROGRAM_FINISHES
+        case _:
+            return None
 
 
 def _expected_result(result: object) -> str:

@@ -32,11 +32,12 @@ from fencepost.reproducer.fault_writer import Tool, in_own_loop_if_needed, with_
 from fencepost.reproducer.handles import Handles
 from fencepost.reproducer.holders import HolderWriter
 from fencepost.reproducer.imports import packages_of, sorted_imports
-from fencepost.reproducer.inliner import Expression, call_expression
+from fencepost.reproducer.inliner import Expression, synchronous_call
 from fencepost.reproducer.lines import (
     ENTER_TEMPORARY_DIRECTORY,
     awaits,
     define_function,
+    escaped_for_triple_quotes,
     indented,
     paragraphs,
     parse,
@@ -46,6 +47,7 @@ from fencepost.reproducer.names import Names
 from fencepost.reproducer.power_loss import POWER_LOSS_TOOLS, restoring_lines
 from fencepost.reproducer.steps import Step, StepWriter, has_uninjected_fault, program_steps, sleep_s
 from fencepost.reproducer.symptoms import (
+    PROGRAM_FINISHES,
     FailedIntegrityCheck,
     FailedOpen,
     Invisible,
@@ -179,7 +181,7 @@ class _Program:
                 body = [*handles.open([0]), *handles.close_all(), *self._calls.expect("'ok'")]
                 body += self._calls.show(ACTUAL, check, repr(message))
             case Unfinished() if not probes:
-                body = [*self._calls.expect("the program finishes"), *handles.open([0]), *handles.close_all()]
+                body = [*self._calls.expect(PROGRAM_FINISHES), *handles.open([0]), *handles.close_all()]
             case _:
                 body = writer.steps(probes)
         draft = self._draft(self._module(preparation, body, writer.observation()), probes)
@@ -198,7 +200,7 @@ class _Program:
         if isinstance(self._symptom, FailedOpen):
             body += [*self._calls.expect("no exception"), *self._calls.fail(last, self._symptom.error)]
             return self._draft(self._module([], body))
-        return self._draft(self._module([], [*self._calls.expect("the program finishes"), *body, last]))
+        return self._draft(self._module([], [*self._calls.expect(PROGRAM_FINISHES), *body, last]))
 
     def racing_first_opens(self, first: Operation, second: Operation) -> Draft:
         """Let two threads open a new storage concurrently, and run one call each. The ``first`` call raised."""
@@ -262,9 +264,7 @@ class _Program:
         if self._setup is None:
             return []
         function = self._check_file.function(self._setup.name)
-        call = call_expression(function, [Expression(self._calls.address)] if takes_address(function) else [])
-        if function.is_coroutine:
-            call = f"asyncio.run({call.removeprefix('await ')})"
+        call = synchronous_call(function, [Expression(self._calls.address)] if takes_address(function) else [])
         comment = "# Set up the storage in another process, so that no connection stays open."
         if not self._has_effects:
             is_plain_call = call == f"{function.name}()"
@@ -352,7 +352,7 @@ class _Program:
 
 def _run_in(interpreter: str, lines: Iterable[str]) -> list[str]:
     """Pass the lines to a separate interpreter, as a triple-quoted string."""
-    escaped = [line.replace("\\", r"\\").replace('"""', r"\"\"\"") for line in lines]
+    escaped = map(escaped_for_triple_quotes, lines)
     return [f'{interpreter}("""', *indented(escaped), '""")']
 
 
