@@ -105,8 +105,8 @@ class WrongEffects:
 class OpenFailed:
     """``open`` raised an exception, although no other client was active."""
 
-    error: str
-    """The type and the message of the exception."""
+    error_type: str
+    message: str
     stack: CallStack = ()
 
 

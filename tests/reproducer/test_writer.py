@@ -362,7 +362,7 @@ async def count(shop): shop.start()
 
 
 def test_a_failed_open_is_the_last_statement(write):
-    draft = write(LIST + "def size(shop): pass", [], OpenFailed("OSError: busy"), layout=OpenOnly(clients=2))
+    draft = write(LIST + "def size(shop): pass", [], OpenFailed("OSError", "busy"), layout=OpenOnly(clients=2))
     assert contains_block(
         draft, "shop_a = [1, 2]", "print('expected: no exception')", "shop_b = [1, 2]  # raises OSError: busy"
     )

@@ -66,8 +66,8 @@ def notes_on(evidence: Evidence, difference: Difference | None) -> list[str]:
             return [f"SQLite's integrity check reports: {message}"]
         case WrongEffects() as problem:
             return notes_on_effects(problem)
-        case OpenFailed(error):
-            return [without_scratch_path(f"open() raised {error}")]
+        case OpenFailed(error_type, message):
+            return [without_scratch_path(f"open() raised {error_type}: {message}")]
         case ResourceLeaked(leak):
             return [f"after all handles have been closed, {leak.text}"]
         case SharedConnection():

@@ -115,10 +115,12 @@ class Clients:
         self.close()  # an exception above skips the event loops and threads
 
     def _open_failure(self, client: int, error: Exception) -> Exception:
-        description = f"{type(error).__name__}: {shorten(str(error), OPEN_ERROR_WIDTH)}"
+        error_type = type(error).__name__
+        message = shorten(str(error), OPEN_ERROR_WIDTH)
         if self._open_errors is OpenErrors.VIOLATIONS:
-            return Violation(OpenFailed(description, raising_stack(error)), layout=OpenOnly(client + 1), topic="open")
+            problem = OpenFailed(error_type, message, raising_stack(error))
+            return Violation(problem, layout=OpenOnly(client + 1), topic="open")
         kind = self._target.storage.kind
         given = f"the URL of a {kind} server" if kind else "the path of a file"
         hint = f"# open() received {given}. To choose another storage, set STORAGE = 'files', 'postgresql' or 'redis'."
-        return ConfigError(f"{raising_line(error)}: open({self._address()!r}) raised {description}", [hint])
+        return ConfigError(f"{raising_line(error)}: open({self._address()!r}) raised {error_type}: {message}", [hint])

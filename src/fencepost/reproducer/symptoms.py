@@ -116,8 +116,7 @@ def symptom_of(violation: Violation, *, has_observe: bool) -> Symptom:  # noqa: 
             return WrongObservation("no exception", Raised(error_type, message))
         case WrongEffects() as problem:
             return problem
-        case OpenFailed(error=description):
-            error_type, _, message = description.partition(": ")
+        case OpenFailed(error_type=error_type, message=message):
             return FailedOpen(Raised(error_type, message))
         case ProcessExited():
             return Unfinished(Ending.EXITS)
