@@ -8,7 +8,7 @@ import math
 import os
 import textwrap
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import assert_never
 
@@ -17,6 +17,7 @@ from fencepost.guard.environment import URL_VARIABLES
 from fencepost.program import worker_events, worker_script
 from fencepost.program.deployment import STARTUP_TIMEOUT_S
 from fencepost.reproducer.draft import Draft
+from fencepost.reproducer.fault_writer import Tool
 from fencepost.reproducer.formatting import docstring, formatted
 from fencepost.workers import symptoms
 from fencepost.workers.bootstrap import DRIVERS
@@ -67,7 +68,7 @@ CLOCK_OBSTACLE = (
     "unlike the check, it does not advance the database's clock, so it cannot tell this bug from an unexpired lease"
 )
 
-INJECTORS: dict[Event, Callable[..., object]] = {
+INJECTORS: dict[Event, Tool] = {
     Event.KILLED: worker_events.kill_worker,
     Event.STOPPED: worker_events.stop_worker,
     Event.LIMITED: worker_events.exceed_time_limit,
@@ -98,7 +99,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
     """Return the reproducer of the finding with this message."""
     settings = target.bootstrap_settings
     drivers = [DRIVERS[name] for name in settings.drivers]
-    tools: set[Callable[..., object]] = {worker_script.scratch_deployment, worker_script.enqueue_or_exit, *drivers}
+    tools: set[Tool] = {worker_script.scratch_deployment, worker_script.enqueue_or_exit, *drivers}
     options = [f"settle_s={math.ceil(traits.settle_s)}"]
     if target.config.command:
         options.append(f"command={[_with_url_variables(word) for word in target.config.command]!r}")
@@ -108,27 +109,9 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
 
     workers = _workers_needed(evidence)
     fault = evidence.fault
-    if fault and isinstance(evidence.problem, WorkerStalled):
-        tools.add(worker_events.takes_new_job)
-        arguments = (
-            f"{evidence.problem.new_job!r}, lease_s={_lease(target.config)}, timeout_s={math.ceil(traits.recovery_s)}"
-        )
-        steps = [*_steps_to_failpoint(fault, traits), f"has_reacted = takes_new_job(deployment, worker, {arguments})"]
-    elif fault and fault.event is Event.SLOW:
-        tools.add(worker_events.outlast_lease)
-        steps = [
-            *_steps_to_failpoint(fault, traits),
-            f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})",
-        ]
-    elif fault:
-        tools.add(INJECTORS[fault.event])
-        if workers == AFTER_FINAL_KILL:
-            tools.add(worker_events.kill_worker)
-        steps = [*_steps_to_failpoint(fault, traits), *_steps_with_fault(target.config, fault, workers)]
-    else:
-        steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
-        if traits.has_long_jobs and workers > 1:
-            steps.append("deployment.settle()  # the second round of jobs")
+    steps, tools_of_steps = _steps(target.config, traits, evidence, workers)
+    tools.update(tools_of_steps)
+
     symptom = _symptom(evidence, workers)
     advances_clock = _advances_clock(evidence.event, workers)
     is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
@@ -158,6 +141,31 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
         depends_on_timing=draft.depends_on_timing,
         advances_clock=advances_clock,
     )
+
+
+def _steps(
+    config: WorkerConfig, traits: WorkerTraits, evidence: Evidence, workers: int
+) -> tuple[list[str], list[Tool]]:
+    """Return the lines that repeat the run, and the tools that they use."""
+    fault = evidence.fault
+    if fault is None:
+        steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
+        if traits.has_long_jobs and workers > 1:
+            steps.append("deployment.settle()  # the second round of jobs")
+        return steps, []
+
+    steps = _steps_to_failpoint(fault, traits)
+    if isinstance(evidence.problem, WorkerStalled):
+        limits = f"lease_s={_lease(config)}, timeout_s={math.ceil(traits.recovery_s)}"
+        steps.append(f"has_reacted = takes_new_job(deployment, worker, {evidence.problem.new_job!r}, {limits})")
+        return steps, [worker_events.takes_new_job]
+    if fault.event is Event.SLOW:
+        steps.append(f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})")
+        return steps, [worker_events.outlast_lease]
+    tools = [INJECTORS[fault.event]]
+    if workers == AFTER_FINAL_KILL:
+        tools.append(worker_events.kill_worker)
+    return [*steps, *_steps_with_fault(config, fault, workers)], tools
 
 
 def _workers_needed(evidence: Evidence) -> int:
@@ -250,7 +258,7 @@ def _instructions(server: ServerKind | None, *, advances_clock: bool) -> tuple[s
     return tuple(lines)
 
 
-def _imports(tools: Iterable[Callable[..., object]]) -> list[str]:
+def _imports(tools: Iterable[Tool]) -> list[str]:
     names_by_module = defaultdict(list)
     for tool in tools:
         names_by_module[tool.__module__].append(tool.__name__)
