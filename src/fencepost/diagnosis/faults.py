@@ -3,8 +3,8 @@
 from dataclasses import replace
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
-from fencepost.diagnosis.effects import Boundary
 from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.impacts import Boundary
 from fencepost.diagnosis.phrases import condition, subject
 from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
 from fencepost.kinds import Kind, Trigger
@@ -60,11 +60,11 @@ def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | N
     if victim is None or victim.has_succeeded or not victim.steps:
         return None
     attempt = victim.steps[-1]
-    wanted = {attempt.effect.awaits}
+    wanted = {attempt.impact.awaits}
     if not isinstance(attempt.access, FileOperation):  # only for a file does the trace say whether the claim failed
-        wanted.add(attempt.effect.acquires)
+        wanted.add(attempt.impact.acquires)
     if victim.operation.result is INDETERMINATE:  # it may be polling for the lock to disappear
-        wanted |= attempt.effect.reads
+        wanted |= attempt.impact.reads
     for name, step in holder.held_locks.items():
         if name in wanted and not _was_locked_again(evidence, step):
             return step
@@ -74,7 +74,7 @@ def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | N
 def _was_locked_again(evidence: Evidence, lock: Step) -> bool:
     """Closing a file releases its lock without a trace, but then a later call can take the lock."""
     later = (step for call in evidence.calls for step in call.steps if step.time_ns > lock.time_ns)
-    return lock.is_flock and any(step.effect.acquires == lock.effect.acquires for step in later)
+    return lock.is_flock and any(step.impact.acquires == lock.impact.acquires for step in later)
 
 
 def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[TracedCall]) -> Step | None:
@@ -91,10 +91,10 @@ def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[Tra
     if not same_handle or not same_handle[0].trace.is_complete:
         return None
     successor = same_handle[0]
-    begins = [step for step in successor.own_steps if step.effect.boundary is Boundary.BEGIN]
+    begins = [step for step in successor.own_steps if step.impact.boundary is Boundary.BEGIN]
     if begins:
         return begin if successor.failed_step is begins[0] else None
-    return begin if any(step.effect.writes for step in successor.own_steps) else None
+    return begin if any(step.impact.writes for step in successor.own_steps) else None
 
 
 def _on_same_handle(call: TracedCall, others: list[TracedCall]) -> list[TracedCall]:
@@ -123,7 +123,7 @@ def explain_write(evidence: Evidence, counterfactuals: Counterfactuals) -> Concl
 
     has_returned = call.has_succeeded or _was_killed_after_return(call)
     if has_returned and counterfactuals.explained_without([call]):
-        writes = [step for step in call.own_steps if step.effect.writes or step.effect.boundary is Boundary.COMMIT]
+        writes = [step for step in call.own_steps if step.impact.writes or step.impact.boundary is Boundary.COMMIT]
         step = writes[-1] if writes else None
         return conclude(evidence, Kind.ACKNOWLEDGED_WRITE_LOST, call, "returns, but its write is lost", step)
 
@@ -163,8 +163,8 @@ def _retried_writes(call: TracedCall) -> list[Step]:
     retries = []
     seen = set()
     for step in call.own_steps:
-        key = (step.event.stack[:1], step.effect.writes)
-        if step.effect.writes and key in seen and step.time_ns > fault_ns:
+        key = (step.event.stack[:1], step.impact.writes)
+        if step.impact.writes and key in seen and step.time_ns > fault_ns:
             retries.append(step)
         seen.add(key)
     return retries

@@ -97,6 +97,6 @@ def _exposing_commit(call: TracedCall) -> Step | None:
     """Return the last step that replaces a file, since that destroys its old content, or else the first commit."""
     if not call.commits:
         return None
-    overwrites = [commit.step for commit in call.commits if commit.step.effect.overwrites]
+    overwrites = [commit.step for commit in call.commits if commit.step.impact.overwrites]
     file_overwrites = [step for step in overwrites if not isinstance(step.access, Statement)]
     return file_overwrites[-1] if file_overwrites else call.commits[0].step

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from itertools import combinations, permutations
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
-from fencepost.diagnosis.effects import SCHEMA, Boundary
 from fencepost.diagnosis.evidence import Conclusion, Evidence
+from fencepost.diagnosis.impacts import SCHEMA, Boundary
 from fencepost.diagnosis.phrases import joined
 from fencepost.diagnosis.traced_calls import Commit, Step, TracedCall
 from fencepost.kinds import Kind, Trigger
@@ -27,7 +27,7 @@ class _StaleRead:
 
     @property
     def objects(self) -> frozenset[str]:
-        return self.read.effect.reads & self.commit.writes
+        return self.read.impact.reads & self.commit.writes
 
 
 def explain_race(evidence: Evidence, counterfactuals: Counterfactuals) -> Conclusion | None:
@@ -52,7 +52,7 @@ def _explain_unreadable_file(evidence: Evidence, counterfactuals: Counterfactual
         (call, step)
         for call in evidence.calls
         for step in call.own_steps
-        if step.effect.writes & read.effect.reads and step.time_ns < reader.ended_ns
+        if step.impact.writes & read.impact.reads and step.time_ns < reader.ended_ns
     ]
     if not writes:
         return None
@@ -89,7 +89,7 @@ class _Rules:
         for reader, writer in self._pairs:
             for commit in writer.commits:
                 for read in reader.own_steps:
-                    sees_commit = read.effect.reads & commit.writes and read.time_ns > commit.time_ns
+                    sees_commit = read.impact.reads & commit.writes and read.time_ns > commit.time_ns
                     if sees_commit and _is_unfinished(writer, commit, read) and self._is_only_wrong_reader(reader):
                         message = f"a concurrent call of {reader.name} sees a partial write of {writer.name}"
                         return self._conclusion(
@@ -100,7 +100,7 @@ class _Rules:
     def inconsistent_read(self) -> Conclusion | None:
         """Only the result of a reader is wrong, and it read both before and after a commit."""
         for stale in self._stale_reads():
-            later_reads = [step for step in stale.later_steps if step.effect.reads]
+            later_reads = [step for step in stale.later_steps if step.impact.reads]
             if later_reads and self._is_only_wrong_reader(stale.reader):
                 message = f"{stale.reader.name} reads partly before and partly after a concurrent {stale.writer.name}"
                 return self._conclusion(
@@ -113,7 +113,7 @@ class _Rules:
         for stale, write in self._stale_writes():
             reader = stale.reader
             writer = stale.writer
-            if not (write.effect.overwrites and write.effect.writes & stale.objects):
+            if not (write.impact.overwrites and write.impact.writes & stale.objects):
                 continue
             if not (reader.has_succeeded and writer.has_succeeded and self._is_explained_without(writer, reader)):
                 continue
@@ -134,7 +134,7 @@ class _Rules:
             return None
         for stale, write in sorted(self._stale_writes(), key=_most_direct_first):
             # Nearly every call writes something after it has read the schema, so that alone means nothing.
-            is_unrelated = SCHEMA in stale.objects and SCHEMA not in write.effect.writes
+            is_unrelated = SCHEMA in stale.objects and SCHEMA not in write.impact.writes
             if is_unrelated or stale.reader.operation.result == LOCKED:
                 continue
             reader = "open()" if write.in_open else stale.reader.name
@@ -148,7 +148,7 @@ class _Rules:
         for reader, writer in self._pairs:
             for commit in writer.all_commits:
                 earlier = [step for step in reader.steps if step.time_ns < commit.time_ns]
-                reads = [step for step in earlier if step.effect.reads & commit.writes]
+                reads = [step for step in earlier if step.impact.reads & commit.writes]
                 # The latest read explains the most, and a read of the content more than a ``stat``.
                 for read in sorted(reads, key=lambda step: (step.is_stat, -step.time_ns)):
                     yield _StaleRead(reader, read, writer, commit, reader.steps[len(earlier) :])
@@ -159,10 +159,10 @@ class _Rules:
             if not stale.reader.trace.is_complete:
                 continue
             for step in stale.later_steps:
-                if step.effect.writes:
+                if step.impact.writes:
                     if not _is_abandoned(stale, step):
                         yield stale, step
-                elif step.effect.reads & stale.objects:
+                elif step.impact.reads & stale.objects:
                     break
 
     def _is_only_wrong_reader(self, call: TracedCall) -> bool:
@@ -191,7 +191,7 @@ def _is_abandoned(stale: _StaleRead, write: Step) -> bool:
     if write is stale.reader.failed_step:
         return False
     following = stale.later_steps[stale.later_steps.index(write) + 1 :]
-    boundaries = [step.effect.boundary for step in following if step.effect.boundary]
+    boundaries = [step.impact.boundary for step in following if step.impact.boundary]
     is_retried = any(
         step.event.stack == stale.read.event.stack and step.access == stale.read.access for step in following
     )
@@ -206,7 +206,7 @@ def _object_text(step: Step, name: str) -> str:
 def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, bool]:
     """Prefer a write that raised, and then a write to the very thing that was read."""
     stale, write = candidate
-    return write is not stale.reader.failed_step, not write.effect.writes & stale.objects
+    return write is not stale.reader.failed_step, not write.impact.writes & stale.objects
 
 
 def _within_common_function(step: Step, other: Step) -> CallStack:

@@ -192,10 +192,10 @@ def _race_stack(evidence: Evidence) -> CallStack:
     resumed = [(call, step) for call in race for step in _after_being_overtaken(call, race)]
     for call, step in resumed:
         others_commits = [commit for other in race if other is not call for commit in other.commits]
-        if step.effect.overwrites and any(commit.writes & step.effect.writes for commit in others_commits):
+        if step.impact.overwrites and any(commit.writes & step.impact.writes for commit in others_commits):
             return step.event.stack
     for _, step in resumed:
-        if step.effect.writes or evidence.has_wrong_results(
+        if step.impact.writes or evidence.has_wrong_results(
             race
         ):  # after correct results, only a write can be the cause
             return step.event.stack
@@ -214,7 +214,7 @@ def _last_stack(call: TracedCall | None) -> CallStack:
     """Return the stack of a call's last write, or else of its last read, or else of any last step."""
     steps: list[Step] = call.own_steps if call else []
     candidates = (
-        [step for step in steps if step.effect.writes] or [step for step in steps if step.effect.reads] or steps
+        [step for step in steps if step.impact.writes] or [step for step in steps if step.impact.reads] or steps
     )
     return candidates[-1].event.stack if candidates else ()
 

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from itertools import groupby, takewhile
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
-from fencepost.diagnosis.effects import Boundary
 from fencepost.diagnosis.evidence import Conclusion, Episode, Evidence
+from fencepost.diagnosis.impacts import Boundary
 from fencepost.diagnosis.locations import Locator
 from fencepost.diagnosis.phrases import outcome, without_scratch_path
 from fencepost.diagnosis.traced_calls import Step, TracedCall
@@ -203,7 +203,7 @@ class _Builder:
         steps = call.steps if open_matters else call.own_steps
         informative = []
         for step, following in zip(steps, [*steps[1:], None], strict=False):
-            is_redundant = step.is_stat and following is not None and following.effect.reads == step.effect.reads
+            is_redundant = step.is_stat and following is not None and following.impact.reads == step.impact.reads
             if step in self._key_steps or not is_redundant:
                 informative.append(step)
         return informative
@@ -235,10 +235,10 @@ def _next_request_ns(call: TracedCall, event: Event) -> int:
     """Return the time of the last step in the request that follows an event."""
     later = [step for step in call.steps if step.time_ns > event.time_ns]
     request = later[:1]
-    if request and request[0].effect.boundary is Boundary.BEGIN:
+    if request and request[0].impact.boundary is Boundary.BEGIN:
         same_line = list(takewhile(lambda step: step.event.stack == event.stack, later)) or request
         if isinstance(request[0].access, Command):  # a pipeline, from MULTI to EXEC
-            request = [step for step in same_line if step.effect.boundary is Boundary.COMMIT][:1] or same_line
+            request = [step for step in same_line if step.impact.boundary is Boundary.COMMIT][:1] or same_line
         else:  # perhaps an implicit BEGIN, which is sent with the first statement
             request = same_line[:2]
     return request[-1].time_ns if request else event.time_ns

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import pairwise
 
-from fencepost.diagnosis.effects import Boundary, Effect, effect_of
+from fencepost.diagnosis.impacts import Boundary, Impact, impact_of
 from fencepost.model.base import Raised
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.call_sites import CallStack
@@ -20,7 +20,7 @@ class Step:
 
     event: Event
     access: Access
-    effect: Effect
+    impact: Impact
     in_open: bool
     """Whether it belongs to ``open``, which ran first because the client had no handle yet."""
 
@@ -88,16 +88,16 @@ class TracedCall:
         for event in self.trace.events:
             if not isinstance(event.what, Access):
                 continue
-            effect = effect_of(event.what)
-            if effect.savepoint and not in_transaction:
-                outermost_savepoint = effect.savepoint
-                effect = replace(effect, boundary=Boundary.BEGIN)
-            elif outermost_savepoint and effect.released_savepoint == outermost_savepoint:
+            impact = impact_of(event.what)
+            if impact.savepoint and not in_transaction:
+                outermost_savepoint = impact.savepoint
+                impact = replace(impact, boundary=Boundary.BEGIN)
+            elif outermost_savepoint and impact.released_savepoint == outermost_savepoint:
                 outermost_savepoint = None
-                effect = replace(effect, boundary=Boundary.COMMIT)
-            if effect.boundary:
-                in_transaction = effect.boundary is Boundary.BEGIN
-            steps.append(Step(event, event.what, effect, self.is_in_open(event)))
+                impact = replace(impact, boundary=Boundary.COMMIT)
+            if impact.boundary:
+                in_transaction = impact.boundary is Boundary.BEGIN
+            steps.append(Step(event, event.what, impact, self.is_in_open(event)))
         return steps
 
     @cached_property
@@ -151,7 +151,7 @@ class TracedCall:
     @property
     def only_reads(self) -> bool:
         return self.trace.is_complete and not any(
-            step.effect.writes or step.effect.is_unknown for step in self.own_steps
+            step.impact.writes or step.impact.is_unknown for step in self.own_steps
         )
 
     @cached_property
@@ -166,25 +166,25 @@ class TracedCall:
         commits = []
         pending: frozenset[str] | None = None  # the writes of the open transaction
         for step in self._successful_steps:
-            effect = step.effect
-            if effect.boundary is Boundary.BEGIN:
-                pending = effect.writes
-            elif effect.boundary is not None:
-                writes = effect.writes | (pending or frozenset())
-                if writes and effect.boundary is Boundary.COMMIT:
+            impact = step.impact
+            if impact.boundary is Boundary.BEGIN:
+                pending = impact.writes
+            elif impact.boundary is not None:
+                writes = impact.writes | (pending or frozenset())
+                if writes and impact.boundary is Boundary.COMMIT:
                     commits.append(Commit(step, writes))
                 pending = None
             elif pending is not None and not isinstance(step.access, FileOperation):
-                pending |= effect.writes
-            elif effect.writes:
-                commits.append(Commit(step, effect.writes))
+                pending |= impact.writes
+            elif impact.writes:
+                commits.append(Commit(step, impact.writes))
         return commits
 
     @property
     def open_transaction(self) -> Step | None:
         """The BEGIN of a transaction that the call has not ended."""
-        boundaries = [step for step in self._successful_steps if step.effect.boundary]
-        if self.trace.is_complete and boundaries and boundaries[-1].effect.boundary is Boundary.BEGIN:
+        boundaries = [step for step in self._successful_steps if step.impact.boundary]
+        if self.trace.is_complete and boundaries and boundaries[-1].impact.boundary is Boundary.BEGIN:
             return boundaries[-1]
         return None
 
@@ -193,9 +193,9 @@ class TracedCall:
         """The step that claimed each file or key that the call is not known to have released."""
         held = {}
         for step in self._successful_steps:
-            if step.effect.acquires:
-                held[step.effect.acquires] = step
-            for name in step.effect.releases:
+            if step.impact.acquires:
+                held[step.impact.acquires] = step
+            for name in step.impact.releases:
                 held.pop(name, None)
         return held if self.trace.is_complete else {}
 

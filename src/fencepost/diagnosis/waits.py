@@ -18,8 +18,8 @@ def notes_on_wait(evidence: Evidence) -> list[str]:
         return []
     steps = stuck.own_steps
     loop = [step for step in steps[-LOOP_STEPS:] if _rounds(step, steps) >= MIN_ROUNDS]
-    claims = [step for step in loop if step.effect.awaits or step.effect.acquires]
-    attempts = claims or [step for step in loop if step.effect.reads or step.effect.writes] or loop
+    claims = [step for step in loop if step.impact.awaits or step.impact.acquires]
+    attempts = claims or [step for step in loop if step.impact.reads or step.impact.writes] or loop
     if not attempts:
         return []
     return [f"{subject(stuck)} {_wait_text(attempts[0])}"]
@@ -30,7 +30,7 @@ def _rounds(step: Step, steps: list[Step]) -> int:
 
 
 def _wait_text(step: Step) -> str:
-    lock = step.effect.awaits or step.effect.acquires
+    lock = step.impact.awaits or step.impact.acquires
     if lock is None or isinstance(step.access, Statement):
         return f"keeps repeating: {access_text(step.access)}"
     if isinstance(step.access, Command):

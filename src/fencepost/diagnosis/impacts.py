@@ -22,7 +22,7 @@ class Boundary(Enum):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Effect:
+class Impact:
     """What an access does if it succeeds."""
 
     reads: frozenset[str] = frozenset()
@@ -42,14 +42,14 @@ class Effect:
     """Whether it may do more than the other fields say, as a stored procedure may."""
 
 
-def effect_of(access: Access) -> Effect:
+def impact_of(access: Access) -> Impact:
     match access:
         case Statement(sql):
-            return _effect_of_sql(sql)
+            return _impact_of_sql(sql)
         case Command(words):
-            return _effect_of_command(words)
+            return _impact_of_command(words)
         case FileOperation():
-            return _effect_of_file_operation(access)
+            return _impact_of_file_operation(access)
 
 
 # SQL
@@ -77,50 +77,50 @@ _BOUNDARIES = {
 }
 
 
-def _effect_of_sql(sql: str) -> Effect:
+def _impact_of_sql(sql: str) -> Impact:
     code = re.sub(r'["`]', "", _COMMENT_OR_STRING.sub(" ", sql))
     statements = [" ".join(part.split()) for part in code.split(";") if part.strip()]
-    effects = [_effect_of_statement(statement) for statement in statements]
-    if len(effects) == 1:
-        return effects[0]
+    impacts = [_impact_of_statement(statement) for statement in statements]
+    if len(impacts) == 1:
+        return impacts[0]
     # A script. What counts is whether it leaves a transaction open, or ends one that was open before.
-    boundaries = [effect.boundary for effect in effects if effect.boundary]
+    boundaries = [impact.boundary for impact in impacts if impact.boundary]
     is_self_contained = boundaries[:1] == [Boundary.BEGIN] and boundaries[-1] is not Boundary.BEGIN
-    writes = frozenset(name for effect in effects for name in effect.writes)
-    return Effect(
-        reads=frozenset(name for effect in effects for name in effect.reads) - writes,
+    writes = frozenset(name for impact in impacts for name in impact.writes)
+    return Impact(
+        reads=frozenset(name for impact in impacts for name in impact.reads) - writes,
         writes=writes,
         boundary=boundaries[-1] if boundaries and not is_self_contained else None,
-        is_unknown=any(effect.is_unknown for effect in effects),
+        is_unknown=any(impact.is_unknown for impact in impacts),
     )
 
 
-def _effect_of_statement(code: str) -> Effect:
+def _impact_of_statement(code: str) -> Impact:
     words = code.upper().split()
     verb = words[0]
     if verb in _BOUNDARIES:
         is_to_savepoint = "TO" in words
-        return Effect(boundary=None if is_to_savepoint else _BOUNDARIES[verb])
+        return Impact(boundary=None if is_to_savepoint else _BOUNDARIES[verb])
     if verb == "SAVEPOINT":
-        return Effect(savepoint=words[-1])
+        return Impact(savepoint=words[-1])
     if verb == "RELEASE":
-        return Effect(released_savepoint=words[-1])
+        return Impact(released_savepoint=words[-1])
     if verb in ("CREATE", "ALTER", "DROP"):
         # With IF NOT EXISTS, the statement usually changes nothing.
-        return Effect() if _NO_OP_DEFINITION.search(code) else Effect(writes=frozenset({SCHEMA}))
+        return Impact() if _NO_OP_DEFINITION.search(code) else Impact(writes=frozenset({SCHEMA}))
     if _SCHEMA_PRAGMA.match(code):
-        return Effect(writes=frozenset({SCHEMA})) if "=" in code else Effect(reads=frozenset({SCHEMA}))
+        return Impact(writes=frozenset({SCHEMA})) if "=" in code else Impact(reads=frozenset({SCHEMA}))
     if verb in ("LOCK", "PRAGMA", "SET", "SHOW"):
-        return Effect()
+        return Impact()
     if lock := _ADVISORY_LOCK.search(code):
-        return Effect(releases=frozenset({_ADVISORY})) if lock["releases"] else Effect(acquires=_ADVISORY)
+        return Impact(releases=frozenset({_ADVISORY})) if lock["releases"] else Impact(acquires=_ADVISORY)
 
     writes = _tables(_WRITTEN_TABLE, code)
     reads = _tables(_READ_TABLE, code) - writes
     is_query = verb in ("SELECT", "WITH") and bool(reads)  # without a table, it may be calling a function
     if not writes and not is_query:
-        return Effect(is_unknown=True)
-    return Effect(reads=reads, writes=writes, overwrites=bool(_OVERWRITE.search(code)))
+        return Impact(is_unknown=True)
+    return Impact(reads=reads, writes=writes, overwrites=bool(_OVERWRITE.search(code)))
 
 
 def _tables(pattern: re.Pattern[str], code: str) -> frozenset[str]:
@@ -157,58 +157,58 @@ _OTHER_WRITING_COMMANDS = frozenset(
 _COMMAND_BOUNDARIES = {"MULTI": Boundary.BEGIN, "EXEC": Boundary.COMMIT, "DISCARD": Boundary.ROLLBACK}
 
 
-def _effect_of_command(words: tuple[str, ...]) -> Effect:
+def _impact_of_command(words: tuple[str, ...]) -> Impact:
     name = words[0].upper()
     arguments = words[1:]
     key = frozenset(arguments[:1])
     if name in _COMMAND_BOUNDARIES:
-        return Effect(boundary=_COMMAND_BOUNDARIES[name])
+        return Impact(boundary=_COMMAND_BOUNDARIES[name])
     if name in _READING_COMMANDS:
-        return Effect(reads=frozenset(arguments) if name == "MGET" else key)
+        return Impact(reads=frozenset(arguments) if name == "MGET" else key)
     if key and (name == "SETNX" or (name == "SET" and "NX" in map(str.upper, arguments[2:]))):
-        return Effect(writes=key, acquires=arguments[0])
+        return Impact(writes=key, acquires=arguments[0])
     if name in _DELETING_COMMANDS:
-        return Effect(writes=frozenset(arguments), releases=frozenset(arguments))
+        return Impact(writes=frozenset(arguments), releases=frozenset(arguments))
     if name in _MOVING_COMMANDS:
-        return Effect(writes=frozenset(arguments[:2]))
+        return Impact(writes=frozenset(arguments[:2]))
     if name in _SCRIPT_COMMANDS and len(arguments) > 1 and arguments[1].isdecimal():
-        return Effect(writes=frozenset(arguments[2 : 2 + int(arguments[1])]))  # the keys that the script declares
+        return Impact(writes=frozenset(arguments[2 : 2 + int(arguments[1])]))  # the keys that the script declares
     if name in _OVERWRITING_COMMANDS or name in _OTHER_WRITING_COMMANDS:
-        return Effect(writes=key, overwrites=name in _OVERWRITING_COMMANDS)
-    return Effect(is_unknown=name not in ("PING", "TIME", "UNWATCH", "WATCH"))
+        return Impact(writes=key, overwrites=name in _OVERWRITING_COMMANDS)
+    return Impact(is_unknown=name not in ("PING", "TIME", "UNWATCH", "WATCH"))
 
 
 # Files
 
 
-def _effect_of_file_operation(operation: FileOperation) -> Effect:  # noqa: C901 - one case for each action
+def _impact_of_file_operation(operation: FileOperation) -> Impact:  # noqa: C901 - one case for each action
     file = frozenset({operation.name})
     # Adding or removing a file also changes what a listing of its directory shows.
     entry = file | _directory_of(operation.name)
     destination = frozenset({operation.destination}) | _directory_of(operation.destination)
     match operation.action:
         case FileAction.STAT | FileAction.LIST | FileAction.READ:
-            return Effect(reads=file)
+            return Impact(reads=file)
         case FileAction.OVERWRITE | FileAction.TRUNCATE:
-            return Effect(writes=entry, overwrites=True)
+            return Impact(writes=entry, overwrites=True)
         case FileAction.UPDATE | FileAction.APPEND:
-            return Effect(writes=file)
+            return Impact(writes=file)
         case FileAction.CREATE:
-            return Effect(writes=entry, acquires=operation.name)
+            return Impact(writes=entry, acquires=operation.name)
         case FileAction.RENAME:
-            return Effect(writes=entry | destination, overwrites=True, releases=file)
+            return Impact(writes=entry | destination, overwrites=True, releases=file)
         case FileAction.LINK:
-            return Effect(writes=destination, acquires=operation.destination)
+            return Impact(writes=destination, acquires=operation.destination)
         case FileAction.DELETE_DIRECTORY:  # code often tries this in vain, so it is no evidence of a write
-            return Effect(releases=file)
+            return Impact(releases=file)
         case FileAction.DELETE:
-            return Effect(writes=entry, releases=file)
+            return Impact(writes=entry, releases=file)
         case FileAction.LOCK:
-            return Effect(acquires=operation.name)
+            return Impact(acquires=operation.name)
         case FileAction.TRY_LOCK | FileAction.TRY_CREATE:
-            return Effect(awaits=operation.name)
+            return Impact(awaits=operation.name)
         case FileAction.UNLOCK:
-            return Effect(releases=file)
+            return Impact(releases=file)
 
 
 def _directory_of(name: str) -> frozenset[str]:

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fencepost.diagnosis.effects import SCHEMA, Boundary, Effect, effect_of
+from fencepost.diagnosis.impacts import SCHEMA, Boundary, Impact, impact_of
 from fencepost.traces import Command, FileAction, FileOperation, Statement
 
 
@@ -31,8 +31,8 @@ from fencepost.traces import Command, FileAction, FileOperation, Statement
     ],
 )
 def test_the_tables_of_a_statement(sql, reads, writes):
-    effect = effect_of(Statement(sql))
-    assert (effect.reads, effect.writes) == (reads, writes)
+    impact = impact_of(Statement(sql))
+    assert (impact.reads, impact.writes) == (reads, writes)
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,7 @@ def test_the_tables_of_a_statement(sql, reads, writes):
     ],
 )
 def test_the_boundaries_of_a_transaction(sql, boundary):
-    assert effect_of(Statement(sql)).boundary is boundary
+    assert impact_of(Statement(sql)).boundary is boundary
 
 
 @pytest.mark.parametrize(
@@ -65,9 +65,9 @@ def test_the_boundaries_of_a_transaction(sql, boundary):
     ],
 )
 def test_only_some_writes_can_lose_an_update(access, overwrites):
-    effect = effect_of(access)
-    assert effect.writes
-    assert effect.overwrites is overwrites
+    impact = impact_of(access)
+    assert impact.writes
+    assert impact.overwrites is overwrites
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_only_some_writes_can_lose_an_update(access, overwrites):
     ],
 )
 def test_a_lock_is_acquired_and_released(acquire, release):
-    assert effect_of(acquire).acquires in effect_of(release).releases
+    assert impact_of(acquire).acquires in impact_of(release).releases
 
 
 @pytest.mark.parametrize(
@@ -87,18 +87,18 @@ def test_a_lock_is_acquired_and_released(acquire, release):
     [Command(("BF.ADD", "filter", "a")), Statement("SELECT next_id()"), Statement("COPY t FROM STDIN")],
 )
 def test_an_access_that_is_not_understood_is_marked_as_unknown(access):
-    assert effect_of(access) == Effect(is_unknown=True)
+    assert impact_of(access) == Impact(is_unknown=True)
 
 
 @given(st.text())
-def test_a_string_literal_never_changes_the_effect(text):
+def test_a_string_literal_never_changes_the_impact(text):
     literal = "'" + f"; UPDATE u SET n = 1 {text}".replace("'", "''") + "'"
-    assert effect_of(Statement(f"SELECT 1 FROM t WHERE k = {literal}")) == Effect(reads=frozenset({"t"}))
+    assert impact_of(Statement(f"SELECT 1 FROM t WHERE k = {literal}")) == Impact(reads=frozenset({"t"}))
 
 
 @given(
     st.lists(st.sampled_from(["SELECT", "UPDATE", "FROM", "INTO", "BEGIN", "PRAGMA", "'", "--", "/*", ";", "t", ""]))
 )
 def test_any_text_can_be_scanned(words):
-    effect = effect_of(Statement(" ".join(words)))
-    assert not effect.reads & effect.writes
+    impact = impact_of(Statement(" ".join(words)))
+    assert not impact.reads & impact.writes
