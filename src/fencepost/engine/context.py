@@ -3,7 +3,6 @@
 import math
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import zip_longest
 from pathlib import Path
 from random import Random
 from typing import TypeVar
@@ -11,6 +10,7 @@ from typing import TypeVar
 from fencepost.engine.activity import ActivityMonitor
 from fencepost.engine.deadline import Deadline
 from fencepost.engine.exploration import SHORT, Exploration
+from fencepost.engine.round_robin import round_robin
 from fencepost.engine.session import Session
 from fencepost.explored import ExploredRace
 from fencepost.model.base import Call
@@ -143,5 +143,4 @@ class CheckContext:
         groups = list(by_behavior.values())
         if self.target.is_inferred:  # its behaviors are finer than outcomes, so there may not be room for all
             groups.sort(key=lambda group: (not group[0].changes_state, min(len(each.prefix) for each in group)))
-        turns = zip_longest(*groups)
-        return [scenario for turn in turns for scenario in turn if scenario is not None]
+        return list(round_robin(groups))

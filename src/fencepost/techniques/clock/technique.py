@@ -5,7 +5,7 @@ Many programs never run in a zone with daylight saving time, or on a clock that 
 
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
-from itertools import chain, zip_longest
+from itertools import chain
 from pathlib import Path
 from zoneinfo import TZPATH
 
@@ -13,6 +13,7 @@ from fencepost.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.engine.context import CheckContext
 from fencepost.engine.lock_model import Lock, LockModel
 from fencepost.engine.observer import probes_of
+from fencepost.engine.round_robin import round_robin
 from fencepost.errors import ConfigError, Unsupported
 from fencepost.model.base import WAIT, Call, Raised
 from fencepost.model.clients import ClientCall
@@ -112,8 +113,7 @@ def _cases(context: CheckContext, readers: Collection[str]) -> list[Case]:
         ending = _ending(context.target, scenario)
         for position in _positions(calls, readers):
             by_operation.setdefault(scenario.call.function, {})[Case((*calls, *ending), position, len(calls))] = None
-    turns = chain.from_iterable(zip_longest(*by_operation.values()))
-    return [case for case in turns if case is not None]
+    return list(round_robin(map(list, by_operation.values())))
 
 
 def _ending(target: Target, scenario: Scenario) -> Sequence[Call]:

@@ -6,10 +6,11 @@ error.
 
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import chain, islice, tee, zip_longest
+from itertools import chain, islice, tee
 
 from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import SHORT, operation_parts
+from fencepost.engine.round_robin import round_robin
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
 from fencepost.target.target import Target
@@ -103,22 +104,22 @@ class _Stages:
         essential = [each for each in self._scenarios if first_of_each[each.outcome, each.changes_state] is each]
 
         def first_pairs(*, both_write: bool) -> Iterator[Race]:
-            return _in_turns(races.first_pairs(both_write=both_write) for races in self._set_up(essential))
+            return round_robin(races.first_pairs(both_write=both_write) for races in self._set_up(essential))
 
         if context.part == SHORT:  # the checks of the operations have these pairs, too
-            first = _in_turns(races.pairs()[:1] for races in self._set_up(essential))
+            first = round_robin(races.pairs()[:1] for races in self._set_up(essential))
         else:
             first = chain(first_pairs(both_write=True), first_pairs(both_write=False))
         first, done = tee(first)
         explorer.explore(first, Limits(schedules))
 
         explored = list(done)
-        others = _in_turns(races.pairs() for races in self._set_up(self._scenarios))
+        others = round_robin(races.pairs() for races in self._set_up(self._scenarios))
         _explore_until(explorer, end, (race for race in others if race not in explored), Limits(schedules))
 
     def _explore_expiries(self, explorer: Explorer) -> None:
         self._context.coverage.stage = "expiring leases"
-        races = _in_turns(races.expiries() for races in self._prepared)
+        races = round_robin(races.expiries() for races in self._prepared)
         self._explore_some(explorer, races, SCHEDULES_PER_SEQUENCE, SCHEDULES_OF_ALL_SEQUENCES)
 
     def _explore_sequences(self, explorer: Explorer) -> None:
@@ -126,9 +127,9 @@ class _Stages:
         self._context.coverage.stage = "sequences of calls"
         early_returns = chain.from_iterable(races.early_returns() for races in self._overtaken(explorer))
         explorer.explore(islice(early_returns, 1), Limits(budget(self._context, SCHEDULES_PER_SEQUENCE)))
-        overtaken = _in_turns(races.sequences() for races in self._overtaken(explorer))
+        overtaken = round_robin(races.sequences() for races in self._overtaken(explorer))
         others = explorer.divisible - explorer.overtaken
-        divisible = _in_turns(races.sequences() for races in self._prepared if digest(races.scenario) in others)
+        divisible = round_robin(races.sequences() for races in self._prepared if digest(races.scenario) in others)
         races = chain(overtaken, divisible)
         self._explore_some(explorer, races, SCHEDULES_PER_SEQUENCE, SCHEDULES_OF_ALL_SEQUENCES)
 
@@ -138,7 +139,7 @@ class _Stages:
         writers = [races for races in self._prepared if races.scenario.changes_state]
         writers.sort(key=lambda races: races.scenario.result is None)  # prefer a claim that gets a job
         first = list(islice(chain.from_iterable(races.triples() for races in writers), 1))
-        others = _in_turns(races.triples() for races in self._overtaken(explorer))
+        others = round_robin(races.triples() for races in self._overtaken(explorer))
         races = chain(first, (race for race in others if race not in first))
         self._explore_some(explorer, races, SCHEDULES_PER_TRIPLE, SCHEDULES_OF_ALL_TRIPLES, PREEMPTIONS_OF_TRIPLES)
 
@@ -173,13 +174,3 @@ def _explore_until(explorer: Explorer, end: int, races: Iterator[Race], limits: 
     """Explore one race after the other, until the explorer has run ``end`` schedules."""
     while explorer.schedules < end and (race := next(races, None)):
         explorer.explore([race], limits)
-
-
-def _in_turns(lists: Iterable[Sequence[Race]]) -> Iterator[Race]:
-    """Yield the first race of each list, then the second one of each, and so on. Take each list only when needed."""
-    remaining = []
-    for races in lists:
-        yield from races[:1]
-        remaining.append(races[1:])
-    for turn in zip_longest(*remaining):
-        yield from filter(None, turn)
