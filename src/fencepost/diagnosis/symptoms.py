@@ -195,9 +195,8 @@ def _race_stack(evidence: Evidence) -> CallStack:
         if step.impact.overwrites and any(commit.writes & step.impact.writes for commit in others_commits):
             return step.event.stack
     for _, step in resumed:
-        if step.impact.writes or evidence.has_wrong_results(
-            race
-        ):  # after correct results, only a write can be the cause
+        # After correct results, only a write can be the cause.
+        if step.impact.writes or evidence.has_wrong_results(race):
             return step.event.stack
     writers = [call for call in race if not call.only_reads] or race
     return _last_stack(writers[0]) if writers else ()

@@ -105,7 +105,7 @@ def _data_file_name(path: object) -> str | None:
 
 
 def _is_in_working_directory(path: str) -> bool:
-    """A check runs in its scratch directory."""
+    """Return whether a path is in the scratch directory, in which a check runs."""
     try:
         return path.startswith(os.getcwd())
     except OSError:  # the code under test has deleted its working directory

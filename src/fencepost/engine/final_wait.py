@@ -50,9 +50,10 @@ def final_wait(target: Target, states: Collection[Any], history: Sequence[Operat
 
 
 def _has_result_after_fault(history: Sequence[Operation]) -> bool:
-    """A killed call may seem to have happened until a reservation expires, and not to have happened afterwards.
+    """Return whether any call ended after the start of one that has no result.
 
-    So once another result has told which of the two it is, the states of the trial no longer hold after a wait.
+    A killed call may seem to have happened until a reservation expires, and not to have happened afterwards. So once
+    another result has told which of the two it is, the states of the trial no longer hold after a wait.
     """
     return any(
         other is not operation and other.end >= operation.start

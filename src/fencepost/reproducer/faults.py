@@ -421,4 +421,4 @@ def _in_task(
 
 
 IN_CHILD_PROCESSES = (Killed, Scheduled, CalledInFork, ForkedDuringCall, ForkEndsDuringCall, RacingWithFork)
-"""The faults whose calls do not all run in the main process of the program."""
+"""The faults whose calls can return in a child process, which must then send their tickets to the main one."""

@@ -65,7 +65,7 @@ def _in_memory(data: bytes) -> Iterator[sqlite3.Connection]:
 
 
 def _without_wal(data: bytes) -> bytearray:
-    """A database in memory cannot be in WAL mode."""
+    """Return a copy that is marked as using a rollback journal, since a database in memory cannot be in WAL mode."""
     copy = bytearray(data)
     copy[FORMAT_VERSIONS] = ROLLBACK_JOURNAL_VERSIONS
     return copy
@@ -84,7 +84,7 @@ def _tables(connection: sqlite3.Connection) -> dict[str, PartKind]:
 
 
 def _rows(connection: sqlite3.Connection, table: str) -> list[object]:
-    """Include the rowid if it is the only key. In other tables, ``REPLACE`` changes it even if the row is the same."""
+    """Return the rows, with the rowid if that is the only key. Otherwise ``REPLACE`` changes it even for equal rows."""
     unique_indexes = connection.execute('SELECT 1 FROM pragma_index_list(?) WHERE "unique"', (table,)).fetchall()
     columns = "*" if unique_indexes else "_rowid_, *"
     return connection.execute(f"SELECT {columns} FROM {identifier(table)}").fetchall()

@@ -29,7 +29,7 @@ CLOSED_IN_TRANSACTION = "ROLLBACK -- the connection is closed"
 CLOSED = "-- the connection is closed"
 LEFT_OPEN = "ROLLBACK -- the transaction is left open"
 ROLL_BACK_UNNOTICED = "ROLLBACK AND CHAIN"
-"""The driver believes that it is in a transaction, and would not begin another one."""
+"""Rolls back, and begins a new transaction. The driver believes that it still has one, and will send no BEGIN."""
 
 _REFUSALS = {
     "23505": Refusal.UNIQUE_VIOLATION,
@@ -267,7 +267,10 @@ class PostgresBackend(ProxyObserver):
             return [connection for connection in self._connections.values() if connection.owner is actor]
 
     def _close(self, connection: _Connection) -> None:
-        """No client waits until the server has released its locks, so let that happen at a point that is known."""
+        """Close the session of a client that has left, as a step if it holds locks.
+
+        A client does not wait until the server has released its locks, so they would otherwise end at any time.
+        """
         if connection.may_hold_locks:
             with _ending(connection, CLOSED_IN_TRANSACTION if connection.session.in_transaction else CLOSED):
                 connection.session.close()

@@ -143,7 +143,7 @@ class PostgresSeed:
             )
 
     def _close_sessions_without_client(self) -> None:
-        """The proxy closes them, too, but nobody waits for that."""
+        """Release their locks now. The proxy would close these sessions, too, but at an unknown time."""
         for session in self._proxy.sessions:
             if session.client_has_left():
                 session.close()

@@ -27,9 +27,8 @@ def everything(*, writes: bool) -> Data:
 
 
 def rows(effects: Effects, *, writes: bool) -> Data:
-    if (
-        effects.is_opaque or effects.is_local
-    ):  # if it is local, SQLite needs a lock for which the analysis has no reason
+    # Only a statement that takes a lock gets here. If the analysis calls it local, it has overlooked something.
+    if effects.is_opaque or effects.is_local:
         return everything(writes=writes)
     reads = {Access(Space.DATA, region, writes=False) for region in effects.regions}
     changes = {Access(Space.DATA, region, writes=True) for region in effects.writes}

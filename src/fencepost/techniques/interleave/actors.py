@@ -166,7 +166,7 @@ class Caller:
 
 
 def _await_abandoned(jobs: dict[Future[None], Caller]) -> None:
-    """An abandoned actor that never ends is a hang. The supervisor must see its call, whatever the others do."""
+    """Wait for the actors that still run. One that never ends is a hang, so keep showing its call to the supervisor."""
     while running := [job for job in jobs if not job.done()]:
         jobs[running[0]].resume()
         wait(running, return_when=FIRST_COMPLETED)

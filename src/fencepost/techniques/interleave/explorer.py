@@ -106,9 +106,10 @@ class Explorer:
         with contextlib.suppress(Diverged):
             return (yield from self._search(trials, limits, explored))
         explored.preemption_bound = None
-        steps = SWITCHES_PER_SAMPLE
+        steps = SWITCHES_PER_SAMPLE  # a guess, until an execution has shown how many there are
         for _ in range(min(limits.schedules, MAX_SAMPLED_SCHEDULES)):
-            execution = self._run(trials, explored, sampled(self._context.random, SWITCHES_PER_SAMPLE / (steps + 3)))
+            switch_probability = SWITCHES_PER_SAMPLE / (steps + SWITCHES_PER_SAMPLE)  # below 1, even with few steps
+            execution = self._run(trials, explored, sampled(self._context.random, switch_probability))
             steps = len(execution.steps)
             yield
 

@@ -206,9 +206,8 @@ def _inserted_rows(insert: exp.Insert, table: Table) -> Iterator[Assignments]:
 
 
 def _positional_columns(table: Table) -> list[str]:
-    if len(table.stored_columns) < len(
-        table.columns
-    ):  # whether a computed column has a position depends on the dialect
+    # Whether a computed column has a position depends on the dialect.
+    if len(table.stored_columns) < len(table.columns):
         raise NotUnderstood
     return list(table.stored_columns)
 
