@@ -1,7 +1,21 @@
 """Sphinx configuration. Build the site with ``tox run -e docs``."""
 
 project = html_title = "Fencepost"
-extensions = ["myst_parser"]
+extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]
 html_theme = "furo"
-myst_heading_anchors = 3
 html_show_copyright = False
+myst_heading_anchors = 4
+
+add_module_names = False
+autodoc_member_order = "bysource"
+autodoc_inherit_docstrings = False
+python_use_unqualified_type_names = True
+maximum_signature_line_length = 90
+toc_object_entries_show_parents = "hide"
+
+# The site builds without a network, so it has no links into the documentation of Python.
+nitpick_ignore_regex = [
+    ("py:class", r"(asyncio|collections\.abc|contextlib|os)\.\w[\w.]*"),
+    # These internal types occur in public signatures.
+    ("py:class", r"fencepost\.declarations\.(DeclaredEffect|FunctionT)|fencepost\.diagnostics\.Diagnostic"),
+]

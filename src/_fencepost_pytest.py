@@ -100,7 +100,7 @@ def _reject_other_options(config: pytest.Config) -> None:
 
 @pytest.fixture
 def fencepost_postgres() -> Iterator[str]:
-    """The URL of a new, empty PostgreSQL database, on which ``fencepost.race`` works."""
+    """A fixture with the URL of a new, empty PostgreSQL database, on which ``fencepost.race`` works."""
     from fencepost.races.postgres import postgres  # noqa: PLC0415 - see above
 
     with postgres() as url:
@@ -122,7 +122,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 @pytest.fixture
 def fencepost_replay(request: pytest.FixtureRequest) -> Iterator[object]:
-    """The requests of the test that the marker of this name refers to, as actors for ``fencepost.race``."""
+    """A ``ReplayFixture``, which turns the requests of another test into actors for ``fencepost.race``.
+
+    Name that test with ``@pytest.mark.fencepost_replay(NODE_ID, settings=None)``. It runs first, with its fixtures and
+    mocks. ``settings`` is a dict of production settings, as for ``--fencepost-setting``.
+    """
     from fencepost.web.regression.plugin import replay_for  # noqa: PLC0415 - see above
 
     replay = replay_for(request.node)

@@ -1,6 +1,7 @@
 """The documentation shows what its commands really print. Run this file as a script to update the pages."""
 
 import os
+import pkgutil
 import re
 import subprocess
 import sys
@@ -8,6 +9,9 @@ import tempfile
 from pathlib import Path
 
 import pytest
+
+import _fencepost_pytest
+import fencepost
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
@@ -24,7 +28,9 @@ PROGRESS_LINE = re.compile(
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
 EXPLORED_RACES = re.compile(r"(?<=; all schedules: ).*")  # which they are depends on the effort
 COUNTED_PHRASE = re.compile(r"\b0( [a-z]+)+")
-RELATIVE_LINK = re.compile(r"\]\(([^)#:]+)\)")
+RELATIVE_LINK = re.compile(r"\]\((?P<path>[^)#:]*)(?:#(?P<anchor>[^)]+))?\)")
+HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
+AUTODOC_DIRECTIVE = re.compile(r"^\.\. auto\w+:: ([\w.]+)", re.MULTILINE)
 
 HOME = "/home/me"
 """What the pages show in place of the directory in which the commands run."""
@@ -101,10 +107,36 @@ def test_commands_print_what_the_page_shows(page, tmp_path):
 
 
 @pytest.mark.parametrize("page", [*PAGES, *PAGES_WITHOUT_COMMANDS])
-def test_relative_links_point_to_existing_files(page):
+def test_relative_links_point_to_existing_files_and_headings(page):
     path = ROOT / page
-    links = RELATIVE_LINK.findall(path.read_text())
-    assert [link for link in links if not (path.parent / link).exists()] == []
+    for link in RELATIVE_LINK.finditer(path.read_text()):
+        target = path.parent / (link["path"] or path.name)
+        assert target.exists(), link[0]
+        if link["anchor"]:
+            assert link["anchor"] in anchors(target), link[0]
+
+
+def anchors(path):
+    """Return the anchors of the headings of a page, as GitHub and MyST derive them."""
+    text = CODE_BLOCK.sub(r"\g<introduction>", path.read_text())
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in HEADING.findall(text)}
+
+
+def documented_objects():
+    """Return the objects on the API page, by name."""
+    paths = AUTODOC_DIRECTIVE.findall((ROOT / "docs" / "api.md").read_text())
+    return {path.rpartition(".")[2]: pkgutil.resolve_name(path) for path in paths}
+
+
+def test_the_api_page_has_every_public_name():
+    documented = documented_objects()
+    assert [name for name in fencepost.__all__ if documented.get(name) is not getattr(fencepost, name)] == []
+
+
+def test_the_api_page_has_every_fixture():
+    fixtures = {name for name in vars(_fencepost_pytest) if name.startswith("fencepost_")}
+    assert fixtures
+    assert fixtures <= documented_objects().keys()
 
 
 def update_pages(pages):

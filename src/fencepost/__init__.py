@@ -112,10 +112,14 @@ def checks(
 ) -> Callable[[Any], None]:
     """Return a pytest test with one case for each check of a check file.
 
-    Use it as ``test_queue = fencepost.checks("my_queue.py")``.
+    Use it as ``test_queue = fencepost.checks("check_queue.py")``. A check that times out or cannot run is skipped.
 
-    ``file`` is absolute, or relative to the calling file. Without a ``seed``, each run picks a random one.
-    ``allow_hosts`` and ``block_network`` correspond to the flags ``--allow-host`` and ``--block-network``.
+    Args:
+        file: The path of the check file. It is absolute, or relative to the calling file.
+        seed: The random seed. By default, each run picks a new one.
+        effort: The factor for the number of random trials, as for ``--effort``.
+        allow_hosts: The servers to which the code under test may connect, as for ``--allow-host``.
+        block_network: Whether to refuse all other outgoing connections, as for ``--block-network``.
     """
     from fencepost.cli.suite import make_test  # noqa: PLC0415 - imports pytest
 

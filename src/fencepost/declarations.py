@@ -17,7 +17,7 @@ _IS_SETUP = "__fencepost_setup__"
 
 
 def setup(function: FunctionT, /) -> FunctionT:
-    """Declare the function that fills the storage once, without faults, before all checks. It is no operation.
+    """Declare the function that fills the storage once, without faults, before all checks. It is not an operation.
 
     It receives the same path or URL as ``open``. Only what it stores is kept, since it runs in a process of its own::
 
@@ -93,7 +93,7 @@ class DeclaredEffect:
 def at_least_once(effect: Callable[..., object], /) -> DeclaredEffect:
     """Declare that an effect may be repeated, or come from a call that then fails, but must never be lost.
 
-    That is what an outbox relay guarantees: ``EFFECTS = [fencepost.at_least_once(send)]``.
+    Not even a fault may lose it. Use this for an outbox relay: ``EFFECTS = [fencepost.at_least_once(send)]``.
     """
     return _declare(effect, Delivery.AT_LEAST_ONCE)
 
@@ -101,7 +101,8 @@ def at_least_once(effect: Callable[..., object], /) -> DeclaredEffect:
 def compensated(effect: Callable[..., object], /, *, by: Callable[..., object]) -> DeclaredEffect:
     """Declare that another effect undoes this one: ``EFFECTS = [fencepost.compensated(charge, by=refund), refund]``.
 
-    A call that fails must then undo the effect, unless it is killed, interrupted or cancelled.
+    A ``refund`` cancels the last ``charge`` of the same call. A call that stores nothing must refund, unless it is
+    killed, interrupted or cancelled. ``by`` must be in ``EFFECTS``, too.
     """
     return _declare(effect, Delivery.AT_MOST_ONCE, by)
 

@@ -65,7 +65,7 @@ LOCKED = Raised("database is locked")
 """The result of a call that failed because another client held a lock."""
 
 Step = tuple[Any, object]
-"""What an operation of a model returns: the new state, and the result of the call."""
+"""The pair that an operation of a model returns, of the new state and the result of the call."""
 
 Invariant = Callable[[Any, Call, Any, object], bool]
 """A predicate on a transition. It receives the state before, the call, the state after, and the result."""
@@ -82,7 +82,7 @@ class ExplorationLimits:
 
 
 class Model:
-    """A specification of the target as a state machine, without I/O.
+    """A specification of the code under test as a state machine, without I/O.
 
     A subclass sets ``empty``, implements ``actions``, and adds a method for each operation, which takes the state and
     the arguments of the call and returns the new state and the result::
@@ -97,8 +97,11 @@ class Model:
             def add(self, state, amount):
                 return state + amount, state + amount
 
-    If several outcomes are correct, the method returns a list of such pairs. States must be hashable. Every public
-    method that a subclass adds is an operation, so the names of helpers must start with an underscore.
+    If several outcomes are correct, the method returns a list of such pairs. For a call that must raise, the result is
+    a :class:`Raised`. States must be hashable. Every public method that a subclass adds is an operation, so the names
+    of helpers must start with an underscore.
+
+    The check file also needs ``observe``, unless the model has :attr:`probes`. All other members are optional.
     """
 
     # Do not add public names to this class: a user's operation of the same name would stop being an operation.
@@ -120,7 +123,7 @@ class Model:
 
     @cached_property
     def operations(self) -> list[str]:
-        """The names of the operations: by default, the public methods that subclasses add to ``Model``."""
+        """The names of the operations. By default, these are the public methods that subclasses add to ``Model``."""
         added = dict.fromkeys(name for cls in type(self).__mro__ for name in vars(cls) if not hasattr(Model, name))
         return [name for name in added if not name.startswith("_") and callable(getattr(self, name))]
 
@@ -128,7 +131,7 @@ class Model:
 
     @property
     def worlds(self) -> Sequence[Model]:
-        """The models that are explored exhaustively: those in ``smaller``, and this one."""
+        """The models that are explored exhaustively, which are those in ``smaller`` and this one."""
         return (*self.smaller, self)
 
     @property
@@ -145,7 +148,10 @@ class Model:
 
     @property
     def invariants(self) -> Mapping[str, Invariant]:
-        """Predicates, by name, that must hold for every transition. They find mistakes in the model itself."""
+        """Predicates, by name, that must hold for every transition. They find mistakes in the model itself.
+
+        For example, ``{"not negative": lambda before, call, after, result: after >= 0}``.
+        """
         return {}
 
     # Observation
@@ -202,8 +208,9 @@ class Model:
     def excused(self, _call: Call, reply: object) -> bool:
         """Return whether the result ``reply`` may mean that the call gave up because another client was active.
 
-        By default, lock errors are excused. Override this if the library raises its own errors for locks. When no
-        other client is active, nothing is excused.
+        Such a call must have changed nothing. By default, lock errors such as "database is locked" are excused, even if
+        the library wraps them. Override this if it has errors of its own. When no other client is active, nothing is
+        excused.
         """
         if not isinstance(reply, Raised):
             return False

@@ -70,6 +70,7 @@ class LeaseQueue(Model):
     - ``open(path)`` returns a handle ``q``.
     - ``put(q, job)`` adds a job, which is a short string. The same string may be added twice.
     - ``claim(q)`` returns None, or a pair of the job and a ticket. The ticket is whatever ``ack`` and ``nack`` need.
+      The call must not block, so set its timeout to 0.
     - ``ack(q, ticket)`` marks the job as done, and returns whether the queue accepted the ticket.
     - ``nack(q, ticket)`` releases the job, and returns whether the queue accepted the ticket.
     """
@@ -79,10 +80,10 @@ class LeaseQueue(Model):
     ticket_ends: TicketEnd = "when claimed again"
     """When ``ack`` and ``nack`` stop accepting a ticket whose lease has expired.
 
-    - "with its lease": immediately.
-    - "at the next claim": once any worker has called ``claim``.
-    - "when claimed again": once the same job has been claimed again.
-    - "never": the ticket is always accepted.
+    - ``"with its lease"``: immediately.
+    - ``"at the next claim"``: once any worker has called ``claim``.
+    - ``"when claimed again"``: once the same job has been claimed again.
+    - ``"never"``: the ticket is always accepted, even when the job is done.
     """
     tries: int = 99
     """How often a job can be claimed in total."""

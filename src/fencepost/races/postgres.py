@@ -21,8 +21,11 @@ from fencepost.text import redact
 def postgres(server: str | None = None) -> Iterator[str]:
     """Create an empty PostgreSQL database for ``race``, and yield its URL. It is dropped at the end of the context.
 
-    By default, the database is on a temporary server, which starts once in each process. To use another one, pass its
-    URL as ``server``, or set ``FENCEPOST_DATABASE``. No existing database is changed, not even the one in that URL.
+    Use it as ``with fencepost.postgres() as url``.
+
+    Args:
+        server: The URL of a server. No existing database is changed, not even the one in that URL. The default is
+            ``$FENCEPOST_DATABASE``, or else a temporary server, which starts once in each process.
     """
     chosen = choose_server(server)
     with _new_database(chosen) as name, PostgresProxy(chosen.address, tcp=True) as proxy:

@@ -23,15 +23,19 @@ _racing = threading.Lock()
 
 
 class RaceFound(AssertionError):
-    """A schedule fails. The message explains it."""
+    """A schedule fails. The message explains it.
+
+    Attributes:
+        anomaly: The name of the anomaly, such as ``lost update (P4)``.
+        diagnostic: The parts of the message, as an object of an internal class.
+        schedule: The value for the argument ``schedule`` of ``race`` that runs the failing schedule first.
+    """
 
     __module__ = "fencepost"
 
     anomaly: str
-    """Its name, such as ``lost update (P4)``."""
     diagnostic: Diagnostic
     schedule: str
-    """The value for the argument ``schedule`` that runs it first."""
 
 
 class RaceWarning(UserWarning):
@@ -64,12 +68,16 @@ def race(
             counts as a second actor, but the two never overlap. This needs a ``check``.
         reset: Called before each schedule, to clear state outside of the database, such as a cache.
         tolerate: The errors with which an actor may give up, if it leaves nothing behind: members of ``Refusal``, and
-            exception classes.
-        budget: The most schedules to explore.
-        max_preemptions: If half of the budget is not enough, explore only the schedules with this many preemptions.
+            exception classes. By default, all members of ``Refusal``.
+        budget: The most schedules to explore. If half of it is not enough for all, the rest goes to those with the
+            fewest preemptions.
+        max_preemptions: In that second half, explore only the schedules with up to this many preemptions.
         schedule: A schedule to run before all others, as a failure prints it.
         loop: The event loop for coroutines, if they use a pool that belongs to it. It must run in another thread:
             ``await asyncio.to_thread(race, a, b, loop=asyncio.get_running_loop())``.
+
+    Returns:
+        How much was explored, if no schedule fails.
 
     Raises:
         RaceFound: A schedule fails.

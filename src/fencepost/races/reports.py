@@ -26,11 +26,11 @@ class Report:
     """What ``fencepost.race`` returns if no schedule fails."""
 
     schedules: int
-    """How many were explored."""
+    """The number of schedules that were run."""
     complete: bool
     """Whether every possible schedule is equivalent to one of those."""
     preemption_bound: int | None
-    """If not ``complete``: that still holds for all schedules with up to this many preemptions."""
+    """In an incomplete exploration, all schedules with up to this many preemptions were still covered."""
     refusals: Mapping[Reason, int]
     """For each tolerated refusal, the number of schedules in which it made an actor give up."""
     masked: Sequence[str]

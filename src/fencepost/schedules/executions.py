@@ -18,9 +18,13 @@ class Refusal(Enum):
     """An error with which a storage resolves a conflict between concurrent transactions."""
 
     SERIALIZATION_FAILURE = "serialization failure"
+    """The transaction conflicts with another one at its isolation level."""
     DEADLOCK = "deadlock"
+    """The statement would close a cycle of lock waits."""
     UNIQUE_VIOLATION = "unique violation"
+    """The statement would violate a unique or an exclusion constraint."""
     LOCK_NOT_AVAILABLE = "lock not available"
+    """The statement gave up on a lock, as with ``NOWAIT`` or SQLite's "database is locked"."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,7 +36,7 @@ class Traits:
 
 @dataclass(eq=False, kw_only=True)
 class Target:
-    """A check file that has been imported. ``docs/your-system.md`` describes the functions of its module."""
+    """A check file that has been imported. ``docs/check-file-reference.md`` describes its functions."""
 
     name: str
     module: ModuleType

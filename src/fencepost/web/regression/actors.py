@@ -54,7 +54,7 @@ class RequestActor:
 
 @dataclass(frozen=True)
 class Query:
-    """Call it to read the copy as it is now."""
+    """A query of the copy. Call it without arguments to get its current value."""
 
     stage: Stage
     read: Callable[[], object]

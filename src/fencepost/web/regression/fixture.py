@@ -24,7 +24,10 @@ from fencepost.web.results import Scenario
 
 
 class ReplayFixture:
-    """From the first call of ``request`` or ``two_users`` on, ``fencepost.race`` uses the copy as its database."""
+    """The requests that the original test has made, and a copy of its database.
+
+    Call ``request`` or ``two_users`` first. From then on, ``fencepost.race`` and the queries work on the copy.
+    """
 
     def __init__(self, original: OriginalRun, workspace: Workspace) -> None:
         self.dispatcher = Dispatcher()
@@ -39,11 +42,11 @@ class ReplayFixture:
         self._resources.close()
 
     def request(self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None) -> RequestActor:
-        """Return a request of the original test. The copy has the rows which the first of these requests found there.
+        """Return a request of the original test. The first call fills the copy with the rows that its request found.
 
         Args:
             endpoint: The method and the route, as ``pytest --fencepost`` prints them.
-            status: What the request must get by itself. A request that is refused would pass any race.
+            status: The status that it must get by itself. A request that is refused would pass any race.
             ordinal: Its number among the requests to that endpoint, from 1.
             scarce: A ``table.column`` with a stock or a limit, which is set so that it is enough for only one request.
         """
@@ -59,7 +62,7 @@ class ReplayFixture:
     def two_users(
         self, endpoint: str, *, status: int, ordinal: int = 1, scarce: str | None = None
     ) -> list[RequestActor]:
-        """Like ``request``, but also return the same request as a copy of its user makes it."""
+        """Like ``request``, but return two actors: the request of the test's user, and that of a copy of the user."""
         __tracebackhide__ = True
         try:
             return self._begin_contest(self._part(endpoint, status, ordinal), Scenario.TWO_USERS, scarce)
