@@ -80,12 +80,12 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def _platform_problem() -> str | None:
-    """Ask this before importing ``fencepost.web``, which is possible only on Linux."""
+    """Ask this before importing the engine, which is impossible on Windows."""
     from fencepost.errors import ConfigError  # noqa: PLC0415 - see above
-    from fencepost.host import require_linux  # noqa: PLC0415 - see above
+    from fencepost.host import require_supported_platform  # noqa: PLC0415 - see above
 
     try:
-        require_linux()
+        require_supported_platform()
     except ConfigError as error:
         return str(error)
     return None
@@ -101,6 +101,8 @@ def _reject_other_options(config: pytest.Config) -> None:
 @pytest.fixture
 def fencepost_postgres() -> Iterator[str]:
     """A fixture with the URL of a new, empty PostgreSQL database, on which ``fencepost.race`` works."""
+    if problem := _platform_problem():
+        pytest.fail(problem, pytrace=False)
     from fencepost.races.postgres import postgres  # noqa: PLC0415 - see above
 
     with postgres() as url:

@@ -2,6 +2,7 @@
 
 import ast
 import graphlib
+import re
 import sys
 from pathlib import Path
 
@@ -51,6 +52,35 @@ PURE_MODULES = {
     "re",
     "typing",
 }
+
+LINUX_ONLY = re.compile(
+    r"""
+    ^/proc\b | ^/dev/shm | LD_PRELOAD
+    | ^(
+        prctl | memfd_create | waitid | pidfd_\w+ | epoll | eventfd | pipe2 | sched_getaffinity | fdatasync
+        | F_OFD_\w+ | F_SETSIG | O_PATH | O_TMPFILE | ST_NOEXEC | TIOCOUTQ | RLIMIT_DATA
+        | AF_NETLINK | MSG_NOSIGNAL | POLLRDHUP | SO_PEERCRED | SOCK_SEQPACKET
+        | killpg | memory_maps | STATUS_SLEEPING
+    )$
+    """,
+    re.VERBOSE,
+)
+"""Paths and attributes that macOS lacks. The last line has those that mean something else there."""
+
+MAY_USE_LINUX = (
+    # These have an alternative for macOS.
+    "fencepost.host",
+    "fencepost.program.host",
+    "fencepost.program.processes",
+    # These need Linux by nature, and ask first, or are reached only through a module that does.
+    "fencepost.schedules.sleeping",
+    "fencepost.storage.faketime",
+    "fencepost.techniques.disk",
+    "fencepost.techniques.syscalls",
+    "fencepost.web.replay.kernel",
+    "fencepost.web.replay.limits",
+    "fencepost.workers",
+)
 
 
 def modules_in_package():
@@ -126,6 +156,26 @@ def test_the_package_has_no_relative_imports():
 def test_the_runtime_of_reproducers_needs_nothing_else_of_the_package():
     runtime = [module for module in MODULES if part_of(module) == "program"]
     assert {part_of(imported) for module in runtime for imported in own_imports_of(module)} == {"program"}
+
+
+def linux_only_names_in(file):
+    """Return the matching attributes, imported names and paths. Docstrings and comments may mention any."""
+    names = []
+    for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        match node:
+            case ast.Attribute(attr=name):
+                names.append(name)
+            case ast.ImportFrom(module=str(module)) if not module.startswith("fencepost"):
+                names += [alias.name for alias in node.names]
+            case ast.Constant(value=str(text)) if text.startswith(("/", "LD_")):
+                names.append(text)
+    return set(filter(LINUX_ONLY.search, names))
+
+
+def test_what_needs_linux_stays_in_its_modules():
+    found = {module: linux_only_names_in(file) for module, file in MODULES.items()}
+    assert {module: names for module, names in found.items() if names and not module.startswith(MAY_USE_LINUX)} == {}
+    assert all(any(found[module] for module in found if module.startswith(prefix)) for prefix in MAY_USE_LINUX)
 
 
 def test_the_models_of_the_package_are_pure():

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fencepost.declarations import at_least_once, busy, compensated, setup, unchecked
+from fencepost.host import require_supported_platform
 from fencepost.model.base import Call, Model, Raised, Step, Ticket
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.program.inside import did
@@ -121,6 +122,7 @@ def checks(
         allow_hosts: The servers to which the code under test may connect, as for ``--allow-host``.
         block_network: Whether to refuse all other outgoing connections, as for ``--block-network``.
     """
+    require_supported_platform()
     from fencepost.cli.suite import make_test  # noqa: PLC0415 - imports pytest
 
     caller = Path(sys._getframe(1).f_globals["__file__"])  # noqa: SLF001 - documented, despite the underscore
@@ -132,6 +134,7 @@ if not TYPE_CHECKING:  # or a type checker would accept any misspelled name
     def __getattr__(name: str) -> object:
         if name not in _LAZY:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        require_supported_platform()
         return getattr(importlib.import_module(_LAZY[name]), name)
 
     def __dir__() -> list[str]:

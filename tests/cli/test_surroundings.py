@@ -69,15 +69,6 @@ def test_a_noexec_mount_does_not_stop_redis(mounts, tmp_path):
     assert process.returncode == 0, process.stdout
 
 
-@pytest.mark.parametrize("change", ["sys.platform = 'darwin'", "sys.modules['fcntl'] = None; del os.fork"])
-def test_an_unsupported_platform_gets_one_line(change, tmp_path):
-    (tmp_path / "mine.py").write_text(RACY)
-    code = f"import os, sys; from fencepost.__main__ import main; {change}; sys.exit(main())"
-    process = run(tmp_path, sys.executable, "-c", code, "gate", "mine.py")
-    assert (process.returncode, process.stderr) == (2, "")
-    assert re.fullmatch("error: unsupported platform: Fencepost requires Linux.*\n", process.stdout)
-
-
 @pytest.mark.parametrize(
     "url", ["unix:///tmp/redis.sock", "mysql://me:s3cret@127.0.0.1/shop", "host=db password=s3cret"]
 )

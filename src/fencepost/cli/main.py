@@ -15,7 +15,7 @@ from typing import NoReturn
 from fencepost.cli.config import ProjectConfig
 from fencepost.cli.parser import Command, parse_command_line
 from fencepost.errors import ConfigError
-from fencepost.host import require_linux, require_posix
+from fencepost.host import require_supported_platform
 from fencepost.notices import Notice
 from fencepost.report.log import NoticeLog
 from fencepost.results import Verdict
@@ -52,10 +52,7 @@ def main() -> int:
 
 
 def _run(command: Command, arguments: argparse.Namespace, config: ProjectConfig) -> int:
-    if command.needs_linux:
-        require_linux()
-    else:
-        require_posix()
+    require_supported_platform()
     options = command.make_options(arguments, config)
     exit_status: int = importlib.import_module(command.module).run(options)
     return exit_status

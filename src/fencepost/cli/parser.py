@@ -80,7 +80,6 @@ class Command:
     help: str
     description: str
     epilog: str
-    needs_linux: bool = True
     takes_pytest_options: bool = False
     runs_user_code: bool = True
     """If not, the command has no network options, and ignores pyproject.toml."""
@@ -273,7 +272,6 @@ COMMANDS = (
         help="explain a kind of bug, and how to fix it",
         description="Explain a kind of bug, as named in error[KIND], with an example and the usual fix.",
         epilog="Exit status: 0, or 2 if the kind is unknown.",
-        needs_linux=False,
         runs_user_code=False,
     ),
     Command(
@@ -312,7 +310,6 @@ COMMANDS = (
         help="measure and compare the latency of operations",
         description="Measure the latency of calls that write. The files take turns running the same call sequences.",
         epilog="Exit status: 0 success, 2 a file cannot be measured.",
-        needs_linux=False,
     ),
     Command(
         name="judge",
@@ -322,7 +319,6 @@ COMMANDS = (
         help="check a recorded history for linearizability",
         description="Check whether a history recorded by another tool, such as Jepsen, is linearizable.",
         epilog="Exit status: 0 linearizable, 1 not linearizable, 2 the history is unreadable or the search gave up.",
-        needs_linux=False,
     ),
 )
 

@@ -3,14 +3,13 @@
 import contextlib
 import fcntl
 import os
-import re
 import threading
 import time
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import Any
 
 from fencepost.drivers.base import Interceptor
+from fencepost.host.files import is_known_to_hold_flock
 from fencepost.patching import like_builtin, patched
 from fencepost.traces import FileAction, FileOperation
 from fencepost.tracing import record
@@ -68,14 +67,4 @@ def awaits_inherited_flock() -> bool:
     if file is None or threading.active_count() > 1:
         return False
     inode = os.fstat(file if isinstance(file, int) else file.fileno()).st_ino
-    return _holds_flock(os.getpid(), inode) and not _holds_flock(os.getppid(), inode)
-
-
-def _holds_flock(pid: int, inode: int) -> bool:
-    """Return whether a file descriptor of the process has a ``flock`` on the file; see proc_pid_fdinfo(5)."""
-    lock = re.compile(rf"^lock:.* FLOCK .*:{inode} ", re.MULTILINE)
-    for info in Path(f"/proc/{pid}/fdinfo").glob("*"):
-        with contextlib.suppress(OSError):  # it has been closed meanwhile
-            if lock.search(info.read_text()):
-                return True
-    return False
+    return is_known_to_hold_flock(os.getpid(), inode) and not is_known_to_hold_flock(os.getppid(), inode)

@@ -10,11 +10,10 @@ import os
 import re
 from collections.abc import Callable, Iterator
 
-import psutil
-
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.server_clock import ServerClock
 from fencepost.errors import ConfigError
+from fencepost.host.processes import RunState, process_state
 from fencepost.program.postgres_exchange import Exchange
 from fencepost.schedules.actor import current_actor
 
@@ -83,7 +82,4 @@ def _is_blocked(exchange: Exchange) -> bool:
 
 def is_backend_asleep(pid: int) -> bool:
     """Return whether a process of a server on this machine sleeps. One that has exited does not."""
-    try:
-        return bool(psutil.Process(pid).status() == psutil.STATUS_SLEEPING)
-    except (psutil.NoSuchProcess, ProcessLookupError):  # the latter if the backend exits during the read
-        return False
+    return process_state(pid) is RunState.ASLEEP

@@ -6,16 +6,14 @@ import sys
 import threading
 from enum import IntEnum
 
+from fencepost.host.processes import RunState, own_children, process_state, thread_state
 from fencepost.program.file_patch import ignoring_files
-from fencepost.program.idle import scheduler_state
 from fencepost.program.threads import other_threads
 from fencepost.tracing import paused
 
 SLOTS = 4096  # the threads of one check have nearby ids, so they do not share a slot
 _AWAKE = b"\x01"
 _NOT_AWAKE = b"\x00"
-_ENDED_STATES = ("Z", "X", "")  # see proc_pid_stat(5); the last one stands for a thread that no longer exists
-_BUSY_STATES = ("R", "D")
 
 
 class Peers(IntEnum):
@@ -28,17 +26,22 @@ class Peers(IntEnum):
     """One is running, or waits for a CPU."""
 
 
+_PEERS = {RunState.ENDED: Peers.NONE, RunState.ASLEEP: Peers.IDLE, RunState.BUSY: Peers.BUSY}
+
+
 class RunningCalls:
     """The threads that are in a call and not waiting in a loop, in memory that is shared with all later forks."""
 
     def __init__(self) -> None:
         self._states = mmap.mmap(-1, SLOTS)
-        self._thread_ids = memoryview(mmap.mmap(-1, 4 * SLOTS)).cast("i")
+        self._pids = memoryview(mmap.mmap(-1, 8 * SLOTS)).cast("q")
+        self._thread_ids = memoryview(mmap.mmap(-1, 8 * SLOTS)).cast("q")
 
     def set_awake(self, *, is_awake: bool) -> None:
         """List the calling thread, or take it off the list."""
         thread_id = threading.get_native_id()
         slot = thread_id % SLOTS
+        self._pids[slot] = os.getpid()
         self._thread_ids[slot] = thread_id
         self._states[slot : slot + 1] = _AWAKE if is_awake else _NOT_AWAKE
 
@@ -49,7 +52,7 @@ class RunningCalls:
         slot = self._states.find(_AWAKE, 0)
         while slot >= 0:
             if slot != own_slot:
-                peers = max(peers, _peer(self._thread_ids[slot]))
+                peers = max(peers, _peer(self._pids[slot], self._thread_ids[slot]))
             slot = self._states.find(_AWAKE, slot + 1)
         return peers
 
@@ -57,10 +60,11 @@ class RunningCalls:
 def helpers() -> Peers:
     """Return what the threads, tasks and subprocesses of the code under test are doing. A call may wait for those."""
     current = threading.current_thread()
-    threads = [_peer(thread.native_id) for thread in other_threads() if thread is not current and thread.native_id]
+    thread_ids = [thread.native_id for thread in other_threads() if thread is not current and thread.native_id]
+    threads = [_peer(os.getpid(), thread_id) for thread_id in thread_ids]
     peers = max(threads, default=Peers.IDLE if has_other_tasks() else Peers.NONE)
     # An idle child may well be one of Fencepost's own.
-    return Peers.BUSY if Peers.BUSY in map(_peer, _children()) else peers
+    return Peers.BUSY if _has_busy_child() else peers
 
 
 def has_other_tasks() -> bool:
@@ -70,20 +74,11 @@ def has_other_tasks() -> bool:
     return bool(asyncio and loop and len(asyncio.all_tasks(loop)) > 1)
 
 
-def _peer(thread_id: int) -> Peers:
-    try:
-        with paused(), ignoring_files():
-            state = scheduler_state(f"/proc/{thread_id}/task/{thread_id}")
-    except (OSError, IndexError):  # the file is missing or empty
-        state = ""
-    if state in _ENDED_STATES:
-        return Peers.NONE
-    return Peers.BUSY if state in _BUSY_STATES else Peers.IDLE
+def _peer(pid: int, thread_id: int) -> Peers:
+    with paused(), ignoring_files():
+        return _PEERS[thread_state(pid, thread_id)]
 
 
-def _children() -> list[int]:
-    path = "/proc/thread-self/children"
-    if not os.access(path, os.R_OK):  # not every kernel has this file
-        return []
-    with paused(), ignoring_files(), open(path, "rb") as file:
-        return [int(pid) for pid in file.read().split()]
+def _has_busy_child() -> bool:
+    with paused(), ignoring_files():
+        return RunState.BUSY in map(process_state, own_children())

@@ -20,6 +20,15 @@ from fencepost.errors import ConfigError
 _LIBRARY = ctypes.CDLL(getattr(_sqlite3, "__file__", None))
 
 
+@functools.cache
+def _has_symbols() -> bool:
+    """If Python hides its own copy, the symbols may be those of another one, such as that of macOS."""
+    if not hasattr(_LIBRARY, "sqlite3_libversion"):
+        return False
+    _LIBRARY.sqlite3_libversion.restype = ctypes.c_char_p
+    return bool(_LIBRARY.sqlite3_libversion() == sqlite3.sqlite_version.encode())
+
+
 def database_pointer(connection: sqlite3.Connection) -> ctypes.c_void_p:
     """Return the ``sqlite3 *`` of a connection. It is valid as long as the connection exists."""
     # In CPython, it is the first field of `pysqlite_Connection`, right behind the object header.
@@ -28,7 +37,7 @@ def database_pointer(connection: sqlite3.Connection) -> ctypes.c_void_p:
 
 def set_busy_timeout(database: ctypes.c_void_p, timeout_ms: int) -> None:
     """Set how long a connection waits for a lock. Unlike the pragma, this is safe within a trace callback."""
-    if hasattr(_LIBRARY, "sqlite3_busy_timeout"):
+    if _has_symbols():
         _LIBRARY.sqlite3_busy_timeout(database, timeout_ms)
 
 
@@ -37,7 +46,7 @@ def lock_in_memory() -> None:
 
     No other process can use these databases. This lasts until the process ends, so call it only in a fork.
     """
-    if hasattr(_LIBRARY, "sqlite3_vfs_find"):
+    if _has_symbols():
         _LIBRARY.sqlite3_vfs_find.restype = ctypes.c_void_p
         exclusive_vfs = ctypes.c_void_p(_LIBRARY.sqlite3_vfs_find(b"unix-excl"))
         make_default = 1

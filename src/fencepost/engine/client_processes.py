@@ -4,7 +4,6 @@ Threads cannot stand in for processes if a handle holds a lock: ``lockf`` and a 
 threads apart, and only the death of a real process shows what the kernel or a server releases.
 """
 
-import ctypes
 import signal
 from collections.abc import Callable
 from dataclasses import replace
@@ -15,11 +14,11 @@ from typing import Any, Self
 from fencepost.engine.fork import Fork
 from fencepost.engine.session import Session
 from fencepost.engine.shared_clock import SharedClock
+from fencepost.host.orphans import end_with_parent
 from fencepost.model.base import WAIT
 from fencepost.model.clients import KILL, ClientCall
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.storage.base import RestlessStorage
-from fencepost.storage.server_process import PR_SET_PDEATHSIG
 
 ClientAction = Callable[["Client"], object]
 """A function for a client's process to run. It and its result, which must not be None, are pickled."""
@@ -106,7 +105,7 @@ class ClientProcesses:
             storage.settle(self._session.directory)
 
     def _serve(self, pipe: Connection) -> None:
-        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)  # a call that hangs would never notice otherwise
+        end_with_parent(signal.SIGKILL)  # a call that hangs would never notice otherwise
         Client(self._session, pipe, self.clock).serve()
 
 

@@ -13,6 +13,7 @@ from typing import Any, NoReturn, Self
 import psutil
 
 from fencepost.engine.pickling import Unpicklable, pickled_copy
+from fencepost.host.processes import is_live_child
 
 TEMPORARY_DIRECTORY = "tmp"
 """The name of the directory, within the scratch directory of a check, that ``tempfile`` uses."""
@@ -64,10 +65,7 @@ class Fork:
 
     def is_running(self) -> bool:
         """Return whether the child is alive, without reaping it. Only its parent can ask."""
-        try:
-            return os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None
-        except ChildProcessError:
-            return False
+        return is_live_child(self.pid)
 
     def kill(self) -> None:
         """Send SIGKILL, and wait until the child is gone and its locks are released."""

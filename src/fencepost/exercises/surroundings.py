@@ -1,6 +1,5 @@
 """Detects side effects on the process: changed settings, replaced functions, output, and leaked resources."""
 
-import contextlib
 import decimal
 import gc
 import locale
@@ -18,9 +17,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-import psutil
-
 from fencepost.engine.fork import STDERR, STDOUT
+from fencepost.host.processes import has_live_children, thread_count
+from fencepost.program.host_files import open_descriptors, path_of_descriptor
 from fencepost.target.environment import STORAGE_DIRECTORY
 
 SETTLE_S = 1.0  # how long to wait for a thread or a process that is about to exit
@@ -123,10 +122,10 @@ class Surroundings:
                 values[Change(f"prints {output!r}")] = True
         for path in self._files_outside_storage():
             values[Change(f"leaves the file {path} behind", may_settle=True)] = True
-        values[Change("leaves a thread running", may_settle=True)] = len(os.listdir("/proc/self/task"))
-        values[Change("leaves a child process running", may_settle=True)] = _has_live_children()
-        for target, count in Counter(map(os.readlink, os.scandir("/proc/self/fd"))).items():
-            values[Change(f"leaks a file descriptor: {target}", may_settle=True)] = count
+        values[Change("leaves a thread running", may_settle=True)] = thread_count()
+        values[Change("leaves a child process running", may_settle=True)] = has_live_children()
+        for target, count in Counter(map(path_of_descriptor, open_descriptors())).items():
+            values[Change(f"leaks a file descriptor: {target or 'not a file'}", may_settle=True)] = count
         for name, read in SETTINGS.items():
             values[Change(f"changes {name}")] = read()
         return values
@@ -139,13 +138,6 @@ class Surroundings:
                 if path.partition("/")[0] != STORAGE_DIRECTORY:
                     paths.append(path)
         return paths
-
-
-def _has_live_children() -> bool:
-    with contextlib.suppress(ChildProcessError):
-        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)  # raises if there is none; psutil is much slower
-        return any(child.status() != psutil.STATUS_ZOMBIE for child in psutil.Process().children())
-    return False
 
 
 def _loaded_standard_modules() -> list[str]:

@@ -17,6 +17,7 @@ from pathlib import Path
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind, ServerURL
 from fencepost.guard.policy import ALLOW_HOSTS, BLOCK_NETWORK, Policy
+from fencepost.host import fork_safe_environment
 from fencepost.text import add_secret
 
 URL_VARIABLES = {ServerKind.POSTGRES: "DATABASE_URL", ServerKind.REDIS: "REDIS_URL"}
@@ -83,7 +84,8 @@ def forget_libpq_settings() -> None:
     """Remove all settings that were meant for another PostgreSQL server."""
     # Keep names with an underscore, such as PG_CONFIG. The only such name that libpq reads is PGCONNECT_TIMEOUT.
     forget("PGCONNECT_TIMEOUT")
-    forget(*[name for name in os.environ if re.fullmatch("PG[A-Z]+", name)])
+    names = {name for name in os.environ if re.fullmatch("PG[A-Z]+", name)}
+    forget(*names - fork_safe_environment().keys())
 
 
 def add_secrets() -> None:

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable
 from enum import Enum
 from typing import Any, NamedTuple
 
+from fencepost.program.host_files import F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, path_of_descriptor
+
 
 class FileVerb(Enum):
     OPEN = "open"
@@ -48,6 +50,7 @@ OS_FILE_FUNCTIONS = {
     "pwritev": (FileVerb.WRITE, "fd"),
     "sendfile": (FileVerb.WRITE, "out_fd in_fd"),
     "copy_file_range": (FileVerb.WRITE, "src dst"),
+    "_fcopyfile": (FileVerb.WRITE, "in_fd out_fd"),  # `shutil` copies with this on macOS
     "truncate": (FileVerb.WRITE, "path"),
     "ftruncate": (FileVerb.WRITE, "fd"),
     "posix_fallocate": (FileVerb.WRITE, "fd"),
@@ -78,8 +81,8 @@ OS_FILE_FUNCTIONS = {
 """The verb of each function of ``os``, and the names of its first parameters, in the order of its audit event."""
 
 FILE_PARAMETERS = ("path", "fd", "out_fd", "in_fd", "src", "dst")
-FCNTL_LOCK_ATTEMPTS = {fcntl.F_SETLKW: fcntl.F_SETLK, fcntl.F_OFD_SETLKW: fcntl.F_OFD_SETLK}
-FCNTL_LOCK_COMMANDS = (*FCNTL_LOCK_ATTEMPTS, *FCNTL_LOCK_ATTEMPTS.values(), fcntl.F_GETLK, fcntl.F_OFD_GETLK)
+FCNTL_LOCK_ATTEMPTS = {fcntl.F_SETLKW: fcntl.F_SETLK, F_OFD_SETLKW: F_OFD_SETLK}
+FCNTL_LOCK_COMMANDS = (*FCNTL_LOCK_ATTEMPTS, *FCNTL_LOCK_ATTEMPTS.values(), fcntl.F_GETLK, F_OFD_GETLK)
 LOCK_IS_HELD = (BlockingIOError, PermissionError)
 """What an attempt to take a lock raises. POSIX allows either EAGAIN or EACCES."""
 
@@ -111,14 +114,6 @@ class FileCall(NamedTuple):
     """Those of ``open``, or the operation of ``flock``."""
     attempt: Callable[[], Any] | None = None
     """If ``run`` would wait for a lock, the same call except that it raises ``LOCK_IS_HELD`` instead."""
-
-
-def path_of_descriptor(descriptor: int) -> str:
-    """Return the kernel's name for an open file, or an empty string if the descriptor is not open."""
-    try:
-        return os.readlink(f"/proc/self/fd/{descriptor}")
-    except OSError:
-        return ""
 
 
 def file_arguments(arguments: dict[str, Any]) -> tuple[FileArgument, ...]:

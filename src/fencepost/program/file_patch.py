@@ -6,6 +6,7 @@ import functools
 import gc
 import io
 import os
+import posix
 import sys
 import tempfile
 import threading
@@ -102,7 +103,7 @@ class FilePatch:
         """Return the replacement of each function."""
         functions: dict[Any, Callable[..., Any]] = {io.open: self._open}
         for name in OS_FILE_FUNCTIONS:
-            if function := getattr(os, name, None):
+            if function := getattr(os, name, None) or getattr(posix, name, None):
                 functions[function] = functools.partial(self._call_os, name, function)
         functions[os.scandir] = functools.partial(self._scan, os.scandir)
         locks: dict[str, Callable[..., Any]] = {

@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from socket import SocketType
 
+from fencepost.program.host_sockets import SEND_WITHOUT_SIGPIPE
 from fencepost.program.postgres_wire import MessageParser, RowBatch, WireMessage, encode_messages
 
 PACKET_BYTES = 2**16  # more than a TLS record, so no decrypted data stays hidden from ``poll``
@@ -25,7 +26,8 @@ class WireChannel:
     def __init__(self, connection: socket.socket, limits: Mapping[bytes, int]) -> None:
         connection.setblocking(False)  # noqa: FBT003 - it takes no keyword
         if connection.family != socket.AF_UNIX:
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            with contextlib.suppress(OSError):  # macOS refuses this if the connection has been reset
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket = connection
         self.parser = MessageParser(limits)
         self.has_ended = False
@@ -98,7 +100,7 @@ class WireChannel:
     def _send_some(self, data: memoryview) -> int:
         if isinstance(self.socket, ssl.SSLSocket):
             return self.socket.send(data[:PACKET_BYTES])
-        return self.socket.send(data, socket.MSG_NOSIGNAL)  # the process may not ignore SIGPIPE
+        return self.socket.send(data, SEND_WITHOUT_SIGPIPE)  # the process may not ignore SIGPIPE
 
 
 def wait_until_readable(channels: Sequence[WireChannel], timeout_s: float | None = None) -> list[WireChannel]:

@@ -22,7 +22,7 @@ from fencepost.program.postgres_session import ProxySession
 from fencepost.program.postgres_sockets import PROXY_SOCKETS, UnpatchedSocket
 
 PROXY_THREAD_NAME = "fencepost proxy"
-MAX_SOCKET_DIRECTORY_BYTES = 70  # the whole path of a Unix socket must fit into 107
+MAX_SOCKET_DIRECTORY_BYTES = 69  # the whole path of a Unix socket must fit into 103 on macOS
 OPEN_PROXIES: "weakref.WeakSet[PostgresProxy]" = weakref.WeakSet()
 
 
@@ -61,6 +61,8 @@ class PostgresProxy:
                 self._listener.bind(str(self.address))
             self._listener.listen(socket.SOMAXCONN)
             self._listener.setblocking(False)  # noqa: FBT003 - it takes no keyword
+            # On macOS, shutting down the listener would not wake the thread that waits for it.
+            self._stop_sender, self._stop_receiver = map(cleanup.enter_context, PROXY_SOCKETS.open_pair())
             self._acceptor = threading.Thread(target=self._accept_all, name=PROXY_THREAD_NAME, daemon=True)
             self._acceptor.start()
             self._cleanup = cleanup.pop_all()
@@ -99,7 +101,7 @@ class PostgresProxy:
             return
         self._is_closed = True
         with self._cleanup:
-            self._stop_listening()
+            self._stop_sender.shutdown(socket.SHUT_WR)
             self._acceptor.join()
             for session in self.sessions:
                 session.close()
@@ -111,19 +113,19 @@ class PostgresProxy:
         with PROXY_SOCKETS.no_fork():  # this also waits for a connection that is being accepted
             return list(self._relays)
 
-    def _stop_listening(self) -> None:
-        with contextlib.suppress(OSError):
-            self._listener.shutdown(socket.SHUT_RDWR)
-
     def _accept_all(self) -> None:
+        poller = select.poll()
+        poller.register(self._listener, select.POLLIN)
+        poller.register(self._stop_receiver, select.POLLIN)
         try:
-            while poll_socket(self._listener, select.POLLIN, timeout_s=None) == select.POLLIN:
+            while poller.poll() == [(self._listener.fileno(), select.POLLIN)]:
                 with contextlib.suppress(BlockingIOError, ConnectionError):  # the client has given up
                     self._accept()
         except (OSError, RuntimeError) as error:  # out of descriptors or threads
             if not self._is_closed:
                 self.record_error(error)
-                self._stop_listening()  # otherwise clients would wait forever
+        finally:
+            self._listener.close()  # otherwise clients would wait forever
 
     def _accept(self) -> None:
         replace_blocking_cancel(cancel_behind_proxy)  # by now, the client's driver has been imported

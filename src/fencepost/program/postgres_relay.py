@@ -6,6 +6,7 @@ import socket
 from collections.abc import Callable
 from typing import Protocol
 
+from fencepost.program.host_sockets import peer_user_id
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.program.postgres_channel import SessionEnded, wait_until_readable
 from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
@@ -24,7 +25,6 @@ from fencepost.program.postgres_wire import (
     parse_startup_parameters,
     query_message,
 )
-from fencepost.program.socket_peers import peer_user_id
 
 AUTHENTICATION_OK = 0
 AUTHENTICATION_SASL = 10

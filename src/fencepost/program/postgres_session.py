@@ -8,6 +8,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 
+from fencepost.program.host_sockets import POLL_PEER_CLOSED
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.program.postgres_channel import SessionEnded, WireChannel, poll_socket
 from fencepost.program.postgres_literals import python_encoding
@@ -98,7 +99,7 @@ class ProxySession:
 
     def client_has_left(self) -> bool:
         """Return whether the client has closed its socket. On one machine, that is known as soon as it has done so."""
-        return bool(poll_socket(self.client.socket, select.POLLRDHUP)) or self.has_terminated or self.is_closed
+        return bool(poll_socket(self.client.socket, POLL_PEER_CLOSED)) or self.has_terminated or self.is_closed
 
     def is_busy(self) -> bool:
         """Return whether the client is logging in, has an exchange, or has sent or closed something unnoticed."""

@@ -1,5 +1,6 @@
 """The sockets of the PostgreSQL proxy: how they are opened, and what happens to them in a fork."""
 
+import _socket
 import contextlib
 import os
 import socket
@@ -50,6 +51,12 @@ class ProxySockets:
             connection = UnpatchedSocket(family)
             self.add(connection)
         return connection
+
+    def open_pair(self) -> list[socket.socket]:
+        with self.no_fork():
+            ends: list[socket.socket] = [UnpatchedSocket(fileno=end.detach()) for end in _socket.socketpair()]
+            self._sockets.update(ends)
+        return ends
 
     def _before_fork(self) -> None:
         self._lock.acquire()

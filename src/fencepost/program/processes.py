@@ -23,6 +23,12 @@ def is_alive(process: psutil.Process) -> bool:
         return False
 
 
+def signal_process_group(number: int, group: int) -> None:
+    """Send a signal to the processes that are left in a group, if any."""
+    with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS raises the latter if all are zombies
+        os.killpg(group, number)
+
+
 def signal_process_tree(number: int, process: psutil.Process, others: Iterable[psutil.Process] = ()) -> None:
     """Send a signal to the process group that ``process`` leads, to its descendants, and to ``others``.
 
@@ -30,8 +36,7 @@ def signal_process_tree(number: int, process: psutil.Process, others: Iterable[p
     """
     individually = [*others, *descendants_of(process)]  # list them first, because a killed process has no descendants
     if not _is_pid_reused(process):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, number)
+        signal_process_group(number, process.pid)
     for member in individually:
         with contextlib.suppress(psutil.NoSuchProcess):
             member.send_signal(number)

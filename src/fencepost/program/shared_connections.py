@@ -1,4 +1,4 @@
-"""Find out whether forked processes use an inherited connection at the same time. This reads /proc, so it needs Linux.
+"""Find out whether forked processes use an inherited connection at the same time.
 
 If they do, each may read the other's response. Whether that happens in one run is a matter of microseconds. So each
 child gets a stand-in for the connection, which accepts a request and never responds.
@@ -13,6 +13,7 @@ import time
 import warnings
 from collections.abc import Callable, Iterable
 
+from fencepost.program.host_files import open_descriptors
 from fencepost.program.idle import IDLE_POLL_S, poll_until_idle, real_sleep
 
 REQUEST_TIMEOUT_S = 2
@@ -22,7 +23,7 @@ REQUEST_TIMEOUT_S = 2
 def inherited_connections(is_relevant: Callable[[socket.socket], bool] = bool) -> list[int]:
     """Return the file descriptors of this process's connections to a server."""
     descriptors = []
-    for descriptor in map(int, os.listdir("/proc/self/fd")):
+    for descriptor in open_descriptors():
         with contextlib.suppress(OSError):  # it is no socket, or not connected
             is_blocking = os.get_blocking(descriptor)
             connection = socket.socket(fileno=descriptor)

@@ -43,7 +43,7 @@ async def meanwhile(
     a new ``scope()`` if that is given, such as ``anyio.CancelScope``, and otherwise through its task.
 
     The second task, and any cleanup after the call, get ``patience_s`` seconds, and then more until all threads are
-    idle. Without ``watch_threads`` they get a fixed time instead, and /proc is not read.
+    idle. Without ``watch_threads`` they get a fixed time instead, and the kernel is not asked.
     """
     import asyncio  # noqa: PLC0415 - see the module docstring
 
@@ -96,7 +96,7 @@ async def cancelled(call: AsyncCall, *moments: int, **options: Any) -> int:
 
 
 def blind_polls(patience_s: float) -> range:
-    """Return a fixed number of polls, to stand in for ``poll_until_idle`` where reading /proc is not reliable."""
+    """Return a fixed number of polls, to stand in for ``poll_until_idle`` where the kernel cannot be asked."""
     return range(IDLE_POLLS_IN_A_ROW + round(BLIND_POLLS_PER_SECOND * patience_s))
 
 

@@ -15,8 +15,10 @@ from typing import IO, Self, cast
 
 from fencepost.errors import ConfigError
 from fencepost.guard.policy import Policy
-from fencepost.host import require_linux
+from fencepost.host import fork_safe_environment, require_supported_platform
+from fencepost.host.orphans import family_environment
 from fencepost.notices import Inbox, Notice, Topic
+from fencepost.program.processes import signal_process_group
 from fencepost.report import messages
 from fencepost.results import Check, Result
 from fencepost.runner import protocol
@@ -55,7 +57,7 @@ class Runner:
     """
 
     def __init__(self, path: Path, settings: RunSettings | None = None, context: RunnerContext | None = None) -> None:
-        require_linux()
+        require_supported_platform()
         self._context = context or RunnerContext()
         self._inbox = Inbox()
         self._captured_output = tempfile.TemporaryFile()  # noqa: SIM115 - closed by ``close``
@@ -106,6 +108,8 @@ class Runner:
     def _start_process(self, path: Path) -> "subprocess.Popen[str]":
         environment = {
             **os.environ,
+            **family_environment(),
+            **fork_safe_environment(),
             **self._inbox.environment,
             **self._context.policy.environment,
             "PYTHONHASHSEED": "0",  # a seed can only reproduce a run if sets iterate in the same order
@@ -129,7 +133,7 @@ class Runner:
             self.process.wait(CLEANUP_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             # The check file started a thread that never finishes, or its import cannot be interrupted.
-            os.killpg(self.process.pid, signal.SIGKILL)
+            signal_process_group(signal.SIGKILL, self.process.pid)
             self.process.wait()
         self._responses.close()
 

@@ -8,6 +8,7 @@ from fencepost.engine.inferred import with_inferred_model
 from fencepost.engine.setup import with_completed_setup
 from fencepost.errors import ConfigError
 from fencepost.exercises.exercise import exercise_solved_by, load_exercise
+from fencepost.program.host import IS_LINUX
 from fencepost.settings import database_from_environment
 from fencepost.target.environment import Environment, prepared_environment
 from fencepost.target.loader import import_check_file, load_target
@@ -49,6 +50,8 @@ def load(source: Source, environment: Environment, exercise: str | None = None) 
 
 
 def _load_worker(source: Source, environment: Environment) -> WorkerTarget:
+    if not IS_LINUX:  # skipping a worker's waits needs the system call in which each of its threads sleeps
+        raise ConfigError(f"{source.path.name}: a whole worker can be checked only on Linux; use a container")
     home = environment.import_directory
     environment.resources.callback(environment.storage.remove, home)
     with contextlib.chdir(home):  # a worker may keep its files in its working directory

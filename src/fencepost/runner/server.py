@@ -4,7 +4,6 @@
 """
 
 import contextlib
-import ctypes
 import fcntl
 import os
 import select
@@ -20,6 +19,7 @@ from fencepost.engine.fork import STDERR, STDOUT
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
 from fencepost.guard.policy import Policy
+from fencepost.host.files import allow_usual_open_files
 from fencepost.report.endings import describe_error
 from fencepost.results import Check
 from fencepost.runner.call_suite import CallSuite
@@ -35,8 +35,6 @@ from fencepost.text import add_secret, one_line, printable_lines
 from fencepost.workers.target import WorkerTarget
 
 STDIN = 0
-PR_SET_CHILD_SUBREAPER = 36
-"""The option of prctl(2) that makes orphaned descendants our children, so that we can find and kill them."""
 
 
 class ClientGone(BaseException):
@@ -72,7 +70,7 @@ def _prepare_process() -> None:
     os.dup2(STDERR, STDOUT)
     # The import of a library may start a thread, and Python would then warn of every fork.
     warnings.filterwarnings("ignore", "This process .* is multi-threaded", DeprecationWarning)
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)  # any nonzero value turns the option on
+    allow_usual_open_files()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the client gets Ctrl-C too, and then closes the connection
     guard.install_permanently(Policy.from_environment())
 

@@ -1,19 +1,17 @@
 """Forks a process for each job, enforces its time limits, and cleans up after it."""
 
-import contextlib
 import os
 import signal
 from dataclasses import dataclass
 from functools import partial
 from typing import TypeVar, cast
 
-import psutil
-
 from fencepost.engine.activity import Activity, ActivityMonitor
 from fencepost.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
 from fencepost.engine.fork import Fork
 from fencepost.engine.stopwatch import Stopwatch
-from fencepost.program.processes import signal_process_tree
+from fencepost.host.orphans import Reaper
+from fencepost.program.processes import signal_process_group
 from fencepost.runner.child import Hang, Job, run_job
 from fencepost.storage.scratch import scratch_directory
 from fencepost.target.environment import STORAGE_DIRECTORY, Environment
@@ -53,10 +51,11 @@ class Killed:
 
 
 class Supervisor:
-    """Runs the jobs of one loaded file, one at a time. This process must be a subreaper (see prctl(2))."""
+    """Runs the jobs of one loaded file, one at a time. Create it before the file is imported."""
 
     def __init__(self, environment: Environment) -> None:
         self._environment = environment
+        self._reaper = Reaper()
 
     def run(self, job: Job[OutcomeT], limits: Limits) -> OutcomeT | Hang | Exit | Killed:
         """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
@@ -66,23 +65,14 @@ class Supervisor:
             try:
                 return cast("OutcomeT | Hang | Exit | Killed", _watch(child, activity, limits))
             finally:
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(child.pid, signal.SIGKILL)
+                signal_process_group(signal.SIGKILL, child.pid)
                 child.kill()
                 self.kill_orphans()
                 self._environment.storage.remove(scratch / STORAGE_DIRECTORY)
 
     def kill_orphans(self) -> None:
-        """Kill every process that a job or an import left behind. A subreaper adopts such orphans as its children."""
-        with contextlib.suppress(ChildProcessError):
-            os.waitpid(-1, os.WNOHANG)  # raises if there is no child at all, which saves the slow search of psutil
-            while orphans := self._orphans():  # an orphan may fork meanwhile, so search again each time
-                signal_process_tree(signal.SIGKILL, orphans[0], orphans)
-                os.waitpid(orphans[0].pid, 0)
-
-    def _orphans(self) -> list[psutil.Process]:
-        services = self._environment.resources.services
-        return [child for child in psutil.Process().children() if child.pid not in services]
+        """Kill every process that a job or an import left behind."""
+        self._reaper.kill_all(except_children=self._environment.resources.services)
 
 
 def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:

@@ -9,6 +9,7 @@ import psutil
 
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.server_clock import ServerClock
+from fencepost.program.host import IS_LINUX
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
 
@@ -16,9 +17,9 @@ LIBRARY_IN_PACKAGE = "vendor/libfaketime/src/libfaketime.so.1"
 
 
 def provide_libfaketime(resources: Resources) -> Path | None:
-    """Copy the library to where any user can load it, and return its path. Return None if it is not installed."""
+    """Copy the library to where any user can load it, and return its path. Return None if it is not available."""
     spec = importlib.util.find_spec("libfaketime")
-    if spec is None or spec.origin is None:
+    if not IS_LINUX or spec is None or spec.origin is None:
         return None
     directory = resources.enter_context(scratch_directory(executable=True))
     directory.chmod(WORLD_READABLE)
@@ -55,6 +56,8 @@ class Faketime:
 
 def remove_shared_memory(pid: int) -> None:
     """Delete the files that libfaketime created for a process. They would stay behind if the process were killed."""
+    if not IS_LINUX:
+        return
     for name in ("faketime_shm", "sem.faketime_sem"):
         with contextlib.suppress(OSError):
             Path(f"/dev/shm/{name}_{pid}").unlink()  # noqa: S108 - libfaketime chooses the path

@@ -7,15 +7,14 @@ directory that it can lock.
 import contextlib
 import fcntl
 import os
-import shutil
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 from fencepost.guard.addresses import SCRATCH_PREFIX
+from fencepost.host.files import is_noexec, preferred_scratch_parent
 from fencepost.storage.directory import remove_tree
 
-RAM_DISK = Path("/dev/shm")  # noqa: S108 - only as the parent for `mkdtemp`
 LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
 # Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.
 MIN_FREE_BYTES = 512 * 2**20
@@ -26,7 +25,7 @@ _UNLOCKED_PREFIX = "new-"
 
 @contextlib.contextmanager
 def scratch_directory(*, executable: bool = False) -> Iterator[Path]:
-    """Create a private directory for the duration of the context, in memory if there is room.
+    """Create a private directory for the duration of the context, in memory if there is room. Yield its real path.
 
     With ``executable``, prefer a file system from which programs and shared libraries can be loaded.
     """
@@ -54,17 +53,12 @@ def sweep(parent: Path | None = None) -> None:
 
 def _choose_parent(*, executable: bool) -> Path:
     candidates = [Path(tempfile.gettempdir()), LAST_RESORT]
-    if os.access(RAM_DISK, os.W_OK) and shutil.disk_usage(RAM_DISK).free > MIN_FREE_BYTES:
-        candidates.insert(0, RAM_DISK)
+    if preferred := preferred_scratch_parent(MIN_FREE_BYTES):
+        candidates.insert(0, preferred)
     for candidate in candidates:
-        if os.access(candidate, os.W_OK) and not (executable and _is_noexec(candidate)):
-            return candidate
+        if os.access(candidate, os.W_OK) and not (executable and is_noexec(candidate)):
+            return candidate.resolve()  # the kernel and SQLite report real paths, and on macOS /tmp is a link
     return candidates[0]
-
-
-def _is_noexec(directory: Path) -> bool:
-    """Return whether the file system is mounted ``noexec``, as some are by Docker and on hardened hosts."""
-    return bool(os.statvfs(directory).f_flag & os.ST_NOEXEC)
 
 
 @contextlib.contextmanager

@@ -1,7 +1,6 @@
 """Run a database server as a child process: find a free port, start it, wait until it is ready, and stop it."""
 
 import contextlib
-import ctypes
 import os
 import signal
 import socket
@@ -13,12 +12,12 @@ from typing import Any, TypeVar
 
 from fencepost.errors import ConfigError
 from fencepost.guard.rules import guard
+from fencepost.host.orphans import Leash
 from fencepost.storage.resources import Resources
 
 ResultT = TypeVar("ResultT")
 
 LOOPBACK = "127.0.0.1"
-PR_SET_PDEATHSIG = 1  # see prctl(2)
 PORT_ATTEMPTS = 5
 START_TIMEOUT_S = 30
 RETRY_INTERVAL_S = 0.005
@@ -32,8 +31,8 @@ class PortInUse(ConfigError):
 class ServerProcess:
     """A running server, which logs to ``directory``.
 
-    The server gets ``stop_signal`` when the resources are closed. The kernel also sends it that signal when the thread
-    that started it ends, even if Fencepost is killed. So start a server only from a thread that outlives it.
+    The server gets ``stop_signal`` when the resources are closed, and also if Fencepost is killed. On Linux, it already
+    gets that signal when the thread that started it ends. So start a server only from a thread that outlives it.
     """
 
     def __init__(
@@ -48,27 +47,25 @@ class ServerProcess:
     ) -> None:
         self._log = directory / "log"
         self._stop_signal = stop_signal
-        prctl = ctypes.CDLL(None).prctl  # in the child, the lookup might wait for a lock that another thread held
-
-        def stop_with_parent_thread() -> None:
-            prctl(PR_SET_PDEATHSIG, stop_signal)
-
+        self._leash = Leash(stop_signal)
         with self._log.open("w") as log:
             self._process = subprocess.Popen(  # noqa: S603 - our own command
                 command,
                 stdout=log,
                 stderr=log,
                 start_new_session=True,  # keep Ctrl-C from the server, which is still needed for cleaning up
-                preexec_fn=stop_with_parent_thread,  # noqa: PLW1509 - only the child itself can ask for this
+                preexec_fn=self._leash.in_child,  # noqa: PLW1509 - only the child itself can ask for this
                 **subprocess_options(directory, environment, user_id),
             )
         self.pid = self._process.pid
-        resources.keep_between_checks(self.pid)
         resources.callback(self.stop)
+        for pid in (self.pid, *self._leash.attach(self.pid)):
+            resources.keep_between_checks(pid)
 
     def stop(self) -> None:
         """Send ``stop_signal`` to the server if it is still running, and wait until it exits."""
         self._process.send_signal(self._stop_signal)
+        self._leash.release()
         self._process.wait()
 
     def require_running(self) -> None:
@@ -76,6 +73,7 @@ class ServerProcess:
         status = self._process.poll()
         if status is None:
             return
+        self._leash.release()
         lines = self._log.read_text(errors="replace").splitlines()
         log_tail = " ".join(lines[-LOG_TAIL_LINES:])
         # There is no specific exit status for a port that is taken, so look for "Address already in use" in the log.

@@ -5,16 +5,14 @@ The offsets in the header are those of https://www.sqlite.org/fileformat.html#th
 
 import _sqlite3
 import contextlib
-import fcntl
 import os
 import re
 import sqlite3
-import struct
-from collections.abc import Iterator
 from io import FileIO
 from pathlib import Path
 
 from fencepost.drivers.sqlite import connect_unwatched
+from fencepost.host.files import open_locked
 
 MAGIC = b"SQLite format 3"
 FORMAT_VERSIONS = slice(18, 20)  # for writing and for reading; they tell a write-ahead log from a rollback journal
@@ -22,8 +20,6 @@ CHANGE_COUNTER = slice(24, 28)  # a connection drops its page cache when this ch
 VERSION_VALID_FOR = slice(92, 96)  # a copy of the change counter
 ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
 
-# A `struct flock` for a write lock. The zeros in the rest of its 32 bytes select the whole file.
-_WHOLE_FILE_WRITE_LOCK = struct.pack("hh28x", fcntl.F_WRLCK, os.SEEK_SET)
 _DUMPED_ROW = re.compile(r'^INSERT INTO "(.+?)" VALUES(.*)', re.MULTILINE)
 # SQLite cannot check a database whose schema needs something that only the connections of the code under test have.
 _NEEDS_EXTENSION = re.compile(r"(unknown|no such) (function|collation|module|tokenizer)")
@@ -34,14 +30,10 @@ def is_database(path: str) -> bool:
     return os.path.isfile(path) and Path(path).read_bytes().startswith(MAGIC)
 
 
-@contextlib.contextmanager
-def open_exclusively(path: str) -> Iterator[FileIO]:
-    """Open a database file for reading and writing. Raise ``OSError`` if any connection has a lock on it."""
+def open_exclusively(path: str) -> FileIO:
+    """Open a database file for reading and writing. Raise ``OSError`` if any connection may have a lock on it."""
     # `FileTimeInterceptor` would take this for a write by the target, so pass the path as bytes, which it ignores.
-    with FileIO(os.fsencode(path), "r+") as file:
-        # Unlike a classic POSIX lock, an open file description lock also conflicts with the locks of this process.
-        fcntl.fcntl(file, fcntl.F_OFD_SETLK, _WHOLE_FILE_WRITE_LOCK)
-        yield file
+    return open_locked(os.fsencode(path))
 
 
 def overwrite(descriptor: int, content: bytes) -> None:

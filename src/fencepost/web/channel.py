@@ -2,13 +2,19 @@
 
 import _socket
 import array
+import contextlib
 import pickle
 import struct
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from posix import close, pipe  # tests may replace those of `os`
 from select import POLLIN, poll
 from typing import Any, Self
 
+from fencepost.host.sockets import LOSES_SOCKETS_IN_TRANSIT
+
 MAX_ATTACHMENTS = 64
+RECEIPT_TIMEOUT_S = 30
+"""A receiver that is silent for this long hangs, which the sender finds out when it waits for a response."""
 
 _HEADER = struct.Struct("!Q")
 _DESCRIPTOR_TYPE = "i"
@@ -43,15 +49,17 @@ class Channel:
         return self._socket.fileno()
 
     def send(self, message: object, attachments: Sequence["Channel"] = ()) -> None:
-        """Send a message. The attached channels stay open here, too."""
+        """Send a message. The attached channels stay open here, too, and may be closed at once."""
         payload = pickle.dumps(message)
         header = _HEADER.pack(len(payload))
         if not attachments:
             self._socket.sendall(header + payload)
             return
-        descriptors = array.array(_DESCRIPTOR_TYPE, [channel.fileno() for channel in attachments])
-        self._socket.sendmsg([header], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, descriptors)])
-        self._socket.sendall(payload)
+        descriptors = [channel.fileno() for channel in attachments]
+        with _awaiting_receipt() as receipt:
+            rights = array.array(_DESCRIPTOR_TYPE, descriptors + receipt)
+            self._socket.sendmsg([header], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, rights)])
+            self._socket.sendall(payload)
 
     def receive(self) -> Any:
         message, _ = self.receive_with_attachments()
@@ -59,11 +67,13 @@ class Channel:
 
     def receive_with_attachments(self) -> tuple[Any, list["Channel"]]:
         descriptors = array.array(_DESCRIPTOR_TYPE)
-        room = _socket.CMSG_SPACE(MAX_ATTACHMENTS * descriptors.itemsize)
+        room = _socket.CMSG_SPACE((MAX_ATTACHMENTS + 1) * descriptors.itemsize)
         try:
             header, ancillary, _, _ = self._socket.recvmsg(_HEADER.size, room)
             for _, _, data in ancillary:
                 descriptors.frombytes(data)
+            if descriptors and LOSES_SOCKETS_IN_TRANSIT:
+                close(descriptors.pop())  # the receipt
             (size,) = _HEADER.unpack(header + self._read(_HEADER.size - len(header)))
             payload = self._read(size)
         except ConnectionResetError:  # the other end was closed before it had read everything
@@ -73,9 +83,7 @@ class Channel:
 
     def is_ready(self, timeout_s: float) -> bool:
         """Wait until a message arrives or the other end is closed. The kernel measures the time."""
-        waiting = poll()
-        waiting.register(self.fileno(), POLLIN)
-        return bool(waiting.poll(timeout_s * 1000))
+        return _is_readable(self.fileno(), timeout_s)
 
     def ask(self, message: object, attachments: Sequence["Channel"] = ()) -> Any:
         self.send(message, attachments)
@@ -93,3 +101,26 @@ class Channel:
             chunks.append(chunk)
             size -= len(chunk)
         return b"".join(chunks)
+
+
+@contextlib.contextmanager
+def _awaiting_receipt() -> Iterator[list[int]]:
+    """Where that is necessary, yield one more descriptor to attach, and then wait until the receiver has closed it."""
+    if not LOSES_SOCKETS_IN_TRANSIT:
+        yield []
+        return
+    ours, theirs = pipe()
+    try:
+        try:
+            yield [theirs]
+        finally:
+            close(theirs)
+        _is_readable(ours, RECEIPT_TIMEOUT_S)
+    finally:
+        close(ours)
+
+
+def _is_readable(descriptor: int, timeout_s: float) -> bool:
+    waiting = poll()
+    waiting.register(descriptor, POLLIN)
+    return bool(waiting.poll(timeout_s * 1000))

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
-from fencepost.engine.stopwatch import process_tree
+from fencepost.host.processes import process_tree
 from fencepost.program.worker_protocol import map_shared_file
 from fencepost.workers.blocked import is_running, untimed_sleep
 

@@ -15,10 +15,10 @@ import psycopg
 import pytest
 import trustme
 
+from fencepost.program.host_sockets import owner_by_netlink, owner_in_tcp_table
 from fencepost.program.postgres_address import ServerAddress, server_address, url_with_address
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.program.postgres_wire import FromServer, WireMessage
-from fencepost.program.socket_peers import owner_by_netlink, owner_in_tcp_table
 from tests.program.proxy.observers import DRIVERS, TIMEOUT_S, fetch
 
 NOBODY = 65534

@@ -3,7 +3,7 @@
 import os
 from typing import NamedTuple
 
-from fencepost.program.file_calls import path_of_descriptor
+from fencepost.program.host_files import open_descriptors, path_of_descriptor
 
 
 class Inode(NamedTuple):
@@ -38,7 +38,7 @@ class DescriptorSet:
 
     def add_all_of_path(self, path: str) -> None:
         """Add each descriptor for which the kernel has this name. That also works for a deleted file."""
-        for descriptor in _open_descriptors():
+        for descriptor in open_descriptors():
             if path_of_descriptor(descriptor) == path:
                 self.add(descriptor)
 
@@ -58,11 +58,7 @@ class DescriptorSet:
         for descriptor in closed:
             del self._inodes[descriptor]
         if closed:
-            for descriptor in _open_descriptors():
+            for descriptor in open_descriptors():
                 if inode_of(descriptor) in closed.values():
                     self.add(descriptor)
         return bool(closed)
-
-
-def _open_descriptors() -> list[int]:
-    return [int(name) for name in os.listdir("/proc/self/fd")]

@@ -16,11 +16,11 @@ from collections.abc import Iterator, Sequence
 from enum import StrEnum, auto
 
 from fencepost.program.file_calls import FileArgument, FileCall, FileVerb
+from fencepost.program.host_files import DELETED
 from fencepost.schedules.footprints import OPAQUE, Access, Region, Space
 
 FILE = "file"
 END_OF_PATH = ""
-DELETED = " (deleted)"  # the kernel appends this to the path of an open file
 
 
 class Part(StrEnum):

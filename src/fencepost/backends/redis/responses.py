@@ -1,13 +1,12 @@
 """Waits until the server has executed a packet, and leaves the responses in the socket for the client to read."""
 
 import _socket
-import fcntl
 import select
 import socket
-import termios
 
 from fencepost.drivers.redis import send_unintercepted
 from fencepost.drivers.redis_connection import CRLF, AdminConnection
+from fencepost.host.sockets import unacknowledged_bytes
 
 NULL = (b"$-1\r\n", b"*-1\r\n", b"_\r\n")
 MAX_PEEK_BYTES = 2**16
@@ -50,7 +49,7 @@ def _is_unacknowledged(connection: socket.socket) -> bool:
     """Return whether some of the data that was sent is still on its way to the server."""
     if _poll(connection, 0) & (select.POLLHUP | select.POLLERR):
         return False
-    return any(fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)))
+    return unacknowledged_bytes(connection) > 0
 
 
 def _poll(connection: socket.socket, timeout_ms: int) -> int:

@@ -3,9 +3,10 @@
 import os
 from dataclasses import dataclass, field, replace
 from datetime import datetime
-from pathlib import Path
 from types import FrameType
 from typing import Self
+
+import psutil
 
 from fencepost.engine.invoker import TIME_BETWEEN_CALLS_S
 from fencepost.engine.normalization import normalize
@@ -183,8 +184,4 @@ class Runs:
 
 def _zone_at_startup() -> str | None:
     """Return the value that ``TZ`` had when this process was started, before it imported the code under test."""
-    for entry in Path("/proc/self/environ").read_bytes().split(b"\0"):
-        name, _, value = os.fsdecode(entry).partition("=")
-        if name == "TZ":
-            return value
-    return None
+    return psutil.Process().environ().get("TZ")

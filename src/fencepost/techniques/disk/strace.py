@@ -17,6 +17,7 @@ import psutil
 
 from fencepost.engine.fork import Fork
 from fencepost.errors import Unsupported
+from fencepost.program.host import IS_LINUX
 from fencepost.storage.files import FileStorage
 
 PR_SET_PTRACER = 0x59616D61
@@ -48,6 +49,8 @@ def require_strace(storage: object) -> None:
     """Raise ``Unsupported`` if strace is missing, or would not see the disk of this storage."""
     if not isinstance(storage, FileStorage):
         raise Unsupported("the storage is a server")
+    if not IS_LINUX:
+        raise Unsupported("strace needs Linux")
     if not shutil.which("strace"):
         raise Unsupported("strace is not installed")
 

@@ -10,18 +10,19 @@ from pathlib import Path
 
 from fencepost.backends.postgres.client import Client, QueryFailed
 from fencepost.errors import ConfigError
+from fencepost.host.orphans import end_with_parent
 from fencepost.races.servers import Server
 from fencepost.storage.directory import remove_tree
 from fencepost.text import add_secret
 from fencepost.web.channel import Channel
 from fencepost.web.examination.copies import Copies
-from fencepost.web.examination.processes import end_with_parent
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Done, Job
 from fencepost.web.options import Options
 from fencepost.web.records import NotExamined
+from fencepost.web.replay import kernel
 from fencepost.web.results import Results
 
 
@@ -64,7 +65,7 @@ class Examiner:
         """Return False for a pair that does not race on the rows of this test."""
         first, *others = replayers
         copy = workspace.copy_for(first)
-        results.caveats.update(copy.caveats)
+        results.caveats.update(copy.caveats, kernel.caveats())
         for replayer in replayers:
             workspace.prepare(replayer, copy)
         examination = Examination(copy, self.options, results)

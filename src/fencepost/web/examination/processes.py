@@ -1,14 +1,11 @@
 """Starts a module of Fencepost in a new interpreter, which has none of the mocks and patches of the tests."""
 
 import contextlib
-import ctypes
 import os
-import signal
 import subprocess
 import sys
 
 from fencepost.host import IMPORT_ROOT
-from fencepost.storage.server_process import PR_SET_PDEATHSIG
 from fencepost.web.channel import Channel
 
 
@@ -28,8 +25,3 @@ def start_module(name: str, *, shared: tuple[int, ...] = ()) -> tuple[subprocess
             start_new_session=True,  # Ctrl-C goes to pytest, which then stops this process in an orderly way
         )
     return process, ours
-
-
-def end_with_parent(signal_number: signal.Signals) -> None:
-    """Have this process signaled when the thread that has started it ends. If it has already, the channel is closed."""
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal_number)

@@ -16,12 +16,14 @@ from pathlib import Path
 
 from fencepost.backends.postgres.client import QueryFailed
 from fencepost.errors import ConfigError
+from fencepost.host.files import allow_usual_open_files
+from fencepost.host.orphans import end_with_parent
 from fencepost.races.servers import Server, choose_server
 from fencepost.storage.directory import remove_tree
 from fencepost.storage.postgres.databases import Databases
 from fencepost.web.channel import Channel
 from fencepost.web.examination.ledger import Ledger
-from fencepost.web.examination.processes import end_with_parent, start_module
+from fencepost.web.examination.processes import start_module
 from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job
 from fencepost.web.options import Options
 from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
@@ -130,6 +132,7 @@ def _failure(job: Job, obstacle: NotExamined) -> Done:
 
 def main() -> None:
     os.nice(NICENESS)
+    allow_usual_open_files()
     owner, listener = Channel(int(sys.argv[1])), socket.socket(fileno=int(sys.argv[2]))
     is_over = threading.Event()
 

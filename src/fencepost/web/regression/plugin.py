@@ -92,7 +92,7 @@ class RegressionTests:
         return str(self._new_directory())
 
     def _new_directory(self) -> Path:
-        return self._resources.enter_context(scratch_directory()).resolve()  # the sandbox compares real paths
+        return self._resources.enter_context(scratch_directory())
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:

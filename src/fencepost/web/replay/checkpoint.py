@@ -68,7 +68,7 @@ class Checkpoint:
         self.channel.close()
         if self._pid:
             for target in (self._pid, -self._pid):  # the group may not exist yet, and the process no longer
-                with contextlib.suppress(ProcessLookupError):
+                with contextlib.suppress(ProcessLookupError, PermissionError):  # the latter for zombies on macOS
                     kill(target, signal.SIGKILL)
             self._reap()
 

@@ -10,9 +10,12 @@ import posix
 import stat
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from fcntl import F_GETFL
 
-_DIRECTORY = "/proc/self/fd"
-_NULL_DEVICE = os.makedev(1, 3)
+from fencepost.host.files import reopen_for_reading
+from fencepost.program.host_files import open_descriptors, path_of_descriptor, real_fcntl
+
+_NULL_DEVICE = posix.stat(os.devnull).st_rdev
 _STANDARD_STREAMS = (0, 1, 2)
 
 
@@ -28,15 +31,10 @@ class Inherited:
     is_deleted: bool = False
 
 
-def path_of(descriptor: int) -> str:
-    """Return a path that leads to an open file, even if that was deleted."""
-    return f"{_DIRECTORY}/{descriptor}"
-
-
 def file_positions() -> dict[int, int]:
     """Call this before a fork. Both processes share each position, and the parent may soon read an upload."""
     positions = {}
-    for descriptor in map(int, posix.listdir(_DIRECTORY)):
+    for descriptor in open_descriptors():
         with contextlib.suppress(OSError):
             positions[descriptor] = posix.lseek(descriptor, 0, os.SEEK_CUR)
     return positions
@@ -49,7 +47,7 @@ def detach_descriptors(keep: Collection[int], positions: Mapping[int, int]) -> l
     file that it reads, and keep the test's locks and ports in use. The numbers stay taken, so nothing new gets one.
     """
     inherited = []
-    for descriptor in map(int, posix.listdir(_DIRECTORY)):
+    for descriptor in open_descriptors():
         try:
             status = posix.fstat(descriptor)
         except OSError:  # it was that of the directory
@@ -73,9 +71,9 @@ def replace_descriptor(descriptor: int, replacement: int) -> None:
 
 def _harmless_copy(descriptor: int, status: os.stat_result, position: int) -> int:
     is_file = stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode)
-    if is_file or posix.readlink(path_of(descriptor)).endswith("random"):
+    if is_file or path_of_descriptor(descriptor).endswith("random"):
         with contextlib.suppress(OSError):
-            private = posix.open(path_of(descriptor), os.O_RDONLY)
+            private = reopen_for_reading(descriptor)
             posix.lseek(private, position, os.SEEK_SET)
             return private
     return posix.open(os.devnull, os.O_RDWR)
@@ -84,14 +82,14 @@ def _harmless_copy(descriptor: int, status: os.stat_result, position: int) -> in
 def _describe(descriptor: int, status: os.stat_result) -> Inherited | None:
     if stat.S_ISSOCK(status.st_mode):
         return Inherited(descriptor, _peer_of(descriptor), is_file=False)
-    access = posix.lstat(path_of(descriptor)).st_mode  # the permissions of this link tell how the file was opened
-    if not access & stat.S_IWUSR:
+    access = real_fcntl(descriptor, F_GETFL) & os.O_ACCMODE
+    if access == os.O_RDONLY:
         return None
     if stat.S_ISFIFO(status.st_mode):
         return Inherited(descriptor, "a pipe", is_file=False)
     if stat.S_ISREG(status.st_mode):
-        name = posix.readlink(path_of(descriptor))
-        is_readable = bool(access & stat.S_IRUSR)
+        name = path_of_descriptor(descriptor)
+        is_readable = access == os.O_RDWR
         return Inherited(descriptor, name, is_file=True, is_readable=is_readable, is_deleted=not status.st_nlink)
     return None
 

@@ -1,6 +1,6 @@
 """The layer of the sandbox that also holds for code written in C. It needs no privileges.
 
-Each part does nothing if the kernel lacks it, or a container forbids it.
+Each part does nothing if the kernel lacks it, or a container forbids it. macOS has none of them.
 """
 
 import ctypes
@@ -10,6 +10,8 @@ import signal
 import struct
 from collections.abc import Callable
 from typing import NoReturn
+
+from fencepost.program.host import IS_LINUX
 
 _libc = ctypes.CDLL(None)
 
@@ -41,9 +43,21 @@ _PROT_READ = 1
 _handlers: list[object] = []  # the C library holds no reference
 
 
+def caveats() -> list[str]:
+    """Return what the user must know if this layer is missing."""
+    if IS_LINUX:
+        return []
+    return [
+        (
+            "only on Linux are replays stopped from writing to shared memory and mapped files, and their C extensions"
+            " from writing files, starting programs and opening connections"
+        )
+    ]
+
+
 def landlock_version() -> int:
     """Return 0 if Landlock is not available."""
-    return max(_system_call(_CREATE_RULESET, None, 0, _GET_VERSION), 0)
+    return max(_system_call(_CREATE_RULESET, None, 0, _GET_VERSION), 0) if IS_LINUX else 0
 
 
 def restrict(*, scratch: str, sockets: str) -> None:
@@ -75,7 +89,7 @@ def trap_connections(on_attempt: Callable[[], NoReturn]) -> None:
     A filter cannot read the address, but its size tells its family.
     """
     connect = _CONNECT_BY_MACHINE.get(posix.uname().machine)
-    if connect is None:
+    if connect is None or not IS_LINUX:
         return
     instructions = [  # the operation, how many instructions to skip if true and if false, and the operand
         (_LOAD, 0, 0, _CALL_OFFSET),
@@ -94,6 +108,8 @@ def trap_connections(on_attempt: Callable[[], NoReturn]) -> None:
 
 def trap_shared_memory(on_write: Callable[[list[str]], NoReturn]) -> None:
     """Make all shared memory read-only. A write calls the function with the names of the mapped files."""
+    if not IS_LINUX:
+        return
     names = set()
     for line in read_proc("maps").splitlines():
         addresses, permissions, *details = line.split(maxsplit=5)
@@ -103,14 +119,6 @@ def trap_shared_memory(on_write: Callable[[list[str]], NoReturn]) -> None:
             names.add(details[-1])
     if names:
         _on_fault(signal.SIGSEGV, lambda: on_write(sorted(names)))
-
-
-def create_memory_file() -> int:
-    """Return its descriptor. A Python that was built for an old C library, as conda's is, lacks ``os.memfd_create``."""
-    descriptor: int = _libc.memfd_create(b"copy", 0)
-    if descriptor < 0:
-        raise OSError("cannot create a file in memory")
-    return descriptor
 
 
 def read_proc(name: str) -> str:

@@ -1,14 +1,13 @@
 """Keeps a fork of the test process from outliving its examiner, and from exhausting the machine."""
 
 import contextlib
-import ctypes
 import os
 import posix
 import re
 import resource
-import signal
-from fcntl import F_SETFL, F_SETOWN, F_SETSIG
 
+from fencepost.host.sockets import end_on_activity
+from fencepost.program.host import IS_LINUX
 from fencepost.web.channel import Channel
 from fencepost.web.replay.kernel import read_proc
 
@@ -17,26 +16,27 @@ MAX_GROWTH_BYTES = 2 * 2**30
 MAX_FILE_BYTES = 2**30
 """Temporary files may be in memory, too."""
 
-_fcntl = ctypes.CDLL(None).fcntl  # pyfakefs replaces the function of the standard library
-
 
 def tether(lifeline: Channel, owner: int) -> None:
     """Have the kernel kill ``owner`` once the other end of a silent channel is closed. That also ends a hang in C.
 
     ``owner`` is this process, or the negated id of its group.
     """
-    _fcntl(lifeline.fileno(), F_SETOWN, owner)
-    _fcntl(lifeline.fileno(), F_SETSIG, signal.SIGKILL)
-    _fcntl(lifeline.fileno(), F_SETFL, os.O_ASYNC)
+    end_on_activity(lifeline.fileno(), owner)
     if lifeline.is_ready(0):  # it is closed already
         posix._exit(1)  # noqa: SLF001 - documented
 
 
 def limit_resources() -> None:
-    if used := re.search(r"VmData:\s*(\d+) kB", read_proc("status")):
-        _lower_limit(resource.RLIMIT_DATA, int(used[1]) * 1024 + MAX_GROWTH_BYTES)
     _lower_limit(resource.RLIMIT_FSIZE, MAX_FILE_BYTES)
     _lower_limit(resource.RLIMIT_CORE, 0)
+    if IS_LINUX:  # macOS does not enforce a limit on memory
+        _limit_memory()
+
+
+def _limit_memory() -> None:
+    if used := re.search(r"VmData:\s*(\d+) kB", read_proc("status")):
+        _lower_limit(resource.RLIMIT_DATA, int(used[1]) * 1024 + MAX_GROWTH_BYTES)
     with contextlib.suppress(OSError):  # if memory runs out, the kernel should kill this rather than the tests
         descriptor = posix.open("/proc/self/oom_score_adj", os.O_WRONLY)
         posix.write(descriptor, b"1000")

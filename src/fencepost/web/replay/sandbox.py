@@ -14,11 +14,12 @@ import tempfile
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
+from fencepost.program.host_files import path_of_descriptor
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.web.instances import instances_of
 from fencepost.web.orms.base import Address
 from fencepost.web.replay import kernel
-from fencepost.web.replay.descriptors import address_text, path_of
+from fencepost.web.replay.descriptors import address_text
 
 _WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
@@ -105,7 +106,7 @@ class Sandbox:
         elif event in _CONTENT_EVENTS or event in _ENTRY_EVENTS:
             self._check_file_event(event, arguments)
         elif event in ("fcntl.flock", "fcntl.lockf"):
-            self._check_file(os.path.realpath(path_of(arguments[0])), "locks")
+            self._check_file(_path_of(arguments[0]), "locks")
         elif event == "sqlite3.connect":
             self._check_sqlite(os.fsdecode(arguments[0]))
         elif event.startswith("socket."):
@@ -156,7 +157,12 @@ class Sandbox:
 def _joined(directory: int | None, path: Any) -> str:
     """Return one path for the arguments of a function in ``os``. Audit events have -1 for no directory."""
     if isinstance(path, int):
-        return path_of(path)
+        return _path_of(path)
     if directory is None or directory < 0:
         return os.fsdecode(path)
-    return os.path.join(path_of(directory), os.fsdecode(path))
+    return os.path.join(path_of_descriptor(directory), os.fsdecode(path))
+
+
+def _path_of(descriptor: int) -> str:
+    """MacOS may forget the path of a deleted file. There, such a file is always the replay's own, or a copy."""
+    return path_of_descriptor(descriptor) or os.devnull

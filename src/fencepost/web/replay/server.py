@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
+from fencepost.host import fork_safe_environment
 from fencepost.patching import like_builtin
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
@@ -106,6 +107,7 @@ class ForkServer:
     def _redirect(self, target: Target, before_statement: BeforeStatement) -> None:
         for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
             del os.environ[name]
+        os.environ.update(fork_safe_environment())
         self._sandbox = Sandbox(target.address, target.scratch, self._link.give_up)
         self._orm_name = target.orm
         with real_date_classes():

@@ -10,8 +10,8 @@ import posix
 from collections.abc import Iterable
 from typing import Protocol
 
-from fencepost.web.replay.descriptors import Inherited, path_of, replace_descriptor
-from fencepost.web.replay.kernel import create_memory_file
+from fencepost.host.files import copy_to_nameless_file, create_nameless_file
+from fencepost.web.replay.descriptors import Inherited, replace_descriptor
 
 MAX_COPIED_BYTES = 64 * 2**20
 """Each replay copies the files that are open for both reading and writing. A larger one stays read-only."""
@@ -36,20 +36,18 @@ def set_tripwires(descriptors: Iterable[Inherited]) -> list[Tripwire]:
                 # SQLite would write its journal next to the real file. The sandbox notices the use of a connection.
                 replace_descriptor(descriptor.number, posix.open(os.devnull, os.O_RDONLY))
             elif not descriptor.is_readable or status.st_size <= MAX_COPIED_BYTES:
-                tripwires.append(_FileTripwire(descriptor, status.st_size))
+                tripwires.append(_FileTripwire(descriptor))
     return tripwires
 
 
 class _FileTripwire:
     """A private copy of the file. To write a temporary file or a log is no breach."""
 
-    def __init__(self, descriptor: Inherited, size: int) -> None:
+    def __init__(self, descriptor: Inherited) -> None:
         self._descriptor = descriptor
-        self._copy = create_memory_file()
-        if descriptor.is_readable:
-            posix.sendfile(self._copy, descriptor.number, 0, size)
+        self._copy = copy_to_nameless_file(descriptor.number) if descriptor.is_readable else create_nameless_file()
         posix.lseek(self._copy, posix.lseek(descriptor.number, 0, os.SEEK_CUR), os.SEEK_SET)
-        posix.utime(path_of(self._copy), (0, 0))
+        posix.utime(self._copy, (0, 0))
         posix.dup2(self._copy, descriptor.number)
 
     def breach(self) -> str | None:

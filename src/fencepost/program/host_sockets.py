@@ -1,11 +1,23 @@
-"""Finds out which user owns the other end of a connection on this machine. This needs Linux."""
+"""Finds out who owns the other end of a connection on this machine, and whether it has been closed."""
 
 import contextlib
+import os
+import select
 import socket
 import struct
 import sys
 
+from fencepost.program.host import IS_LINUX
 from fencepost.program.postgres_sockets import UnpatchedSocket
+
+POLL_PEER_CLOSED = select.POLLRDHUP if IS_LINUX else select.POLLHUP
+"""The event of ``poll`` for a peer that sends no more, even if some of its data is still unread."""
+SEND_WITHOUT_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)
+"""A Python that was built for an old macOS lacks this flag. Python ignores the signal unless a program changes that."""
+
+DARWIN_SOL_LOCAL = 0
+DARWIN_LOCAL_PEERCRED = 1
+DARWIN_CREDENTIALS = struct.Struct("=4xI68x")  # of struct xucred: the user
 
 NETLINK_SOCK_DIAG = 4
 SOCK_DIAG_BY_FAMILY = 20
@@ -27,12 +39,33 @@ def peer_user_id(connection: socket.socket) -> int | None:
     A TCP socket that has been closed seems to belong to root. It is recognized by having no inode.
     """
     if connection.family == socket.AF_UNIX:
-        credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UNIX_CREDENTIALS.size)
-        _pid, user_id, _group_id = UNIX_CREDENTIALS.unpack(credentials)
-        return int(user_id)
-    for look_up in (owner_by_netlink, owner_in_tcp_table):
+        return unix_peer_user_id(connection)
+    look_ups = [owner_by_netlink, owner_in_tcp_table] if IS_LINUX else [owner_among_processes]
+    for look_up in look_ups:
         with contextlib.suppress(OSError):
             return look_up(connection.getpeername(), connection.getsockname())
+    return None
+
+
+def unix_peer_user_id(connection: socket.socket) -> int:
+    if IS_LINUX:
+        credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UNIX_CREDENTIALS.size)
+        _pid, user_id, _group_id = UNIX_CREDENTIALS.unpack(credentials)
+    else:
+        credentials = connection.getsockopt(DARWIN_SOL_LOCAL, DARWIN_LOCAL_PEERCRED, DARWIN_CREDENTIALS.size)
+        (user_id,) = DARWIN_CREDENTIALS.unpack(credentials)
+    return int(user_id)
+
+
+def owner_among_processes(local: TcpEnd, remote: TcpEnd) -> int | None:
+    """Search the sockets of each process that this user may inspect. It is most likely this one, or a new one."""
+    import psutil  # noqa: PLC0415 - on Linux, a standalone reproducer does without it
+
+    for pid in [os.getpid(), *reversed(psutil.pids())]:
+        with contextlib.suppress(psutil.Error, OSError):
+            process = psutil.Process(pid)
+            if any((each.laddr, each.raddr) == (local, remote) for each in process.net_connections("tcp4")):
+                return process.uids().effective
     return None
 
 
