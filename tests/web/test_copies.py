@@ -23,7 +23,7 @@ from fencepost.web.orms.alembic import NOT_MIGRATED, alembic_caveats
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
 from fencepost.web.recording.snapshots import take_snapshot
 from fencepost.web.records import NotExamined
-from fencepost.web.schemas.base import Declarations
+from fencepost.web.schemas.base import THE_COPY, Declarations
 
 
 @pytest.fixture(scope="module")
@@ -227,7 +227,7 @@ def test_a_snapshot_of_postgres_is_exact_and_goes_unnoticed(server, source, copy
 def test_the_copy_of_postgres_has_what_no_metadata_declares(server, source, copy_of):
     with engine_for(server, source).connect() as connection:
         copy = copy_of(take_snapshot(connection.connection, "postgresql"))
-    assert copy.caveats == ["the copy lacks the materialized view summary"]
+    assert copy.caveats == [f"{THE_COPY} lacks the materialized view summary"]
     assert copy.query("SELECT doubled, totals.total FROM shop.orders, totals") == [(10, 5)]
     assert refuses(copy, "INSERT INTO shop.orders (email) VALUES ('a@example.com')")
     assert not refuses(copy, "INSERT INTO shop.orders (email, state) VALUES ('a@example.com', 'paid')")
@@ -261,9 +261,9 @@ def test_the_copy_of_sqlite_has_what_no_metadata_declares(copy_of):
         INSERT INTO "Member" (email, nick, seats, team_id) VALUES ('A@example.com', 'Al', 2, 1)""")
     copy = copy_of(snapshot)
     assert [caveat.partition(" (")[0] for caveat in copy.caveats] == [
-        "the copy lacks the collation NOCASE of Member.nick",
-        "the copy lacks the default of Member.code",
-        "the copy lacks the trigger watch on team",
+        f"{THE_COPY} lacks the collation NOCASE of Member.nick",
+        f"{THE_COPY} lacks the default of Member.code",
+        f"{THE_COPY} lacks the trigger watch on team",
     ]
     assert copy.query('SELECT twice, emails.email FROM "Member", emails') == [(4, "A@example.com")]
     assert not refuses(copy, "INSERT INTO audit.log DEFAULT VALUES")
@@ -317,7 +317,7 @@ def test_a_table_that_a_migration_has_reflected_does_not_hide_the_declared_one()
 
 def test_a_copy_that_lacks_a_column_is_not_used(copy_of):
     snapshot = sqlite_snapshot("CREATE TABLE shape (xmin INT)")
-    with pytest.raises(NotExamined, match=r"a column that the copy lacks: shape\.xmin"):
+    with pytest.raises(NotExamined, match=r"the column shape\.xmin, which"):
         copy_of(snapshot)
 
 

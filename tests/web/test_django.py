@@ -11,7 +11,9 @@ def test_migrations_async_views_isolation_levels_and_several_databases(project):
     assert (finding["endpoints"], finding["symptom"]) == (["POST /visit"], "lost-update")
     assert (finding["location"]["file"], finding["location"]["function"]) == ("club/views.py", "visit")
 
-    assert outcome.obstacles("POST /bypass") == ["uses a connection that cannot be pointed at the copy"]
+    assert outcome.obstacles("POST /bypass") == [
+        "uses a database connection that Fencepost cannot redirect to PostgreSQL"
+    ]
     assert outcome.obstacles("POST /archive") == [
         "uses the database 'archive'; only the default database and its replicas are supported"
     ]

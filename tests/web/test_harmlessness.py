@@ -16,7 +16,7 @@ from fencepost.races.servers import choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination import replayer
 from fencepost.web.recording import recorder, traces
-from fencepost.web.records import NotExamined
+from fencepost.web.records import Aborted, NotExamined
 from fencepost.web.replay import checkpoint
 from tests.web.replays import in_replay
 
@@ -104,7 +104,7 @@ def test_the_examiner_does_not_wait_for_a_silent_checkpoint(monkeypatch, method)
     monkeypatch.setattr(replayer, "SILENCE_TIMEOUT_S", 0)
     ours, theirs = Channel.pair()
     silent = replayer.Replayer(SimpleNamespace(snapshot=None), ours)
-    with contextlib.closing(theirs), contextlib.closing(silent), pytest.raises(NotExamined, match="hangs"):
+    with contextlib.closing(theirs), contextlib.closing(silent), pytest.raises(Aborted, match="hangs"):
         getattr(silent, method)(None)
 
 

@@ -1,18 +1,21 @@
 """What was not examined must show in the results, and must not keep anything else from being examined."""
 
+import contextlib
 from types import SimpleNamespace
 
 import pytest
 
 from fencepost.races.servers import SERVER_VARIABLE, choose_server
+from fencepost.schedules.executions import Stalled
 from fencepost.web.channel import Channel
 from fencepost.web.examination.examiner import Examiner
 from fencepost.web.examination.ledger import MAX_ATTEMPTS, PASSED_OVER, Ledger
-from fencepost.web.examination.scenarios import Examination
+from fencepost.web.examination.replayer import receive
+from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Claim, Done, Job, Task
 from fencepost.web.options import Options
-from fencepost.web.records import InternalFailure, NotExamined, OrmName, Recording, Snapshot
+from fencepost.web.records import Aborted, InternalFailure, NotExamined, OrmName, Recording, Snapshot
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
 
@@ -64,10 +67,18 @@ def test_a_failure_releases_only_what_nobody_has_examined_and_not_forever():
     assert not claim(ledger, "GET /b", "xy")
 
 
-def test_a_bug_in_the_examination_of_a_pair_is_a_failure_of_fencepost():
+@pytest.mark.parametrize(("error", "kind"), [(KeyError(), InternalFailure), (Stalled(), Aborted)])
+def test_a_bug_or_a_timeout_in_the_race_of_a_pair_keeps_the_run_from_passing(error, kind):
     job, done = job_for("POST /a", "POST /b"), Done()
-    done.fail(job, job.tasks[0], InternalFailure("has hit a bug"))
-    assert list(map(type, done.results.endpoints["POST /a"].obstacles)) == [InternalFailure]
+    done.fail(job, job.tasks[0], as_obstacle(error))
+    assert list(map(type, done.results.endpoints["POST /a"].obstacles)) == [kind]
+
+
+def test_a_replay_that_gets_killed_is_aborted():
+    ours, theirs = Channel.pair()
+    theirs.close()
+    with contextlib.closing(ours), pytest.raises(Aborted):
+        receive(ours)
 
 
 @pytest.mark.parametrize("is_reachable", [True, False])
@@ -81,7 +92,8 @@ def test_the_loss_of_the_server_is_not_blamed_on_a_request(monkeypatch, tmp_path
     ours, theirs = Channel.pair()
     theirs.close()
     results = Examiner(choose_server(None), tmp_path, Options())._examine(job_for("POST /a"), [ours], None).results
-    assert obstacles(results) == {"POST /a": ["has odd rows" if is_reachable else "has no server for its copy"]}
+    reason = "has odd rows" if is_reachable else "cannot be replayed without the PostgreSQL server"
+    assert obstacles(results) == {"POST /a": [reason]}
     assert bool(results.failures) != is_reachable
 
 
@@ -108,8 +120,8 @@ def test_replays_that_do_less_than_their_tests(project):
     outcome = project("django_hazards").run("test_stock.py")
     assert "3 passed" in outcome.output
     assert outcome.examined == {"POST /take_and_visit", "POST /sell"}
-    assert outcome.obstacles("POST /take_or_visit") == ["writes visits_item in its test, but not on the copy"]
-    assert outcome.obstacles("POST /take_and_visit") == ["writes visits_item in its test, but not on the copy"]
+    unwritten = ["writes visits_item in its test, but not when it is replayed on PostgreSQL"]
+    assert outcome.obstacles("POST /take_or_visit") == outcome.obstacles("POST /take_and_visit") == unwritten
 
     (obstacle,) = outcome.obstacles("POST /sell")
     assert "repairs.txt" in obstacle

@@ -20,7 +20,9 @@ def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(proj
     outcome = project("sqlalchemy_setups").run("--fencepost-budget=1")
     assert "10 passed" in outcome.output
     assert len(outcome.examined) == 9
-    assert outcome.obstacles("POST /bypass") == ["uses a connection that cannot be pointed at the copy"]
+    assert outcome.obstacles("POST /bypass") == [
+        "uses a database connection that Fencepost cannot redirect to PostgreSQL"
+    ]
     assert outcome.report["caveats"] == []
     lines = {}
     for finding in outcome.report["findings"]:

@@ -24,7 +24,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
         ("POST /wrong/seat", "accepted-twice", "market_seat", "two users"),
         ("POST /wrong/withdraw", "accepted-twice", "market_wallet", "one user with market_wallet.balance set to 12.50"),
     ]
-    assert "with market_product.stock set to 2, there is enough for only one request" in outcome.output
+    assert "with market_product.stock set to 2, so that there is enough for only one request" in outcome.output
     for name in ("checkout", "redeem", "seat"):
         assert "two_users" in scenarios(outcome, f"POST /right/{name}")
     for name in ("withdraw", "remove_product"):
@@ -43,6 +43,6 @@ def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     for endpoint in ("POST /right/book", "POST /right/buy/<uuid:user_id>"):
         assert "two_users" in scenarios(outcome, endpoint)
     assert outcome.obstacles("POST /right/host/<uuid:user_id>") == [
-        "was not tried with two users, because a copy of its user gets the response 403 instead of 200"
+        "was not tried with two users, because a copy of the test's user gets the response 403 instead of 200"
     ]
     assert "6 passed" in outcome.output

@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from fencepost.web.records import InternalFailure, NotExamined, Recording
+from fencepost.web.records import Aborted, InternalFailure, NotExamined, Recording
 from fencepost.web.results import Results
 
 
@@ -60,8 +60,9 @@ class Done:
     def fail(self, job: Job, task: Task, obstacle: NotExamined) -> None:
         first, *others = [job.recordings[key] for key in task.requests]
         if others:
-            kind = InternalFailure if isinstance(obstacle, InternalFailure) else NotExamined
-            obstacle = kind(f"together with {others[0].endpoint}, {obstacle}")
+            # An unsupported stack may be that of the other endpoint, which reports it by itself.
+            kind = type(obstacle) if isinstance(obstacle, InternalFailure | Aborted) else NotExamined
+            obstacle = kind(f"was not raced against {others[0].endpoint}, because one of the two {obstacle}")
         self.results.endpoint(first.endpoint).add_obstacle(obstacle)
         self.results.attribute_to(first.test)
         self.unexamined.append(task)

@@ -94,6 +94,10 @@ class UnsupportedStack(NotExamined):
     """Fencepost cannot examine any request of this kind, so the run must not pass."""
 
 
+class Aborted(NotExamined):
+    """A process has timed out or was killed. That may depend on the load of the machine, so the run must not pass."""
+
+
 class InternalFailure(NotExamined):
     """Fencepost itself has failed, so the run must not pass."""
 

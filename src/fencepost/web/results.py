@@ -6,7 +6,7 @@ from enum import Enum, StrEnum, auto
 
 from fencepost.diagnostics import Diagnostic
 from fencepost.schedules.executions import Schedule
-from fencepost.web.records import NotExamined, UnsupportedStack
+from fencepost.web.records import Aborted, NotExamined, UnsupportedStack
 
 
 class Scenario(Enum):
@@ -96,11 +96,13 @@ class EndpointResult:
 
     writing_requests: int = 0
     examined_requests: int = 0
+    writes_sessions: bool = False
+    """Whether a request has written sessions and nothing else. That does not count as writing."""
     explorations: list[Exploration] = field(default_factory=list)
     obstacles: list[NotExamined] = field(default_factory=list)
     """Why some or all of its requests were not examined, or not in every scenario."""
-    unsupported_test: str = ""
-    """A test in which it has met an ``UnsupportedStack``."""
+    test_to_accept: str = ""
+    """A test in which it has met an obstacle that needs acceptance."""
 
     @property
     def is_examined(self) -> bool:
@@ -108,14 +110,16 @@ class EndpointResult:
         return bool(self.examined_requests or self.explorations)
 
     @property
-    def is_unsupported(self) -> bool:
-        return any(isinstance(obstacle, UnsupportedStack) for obstacle in self.obstacles)
+    def needs_acceptance(self) -> bool:
+        """Whether the run can pass only if the endpoint is in the file of accepted findings."""
+        return any(isinstance(obstacle, UnsupportedStack | Aborted) for obstacle in self.obstacles)
 
     def add(self, other: "EndpointResult") -> None:
         self.writing_requests += other.writing_requests
         self.examined_requests += other.examined_requests
+        self.writes_sessions |= other.writes_sessions
         self.explorations += other.explorations
-        self.unsupported_test = self.unsupported_test or other.unsupported_test
+        self.test_to_accept = self.test_to_accept or other.test_to_accept
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)
 
@@ -150,8 +154,8 @@ class Results:
     def attribute_to(self, test: str) -> None:
         """Take note that these are the results of one test."""
         for endpoint in self.endpoints.values():
-            if endpoint.is_unsupported:
-                endpoint.unsupported_test = test
+            if endpoint.needs_acceptance:
+                endpoint.test_to_accept = test
 
     def add(self, other: "Results") -> None:
         self.requests += other.requests

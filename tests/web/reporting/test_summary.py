@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 
-from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.records import Aborted, InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.results import EndpointResult, Exploration, Results, Scenario, Symptom
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
@@ -97,6 +97,7 @@ def test_the_summary_says_what_was_not_examined_and_why():
     bounded = Exploration(Scenario.PAIR, 40, is_complete=False, preemption_bound=2)
     endpoints = {f"POST /search{number}": EndpointResult() for number in range(6)} | {
         "GET /page": EndpointResult(writing_requests=3),
+        "POST /logout": EndpointResult(writes_sessions=True),
         "POST /upload": blocked(NotExamined("writes a file")),
         "POST /pay": replace(examined(NotExamined("starts a process")), explorations=[bounded]),
     }
@@ -106,14 +107,15 @@ def test_the_summary_says_what_was_not_examined_and_why():
         """\
 not examined:
   - writes a file: POST /upload
-  - writes only what was examined at another endpoint: GET /page
-  - wrote nothing in any test: POST /search0, POST /search1, POST /search2 and 3 more
+  - only writes through code that was examined with another endpoint: GET /page
+  - only writes the session table, which is not checked: POST /logout
+  - does not write to the database in any test: POST /search0, POST /search1, POST /search2 and 3 more
 only partly examined:
   - starts a process: POST /pay
 
 caveat: the copy has no triggers
 
-examined: 2 of 10 endpoints, 1 of them only partly
+examined: 2 of 11 endpoints, 1 of them only partly
 explored: 1 race completely and 1 race up to 2 preemptions (46 schedules); 1 crash point
 settings: ATOMIC_REQUESTS=True
 found:    no new findings
@@ -133,6 +135,7 @@ report:   results/web.html"""
         (Results(4, {"POST /a": blocked(MYSQL)}), "nothing was examined: POST /a uses MySQL, which is not supported"),
         (results_of(endpoints={"PUT /a": blocked(MYSQL), "PUT /b": examined(MYSQL)}), "each of PUT /a and PUT /b uses"),
         (results_of(endpoints={"PUT /a": examined(InternalFailure("has hit a bug"))}), "PUT /a has hit a bug; please"),
+        (results_of(endpoints={"PUT /a": examined(Aborted("hangs"))}), "PUT /a hangs; if the machine is overloaded"),
         (results_of(failures=["the service has died"]), "the service has died"),
         (results_of(unfinished=2), "the run stopped early, so this report is incomplete; the requests of 2 tests"),
     ],

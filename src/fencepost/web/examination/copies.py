@@ -22,7 +22,15 @@ from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.templates import complete_schema
 from fencepost.web.orms.base import Address
 from fencepost.web.records import InternalFailure, NotExamined, Snapshot, TableRows, UnsupportedStack
-from fencepost.web.schemas.base import Declarations, PostgresSchema, Schema, SqliteSchema, TableName, table_keys
+from fencepost.web.schemas.base import (
+    THE_COPY,
+    Declarations,
+    PostgresSchema,
+    Schema,
+    SqliteSchema,
+    TableName,
+    table_keys,
+)
 
 # ruff: noqa: S608 - all names and values are quoted
 
@@ -103,7 +111,8 @@ class Copies:
             raise
         except NotExamined as obstacle:  # a migration may write a file, for example
             self._databases.create(name, template=EMPTY_TEMPLATE)
-            return Declarations([f"the copy has only what the test database has, because the project {obstacle}"])
+            caveat = f"{THE_COPY} has only the schema of the test database, because the project {obstacle}"
+            return Declarations([caveat])
 
     @contextlib.contextmanager
     def _open(self, name: str, schema: Schema, caveats: list[str]) -> Iterator["Copy"]:
@@ -159,7 +168,7 @@ class Copy:
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""
         if unknown := sorted(name for name, table in tables.items() if table.rows and name not in self._columns):
-            raise NotExamined(f"is tested with a table that the copy lacks: {unknown[0]}")
+            raise NotExamined(f"is tested with the table {unknown[0]}, which cannot be created in PostgreSQL")
         wanted = {name: tables.get(name, TableRows((), [])) for name in self._columns}
         changed = {name: table for name, table in wanted.items() if table != self._loaded.get(name)}
         statements = [statement for name, table in changed.items() for statement in self._switch_checks(name, table)]

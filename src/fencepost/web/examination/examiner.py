@@ -86,10 +86,10 @@ class Examiner:
 
 def _blame_server(results: Results, outage: str) -> None:
     """Without a server, each request fails for what looks like a reason of its own, and the run might pass."""
-    results.failures.append(f"cannot reach the PostgreSQL server for the copies ({outage})")
+    results.failures.append(f"cannot reach the PostgreSQL server on which requests are replayed ({outage})")
     for endpoint in results.endpoints.values():
         if endpoint.obstacles:
-            endpoint.obstacles = [NotExamined("has no server for its copy")]
+            endpoint.obstacles = [NotExamined("cannot be replayed without the PostgreSQL server")]
 
 
 def main() -> None:

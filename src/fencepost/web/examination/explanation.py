@@ -37,7 +37,7 @@ _RACE_SYMPTOMS = {
     Symptom.LOST_UPDATE: "an update of {subject} is lost",
     Symptom.APPLIED_TWICE: "a change to {subject} is applied twice",
     Symptom.HALF_DONE: "one request fails, but still changes {subject}",
-    Symptom.NOT_SERIALIZABLE: "{subject} ends up as in no serial order",
+    Symptom.NOT_SERIALIZABLE: "{subject} ends up with different data than if the requests run one after the other",
     Symptom.MAIL_TWICE: "a mail is sent twice",
     Symptom.DUPLICATE_ROWS: "{subject} gets a duplicate row",
     Symptom.LEFTOVERS: "the request that fails leaves rows in {subject}",
@@ -81,7 +81,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         location=_locate(harm, [*race.baseline.alone, run]),
         actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
-        difference=_difference(harm, run, race.baseline.nearest(run.changes), "a serial order"),
+        difference=_difference(harm, run, race.baseline.nearest(run.changes), "a run without the race"),
         notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
         help=remedy_for(harm, conclusion.anomaly, recordings[0].orm),
     )

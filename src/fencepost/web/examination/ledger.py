@@ -10,7 +10,7 @@ from fencepost.web.results import Results
 
 MAX_ATTEMPTS = 3
 """How many tests get a turn at a feature, if their requests cannot be examined."""
-PASSED_OVER = "was passed over for a similar request, which then could not be examined"
+PASSED_OVER = "was skipped in favor of a similar request, which then could not be examined"
 
 
 class Ledger:

@@ -21,19 +21,19 @@ _TERMS = {
         lock="select_for_update() inside transaction.atomic()",
         relative_update="an F() expression, and save(update_fields=...) for the other columns",
         transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
-        after_commit="transaction.on_commit()",
+        after_commit="from transaction.on_commit()",
     ),
     OrmName.SQLALCHEMY: _Terms(
-        lock="with_for_update()",
+        lock="select(...).with_for_update()",
         relative_update="a SQL expression such as Model.column + 1",
         transaction="one transaction, with flush() in place of all but the last commit()",
-        after_commit="a call after session.commit()",
+        after_commit="after session.commit()",
     ),
 }
 
 _LOCK_OR_CONDITION = "read the row with {lock}, or make the write conditional and check how many rows it changed"
 _LOCK_OR_CLAIM = (
-    "read the row with {lock}, or first claim it with a conditional write, and continue only if that changed it"
+    "read the row with {lock}, or claim it first with a conditional update, and stop if that changes no row"
 )
 _UNIQUE_OR_LOCK = (
     "lock a parent row with {lock} before the check; if a value must be unique, add a constraint and handle its error"
@@ -43,13 +43,13 @@ _FOR_RACES = {
     Symptom.HALF_DONE: "read the row with {lock}, so that the second request waits for the first",
     Symptom.LEFTOVERS: "make all writes in {transaction}",
     Symptom.DUPLICATE_ROWS: _UNIQUE_OR_LOCK,
-    Symptom.SERVER_ERROR: "catch the error, and respond as to a request that comes second",
+    Symptom.SERVER_ERROR: "catch the error, and respond as if the other request had finished first",
 }
 _FOR_CRASHES = {
     Symptom.EFFECT_TWICE: "pass an idempotency key that is the same in the retry",
-    Symptom.EFFECT_BEFORE_COMMIT: "send it from {after_commit}",
+    Symptom.EFFECT_BEFORE_COMMIT: "send it {after_commit}",
     Symptom.EFFECT_LOST: "store it in the same transaction, and let a worker send it (an outbox)",
-    Symptom.MAIL_TWICE: "send it from {after_commit}",
+    Symptom.MAIL_TWICE: "send it {after_commit}",
 }
 
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, cast
 
 from fencepost.web.channel import Channel
-from fencepost.web.records import NotExamined, Recording
+from fencepost.web.records import Aborted, NotExamined, Recording
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Target
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.schemas.base import Declarations
@@ -58,7 +58,7 @@ class Replayer:
                 raise
             self._target = target
         elif target != self._target:
-            raise NotExamined("changes its tables in the middle of a test")
+            raise NotExamined("has a test that changes the database schema between its requests")
 
     def replay(self, elapsed_s: float, translation: Translation) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
@@ -86,7 +86,7 @@ class Replayer:
 def _receive_in_time(channel: Channel) -> Any:
     """A replay needs no such timeout, since the scheduler has its own."""
     if not channel.is_ready(SILENCE_TIMEOUT_S):
-        raise NotExamined("hangs in a fork of the test process, perhaps in a lock that another thread has held")
+        raise Aborted("hangs in a fork of the test process, perhaps on a lock that another thread was holding")
     return receive(channel)
 
 
@@ -95,7 +95,7 @@ def receive(channel: Channel) -> Any:
     try:
         message = channel.receive()
     except EOFError:
-        raise NotExamined("exits its process when it is replayed") from None
+        raise Aborted("exits or gets killed when it is replayed, perhaps for lack of memory") from None
     if isinstance(message, NotExamined):
         raise message
     return message
@@ -105,4 +105,4 @@ def _send(channel: Channel, message: object, attachments: Sequence[Channel] = ()
     try:
         channel.send(message, attachments)
     except OSError:
-        raise NotExamined("has lost its checkpoint, perhaps for lack of memory") from None
+        raise Aborted("cannot be replayed: the fork of its test has died, perhaps for lack of memory") from None

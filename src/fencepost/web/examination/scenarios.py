@@ -4,8 +4,9 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from fencepost.errors import ConfigError
-from fencepost.schedules.executions import Diverged, Inconclusive
+from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
 from fencepost.schedules.footprints import Region
+from fencepost.schedules.participant import STALL_TIMEOUT_S
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.changes import Verb
 from fencepost.web.examination.copies import Copy
@@ -19,7 +20,7 @@ from fencepost.web.examination.rivals.contests import Contest, UnfitContest, pla
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage
 from fencepost.web.options import Options
-from fencepost.web.records import InternalFailure, NotExamined
+from fencepost.web.records import Aborted, InternalFailure, NotExamined
 from fencepost.web.regression.writer import Lineup, Writer
 from fencepost.web.results import Exploration, Results, Scenario
 
@@ -125,6 +126,8 @@ def as_obstacle(error: Exception) -> NotExamined:
             return error
         case Diverged():
             return NotExamined("behaves differently each time that it is replayed")
+        case Stalled():
+            return Aborted(f"makes no progress for {STALL_TIMEOUT_S:g} s when it is replayed")
         case Inconclusive() | ConfigError():
             return NotExamined(f"cannot be explored ({error})")
         case _:

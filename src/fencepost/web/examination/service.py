@@ -88,7 +88,7 @@ class Service:
                 examiner = examiner or self._start_examiner()
                 done = examiner.ask(job, checkpoints)
             except ConfigError as error:
-                done = _failure(job, UnsupportedStack(f"has no server for its copy ({error})"))
+                done = _failure(job, UnsupportedStack(f"cannot be replayed without a PostgreSQL server ({error})"))
             except (EOFError, OSError):
                 if examiner is not None:
                     examiner.close()

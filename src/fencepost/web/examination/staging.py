@@ -47,11 +47,11 @@ def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
     response = alone.results[0].response
     status = part.replayer.recording.status
     if response is not None and response.error:
-        return NotExamined(f"fails on the copy ({response.error})")
+        return NotExamined(f"fails when it is replayed on PostgreSQL ({response.error})")
     if response is not None and response.status != status:
-        return NotExamined(f"responds {status} in its test, but {response.status} on the copy")
+        return NotExamined(f"responds {status} in its test, but {response.status} when it is replayed on PostgreSQL")
     if not alone.observation.changed_tables:
-        return NotExamined("changes no rows on the copy")
+        return NotExamined("changes no rows when it is replayed on PostgreSQL")
     # A refusal may have the same status, and still write a session or a log.
     tables = part.replayer.recording.written_tables
     if tables and tables.isdisjoint(_written_tables(alone)):
@@ -79,4 +79,4 @@ def _written_tables(run: Run) -> set[str]:
 
 
 def _unwritten(tables: Collection[str]) -> NotExamined:
-    return NotExamined(f"writes {listed(sorted(tables))} in its test, but not on the copy")
+    return NotExamined(f"writes {listed(sorted(tables))} in its test, but not when it is replayed on PostgreSQL")

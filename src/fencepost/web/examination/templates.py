@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, literal
 from fencepost.web.records import NotExamined
-from fencepost.web.schemas.base import Declarations, Definition, Schema, SqliteSchema, TableName
+from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName
 from fencepost.web.schemas.sqlite_to_postgres import translate
 
 # ruff: noqa: S608 - all names and values are quoted
@@ -57,7 +57,7 @@ def complete_schema(client: Client, schema: Schema, declarations: Declarations) 
     else:
         failures = list(_define(client, schema.definitions))
     _require_columns(client, schema)
-    return [*declarations.caveats, *(f"the copy lacks {failure}" for failure in failures)]
+    return [*declarations.caveats, *(f"{THE_COPY} lacks {failure}" for failure in failures)]
 
 
 def _define(client: Client, definitions: Iterable[Definition]) -> Iterator[str]:
@@ -89,4 +89,4 @@ def _require_columns(client: Client, schema: Schema) -> None:
     for table, columns in schema.columns.items():
         for column in columns:
             if column not in created.get(table, ()):
-                raise NotExamined(f"is tested with a column that the copy lacks: {table.name}.{column}")
+                raise NotExamined(f"is tested with the column {table.name}.{column}, which PostgreSQL does not accept")

@@ -97,7 +97,7 @@ class _Request:
 
     def replay(self, production: Production) -> Response:
         if self.body is None:
-            raise NotExamined("receives its body as a stream")
+            raise NotExamined("receives its body as a stream, which cannot be replayed")
         client = _Client(self.body or [{"type": "http.request", "body": b"", "more_body": False}], production)
         try:
             run_in_new_loop(client.request(self.application, self.scope), copy_context())

@@ -5,10 +5,10 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from fencepost.web.schemas.base import Schema, SqliteSchema
+from fencepost.web.schemas.base import THE_COPY, Schema, SqliteSchema
 
-NOT_MIGRATED = "the copy lacks any constraint that only a migration creates, because the tests do not run Alembic"
-ONLY_SQLITE = "the copy lacks any constraint that {} creates only in PostgreSQL, because the tests migrate SQLite"
+NOT_MIGRATED = f"{THE_COPY} lacks any constraint that only a migration creates, because the tests do not run Alembic"
+ONLY_SQLITE = THE_COPY + " lacks any constraint that {} creates only in PostgreSQL, because the tests migrate SQLite"
 
 _MAX_DEPTH = 5
 _NOT_SOURCE = ("node_modules", "site-packages", "__pycache__")

@@ -8,7 +8,7 @@ from fencepost.program.call_sites import CallStack
 from fencepost.web.records import NotExamined, OrmName, Snapshot
 from fencepost.web.schemas.base import Declarations
 
-MISSES_COPY = "uses a connection that cannot be pointed at the copy"
+MISSES_COPY = "uses a database connection that Fencepost cannot redirect to PostgreSQL"
 
 
 @dataclass(frozen=True, kw_only=True)

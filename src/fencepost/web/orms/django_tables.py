@@ -10,12 +10,12 @@ from fencepost.races.values import error_text
 from fencepost.web.instances import active_patchers
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import Snapshot
-from fencepost.web.schemas.base import Declarations
+from fencepost.web.schemas.base import THE_COPY, Declarations
 
 # ruff: noqa: SLF001 - only an override itself has a public way to undo it
 
-FROM_MODELS = "the copy lacks any constraint that only a migration creates"
-FROM_TESTS = "the copy has only the constraints of the models and of the test database"
+FROM_MODELS = f"{THE_COPY} lacks any constraint that only a migration creates"
+FROM_TESTS = f"{THE_COPY} has only the constraints of the models and of the test database"
 
 
 def create_tables(connection: Any, snapshot: Snapshot) -> Declarations:

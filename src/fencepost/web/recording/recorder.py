@@ -19,7 +19,7 @@ from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import InternalFailure, NotExamined, Recording
+from fencepost.web.records import Aborted, InternalFailure, NotExamined, Recording
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.results import Results
 
@@ -109,7 +109,7 @@ class Recorder:
             try:
                 checkpoint = Checkpoint(request)
             except Exception as error:  # noqa: BLE001 - the test must not see it
-                trace.obstacle = NotExamined(f"cannot be forked ({error_text(error)})")
+                trace.obstacle = Aborted(f"cannot be replayed: the test process cannot fork ({error_text(error)})")
             self._active.append(trace)  # only now, since a timeout of the test may interrupt the fork
         return checkpoint
 
@@ -130,7 +130,7 @@ class Recorder:
         self._ordinals[endpoint] += 1
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405):
-                self.results.endpoint(endpoint)
+                self.results.endpoint(endpoint).writes_sessions |= trace.writes_sessions
             return False
         result = self.results.endpoint(endpoint)
         result.writing_requests += 1
@@ -139,7 +139,7 @@ class Recorder:
             if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
                 return False
             if len(self._candidates) == MAX_KEPT * self._max_alike:
-                raise NotExamined(f"comes after {MAX_KEPT} other writing requests of its test")  # noqa: TRY301
+                raise NotExamined(f"is not among the first {MAX_KEPT} writing requests of its test")  # noqa: TRY301
             candidate.checkpoint.wait_until_detached()
         except NotExamined as obstacle:
             result.add_obstacle(obstacle)

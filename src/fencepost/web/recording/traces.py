@@ -46,6 +46,10 @@ class RequestTrace:
         return {use for use in self._uses if use.verb != READ and use.table not in SESSION_TABLES}
 
     @property
+    def writes_sessions(self) -> bool:
+        return any(use.verb != READ and use.table in SESSION_TABLES for use in self._uses)
+
+    @property
     def relevant_uses(self) -> set[Use]:
         """The writes, and the reads of the tables that are written. No other read can race with the same request."""
         written = {use.table for use in self.writes}
@@ -82,7 +86,7 @@ class RequestTrace:
             self.snapshot = take_snapshot(statement.connection, statement.vendor)
         except NotExamined as obstacle:
             self.obstacle = obstacle
-        except Exception as error:  # noqa: BLE001 - the test must go on
+        except Exception as error:  # noqa: BLE001 - the test must continue
             self.obstacle = NotExamined(f"has a database that cannot be read ({error_text(error)})")
 
 

@@ -68,9 +68,9 @@ class Writer:
             write(source)
             return replace(finding, regression_test=source.text())
         except NoInvariant:
-            reason = "no simple invariant shows its harm"
+            reason = "no simple query or count tells its outcome from a correct one"
         except Exception as error:  # noqa: BLE001 - a finding must not be lost over its test
-            reason = f"writing it has failed ({error_text(error)})"
+            reason = f"writing that test has failed ({error_text(error)})"
             stage.seed.restore(stage.seed.contents)
         self._results.caveats.add(f"a finding at {finding.endpoints[0]} has no regression test, because {reason}")
         return finding

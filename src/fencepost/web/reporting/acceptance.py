@@ -48,8 +48,8 @@ class Acceptance:
                 entries[key] = self._entry_for(finding, stale)
         if any(endpoint.is_examined for endpoint in self._results.endpoints.values()):  # or the run fails in any case
             for name, endpoint in self._results.endpoints.items():
-                if endpoint.is_unsupported:
-                    entry = AcceptedEndpoint(endpoint=one_line(name), test=one_line(endpoint.unsupported_test))
+                if endpoint.needs_acceptance:
+                    entry = AcceptedEndpoint(endpoint=one_line(name), test=one_line(endpoint.test_to_accept))
                     entries.setdefault(entry.endpoint, entry)
         return list(entries.values())
 

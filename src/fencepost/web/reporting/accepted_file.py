@@ -52,7 +52,7 @@ class AcceptedFinding:
 
 @dataclass(frozen=True, kw_only=True)
 class AcceptedEndpoint:
-    """An endpoint whose stack is not supported."""
+    """An endpoint whose stack is not supported, or whose replays time out or get killed."""
 
     endpoint: str
     test: str

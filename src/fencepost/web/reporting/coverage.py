@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from fencepost.text import counted, listed
+from fencepost.web.records import NotExamined
 from fencepost.web.results import EndpointResult, Exploration, Results, Scenario
 
 EndpointsByReason = Mapping[str, list[str]]
@@ -31,14 +32,14 @@ def coverage_of(results: Results) -> Coverage:
     endpoints = dict(sorted(results.endpoints.items()))
     examined = {name: endpoint for name, endpoint in endpoints.items() if endpoint.is_examined}
     others = {name: endpoint for name, endpoint in endpoints.items() if name not in examined}
-    not_examined = _by_obstacle(others)
+    not_examined = by_obstacle(others)
     for name, endpoint in others.items():
         if not endpoint.obstacles:
             not_examined.setdefault(_why_passed_over(endpoint, results), []).append(name)
     return Coverage(
         examined=list(examined),
         total=len(endpoints),
-        partly_examined=_by_obstacle(examined),
+        partly_examined=by_obstacle(examined),
         not_examined=not_examined,
         explorations=[each for endpoint in examined.values() for each in endpoint.explorations],
     )
@@ -64,17 +65,27 @@ def _depth(is_complete: bool, preemption_bound: int) -> str:  # noqa: FBT001 - i
     return f"up to {counted(preemption_bound, 'preemption')}" if preemption_bound else "in part"
 
 
-def _by_obstacle(endpoints: Mapping[str, EndpointResult]) -> dict[str, list[str]]:
+def by_obstacle(endpoints: Mapping[str, EndpointResult], kind: type[NotExamined] = NotExamined) -> dict[str, list[str]]:
+    return _by_reason(
+        (str(obstacle), name)
+        for name, endpoint in endpoints.items()
+        for obstacle in endpoint.obstacles
+        if isinstance(obstacle, kind)
+    )
+
+
+def _by_reason(reasons_and_endpoints: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
     names: dict[str, list[str]] = {}
-    for name, endpoint in endpoints.items():
-        for obstacle in endpoint.obstacles:
-            names.setdefault(str(obstacle), []).append(name)
+    for reason, name in sorted(reasons_and_endpoints):
+        names.setdefault(reason, []).append(name)
     return dict(sorted(names.items(), key=lambda item: (-len(item[1]), item[0])))
 
 
 def _why_passed_over(endpoint: EndpointResult, results: Results) -> str:
     if not endpoint.writing_requests:
-        return "wrote nothing in any test"
+        if endpoint.writes_sessions:
+            return "only writes the session table, which is not checked"
+        return "does not write to the database in any test"
     if not results.is_complete:
         return "was not reached before the run ended"
-    return "writes only what was examined at another endpoint"
+    return "only writes through code that was examined with another endpoint"

@@ -84,7 +84,7 @@ def describe_settings(report: Report) -> str:
 
 def describe_entry(entry: Accepted) -> str:
     if isinstance(entry, AcceptedEndpoint):
-        return one_line(f"{entry.endpoint} is no longer unsupported")
+        return one_line(f"{entry.endpoint} can now be examined")
     key = entry.key
     return one_line(f"{listed(entry.endpoints)} no longer shows {entry.symptom} of {key.subject} in {key.place}")
 

@@ -10,16 +10,20 @@ from pathlib import Path
 from fencepost.report.paths import relative_path
 from fencepost.report.reproducers import ReproducerFile
 from fencepost.text import counted, listed
-from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.records import Aborted, InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
-from fencepost.web.reporting.coverage import Coverage, coverage_of
+from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.regression_files import regression_files
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.results import Finding, Results
 
 MAX_NAMES = 3
+
+_ADVICE_AFTER_ABORT = (
+    "if the machine is overloaded, lower --fencepost-processes; if this happens every time, use --fencepost-accept"
+)
 
 
 class Status(StrEnum):
@@ -108,9 +112,10 @@ class Report:
         problems = [*self.results.failures, *self.errors]
         if not self.scope.is_finished or self.results.unfinished:
             problems.append(self._incomplete())
-        for obstacle, names in self._endpoints_with(InternalFailure).items():
+        for obstacle, names in by_obstacle(self.results.endpoints, InternalFailure).items():
             problems.append(f"{_subject(names)} {obstacle}; please report this")
-        problems += self._unsupported()
+        problems += self._unaccepted(UnsupportedStack, "to let the run pass without it, use --fencepost-accept")
+        problems += self._unaccepted(Aborted, _ADVICE_AFTER_ABORT)
         if not self.coverage.examined and not problems:
             problems.append(f"nothing was examined: {self._why_nothing()}")
         return problems
@@ -135,22 +140,14 @@ class Report:
             message += f"; the requests of {counted(self.results.unfinished, 'test')} were still being examined"
         return message
 
-    def _unsupported(self) -> list[str]:
+    def _unaccepted(self, kind: type[NotExamined], advice: str) -> list[str]:
         problems = []
-        for obstacle, names in self._endpoints_with(UnsupportedStack).items():
+        for obstacle, names in by_obstacle(self.results.endpoints, kind).items():
             if not self.coverage.examined:
                 problems.append(f"nothing was examined: {_subject(names)} {obstacle}")
             elif new := [name for name in names if not self.acceptance.accepts_endpoint(name)]:
-                problems.append(f"{_subject(new)} {obstacle}; to pass without that, use --fencepost-accept")
+                problems.append(f"{_subject(new)} {obstacle}; {advice}")
         return problems
-
-    def _endpoints_with(self, kind: type[NotExamined]) -> dict[str, list[str]]:
-        names: dict[str, list[str]] = {}
-        for name, endpoint in sorted(self.results.endpoints.items()):
-            for obstacle in endpoint.obstacles:
-                if isinstance(obstacle, kind):
-                    names.setdefault(str(obstacle), []).append(name)
-        return names
 
     def _why_nothing(self) -> str:
         results = self.results

@@ -7,6 +7,9 @@ from typing import NamedTuple
 
 from fencepost.backends.sql.quoting import identifier
 
+THE_COPY = "the PostgreSQL copy of the database"
+"""What a caveat calls it."""
+
 
 class TableName(NamedTuple):
     schema: str

@@ -34,7 +34,7 @@ class Contest:
 
     @property
     def name(self) -> str:
-        """It is the same in each run of the test."""
+        """Such as ``two users with product.stock set to 1``."""
         who = "two users" if self.twin else "one user"
         return f"{who} with {self.scarcity}" if self.scarcity else who
 
@@ -53,7 +53,7 @@ class Contest:
         if self.twin:
             notes.append("user B is a copy of the test's user")
         if self.scarcity:
-            notes.append(f"with {self.scarcity}, there is enough for only one request")
+            notes.append(f"this ran with {self.scarcity}, so that there is enough for only one request")
         return replace(finding, contest=self.name, diagnostic=replace(finding.diagnostic, notes=notes))
 
 
@@ -104,12 +104,12 @@ def staged_contest(copy: Copy, part: Part, contest: Contest) -> Iterator[StagedC
     """Raise ``UnfitContest`` unless each of the two requests works by itself."""
     rows = RowGraph.before(contest.once)
     if contest.twin and (table := contest.twin.ambiguous_table(rows, Usage.of(contest.once, rows))):
-        raise UnfitContest(f"it locks its user, who in the test also owns the row in {table}")
+        raise UnfitContest(f"it locks its user, who also owns the shared row of {table} in the test")
     with contextlib.ExitStack() as stack:
         try:
             stage = stack.enter_context(stage_with(copy, contest.rows.as_tables()))
         except NotExamined:
-            raise UnfitContest("a constraint does not allow the rows that this needs") from None
+            raise UnfitContest("a database constraint does not allow the rows that are needed for that") from None
         stage.contested = contest.contested
         first = _works_alone(stage, part, contest)
         if contest.twin is None:
@@ -118,14 +118,14 @@ def staged_contest(copy: Copy, part: Part, contest: Contest) -> Iterator[StagedC
         as_twin = replace(part, translation=contest.twin.translation)
         second = _works_alone(stage, as_twin, contest)
         if table := _written_as_original(second, contest.twin):
-            raise UnfitContest(f"a copy of its user still writes to {table} as the original user")
+            raise UnfitContest(f"a copy of the test's user still writes the original user's rows in {table}")
         yield StagedContest(stage, [part, as_twin], [first, second])
 
 
 def _works_alone(stage: Stage, part: Part, contest: Contest) -> Run:
     """The target of a redirect may have the name of the user in it, so compare only the status and the tables."""
     run = stage.run(part)
-    who = "a copy of its user" if part.translation else "its user, once there is a second one,"
+    who = "a copy of the test's user" if part.translation else "the test's user, with the changed rows,"
     response, usual = run.results[0].response, part.replayer.recording.status
     if response is not None and response.status != usual:
         raise UnfitContest(f"{who} gets the response {response.status} instead of {usual}")
