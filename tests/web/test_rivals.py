@@ -102,6 +102,15 @@ def test_a_twin_gets_what_is_personal_but_not_what_is_for_sale_or_exclusive():
     assert make_twin(SHOP, usage, ADA, evidently_owns(SHOP, usage)).originals == {ADA, SESSION, TOKEN}
 
 
+def test_a_twin_that_saves_a_shared_row_does_not_become_its_seller():
+    def translates_seller(**changes):
+        usage = usage_of(READ_PRODUCT, **changes)
+        return "products.seller_id" in make_twin(SHOP, usage, ADA, presumably_owns(usage)).translation
+
+    assert not translates_seller(changed={PRODUCT: row("products", 1, 1, 30, 500, 8, 4)})
+    assert translates_seller(inserted=[row("products", 2, 1, 30, 500, 8, 4)])
+
+
 @pytest.mark.parametrize(
     ("query", "contested"),
     [

@@ -1,5 +1,7 @@
 """Projects whose tests have one user, and plenty of everything."""
 
+from fencepost.web.examination.rivals.agenda import ALREADY_FOUND, NO_LIMIT, SAME_FOR_ALL
+
 
 def contests(outcome):
     """Return what each finding and each note is about. A list would show one that is reported twice."""
@@ -21,6 +23,8 @@ def test_django_users_compete_whichever_way_they_log_in(project):
         ("POST /wrong/checkout", "accepted-twice", "market_product", "two users with market_product.stock set to 2"),
         ("POST /wrong/join", "accepted-twice", "market_invitation", "two users"),
         ("POST /wrong/redeem", "accepted-twice", "market_redemption", "two users"),
+        ("POST /wrong/restock", "lost-update", "market_product", "two users"),
+        ("POST /wrong/sample", "lost-update", "market_product", "two users"),
         ("POST /wrong/seat", "accepted-twice", "market_seat", "two users"),
         ("POST /wrong/withdraw", "accepted-twice", "market_wallet", "one user with market_wallet.balance set to 12.50"),
     ]
@@ -29,8 +33,16 @@ def test_django_users_compete_whichever_way_they_log_in(project):
         assert "two_users" in scenarios(outcome, f"POST /right/{name}")
     for name in ("withdraw", "remove_product"):
         assert "two_users" not in scenarios(outcome, f"POST /right/{name}")
+    skipped = outcome.report["skipped"]
+    assert skipped["two_users"] == {
+        "neither user would read a row that the other one writes": ["POST /right/withdraw", "POST /wrong/withdraw"],
+        SAME_FOR_ALL: ["POST /right/remove_product"],
+    }
+    assert "POST /wrong/restock" in skipped["last_one"][ALREADY_FOUND]
+    assert "POST /right/seat" in skipped["last_one"][NO_LIMIT]
+    assert not any("POST /right/checkout" in names for names in skipped["last_one"].values())
     assert not any(map(outcome.obstacles, outcome.examined))
-    assert "11 passed" in outcome.output
+    assert "13 passed" in outcome.output
 
 
 def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):

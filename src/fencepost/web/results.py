@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
+from typing import NamedTuple
 
 from fencepost.diagnostics import Diagnostic
 from fencepost.schedules.executions import Schedule
@@ -90,17 +91,32 @@ class Exploration:
     """If it is not complete: all schedules with up to this many preemptions were explored."""
 
 
+class Competition(StrEnum):
+    """A race that is possible only if Fencepost can arrange the rows for it. The values are public."""
+
+    TWO_USERS = "two_users"
+    LAST_ONE = "last_one"
+
+
+class Skip(NamedTuple):
+    """A race that was not tried. Unlike an obstacle, this is normal: most requests use up no stock, for example."""
+
+    competition: Competition
+    reason: str
+
+
 @dataclass
 class EndpointResult:
     """An endpoint that has written to the database, or whose method suggests that it does."""
 
     writing_requests: int = 0
     examined_requests: int = 0
-    writes_sessions: bool = False
-    """Whether a request has written sessions and nothing else. That does not count as writing."""
     explorations: list[Exploration] = field(default_factory=list)
     obstacles: list[NotExamined] = field(default_factory=list)
     """Why some or all of its requests were not examined, or not in every scenario."""
+    skips: set[Skip] = field(default_factory=set)
+    writes_sessions: bool = False
+    """Whether a request has written sessions and nothing else. That does not count as writing."""
     test_to_accept: str = ""
     """A test in which it has met an obstacle that needs acceptance."""
 
@@ -119,6 +135,7 @@ class EndpointResult:
         self.examined_requests += other.examined_requests
         self.writes_sessions |= other.writes_sessions
         self.explorations += other.explorations
+        self.skips |= other.skips
         self.test_to_accept = self.test_to_accept or other.test_to_accept
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)

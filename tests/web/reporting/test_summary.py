@@ -6,8 +6,9 @@ from itertools import permutations
 import pytest
 
 from fencepost.web.records import Aborted, InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
-from fencepost.web.results import EndpointResult, Exploration, Results, Scenario, Symptom
+from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario, Skip, Symptom
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
 
 MYSQL = UnsupportedStack("uses MySQL, which is not supported")
@@ -124,6 +125,21 @@ report:   results/web.html"""
     assert report.status.exit_status == 0
     assert "POST /search5" in text_of(report_of(results, verbose=True))
     assert max(map(len, text_of(report, width=50).splitlines())) <= 50
+
+
+def test_the_summary_counts_the_races_that_were_skipped_and_says_why_on_request():
+    no_user, no_stock = Skip(Competition.TWO_USERS, "no user"), Skip(Competition.LAST_ONE, "no stock")
+    endpoints = {
+        "PUT /a": replace(examined(), skips={no_user, no_stock}),
+        "PUT /b": replace(examined(), skips={no_stock}),
+    }
+    quiet, verbose = (report_of(results_of(endpoints=endpoints), verbose=each) for each in (False, True))
+    phrase = "races between two users at 1 endpoint, and for the last item in stock at 2 endpoints"
+    assert f"skipped:  {phrase}; -v says why\n" in text_of(quiet)
+    assert "no race for the last item in stock:\n  - no stock: PUT /a and PUT /b\n" in text_of(verbose)
+    assert phrase in page.render(quiet)
+    assert "<h2>No race between two users</h2>" in page.render(quiet)
+    assert quiet.status.exit_status == 0
 
 
 @pytest.mark.parametrize(

@@ -54,10 +54,8 @@ class RequestRace:
     def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
         """An obstacle ends the search, and is added to those of the stage."""
         stage, executor = self._stage, self._executor
-        first, second = (run.execution for run in baseline.alone)
-        # A twin has other ids than the test's user, but normally takes the same steps.
-        do_the_same = self._scenario is not Scenario.PAIR and len(first.steps) == len(second.steps)
-        each_alone = first if do_the_same else None
+        # Two users are no mirror images, even if they take the same steps: one may own a row that both use.
+        each_alone = baseline.alone[0].execution if self._is_symmetric else None
         search = Search(
             executor.run, executor.independence, budget=budget, required_preemptions=1, each_alone=each_alone
         )

@@ -16,7 +16,7 @@ from fencepost.web.examination.harm import Baseline
 from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.agenda import Agenda
-from fencepost.web.examination.rivals.contests import Contest, UnfitContest, plan_contests, staged_contest
+from fencepost.web.examination.rivals.contests import Contest, UnfitContest, staged_contest
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage
 from fencepost.web.options import Options
@@ -42,11 +42,13 @@ class Examination:
             baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
             self._report(races, Scenario.DOUBLE_SUBMIT, Lineup([part, part], replayer))
             self._crash(stage, part, once, baseline.serial[0])
-        self._results.endpoint(replayer.recording.endpoint).examined_requests += 1
+        result = self._results.endpoint(replayer.recording.endpoint)
+        result.examined_requests += 1
         agenda = Agenda(baseline, races)
-        for contest in filter(agenda.needs, plan_contests(once)):
+        for contest in agenda.contests():
             with self._noting_obstacle(part):
                 self._compete(part, contest, agenda)
+        result.skips |= agenda.skips
 
     def examine_pair(self, later: Replayer, earlier: Replayer) -> bool:
         """Race two requests on the rows that the later one has found, or else on those that the earlier one has.
@@ -86,8 +88,10 @@ class Examination:
                 if agenda.admits(contest, staged):
                     _, races = self._race(*staged, contest.scenario)
                     lineup = Lineup(staged.parts, part.replayer, contest)
-                    self._report(agenda.news(contest, races), contest.scenario, lineup)
+                    self._report(agenda.record(contest, races), contest.scenario, lineup)
         except UnfitContest as reason:
+            if contest.scarcity is None:
+                agenda.skip(contest, str(reason))
             if not contest.is_guess:
                 self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
 

@@ -6,10 +6,13 @@ from dataclasses import dataclass
 
 from fencepost.text import counted, listed
 from fencepost.web.records import NotExamined
-from fencepost.web.results import EndpointResult, Exploration, Results, Scenario
+from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario
 
 EndpointsByReason = Mapping[str, list[str]]
-"""Each reason continues the sentence "This endpoint ...". The one that needs attention most comes first."""
+"""The reason that needs attention most comes first."""
+
+COMPETITION_NAMES = {Competition.TWO_USERS: "between two users", Competition.LAST_ONE: "for the last item in stock"}
+"""Each follows the word "race"."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -18,14 +21,25 @@ class Coverage:
     total: int
     partly_examined: EndpointsByReason
     not_examined: EndpointsByReason
+    skipped: Mapping[Competition, EndpointsByReason]
+    """Only those competitions that were skipped for some request."""
     explorations: list[Exploration]
 
     @property
     def endpoints_phrase(self) -> str:
         phrase = f"{len(self.examined):,} of {counted(self.total, 'endpoint')}"
-        if partly := {name for names in self.partly_examined.values() for name in names}:
-            phrase += f", {len(partly):,} of them only partly"
+        if partly := _count_endpoints(self.partly_examined):
+            phrase += f", {partly:,} of them only partly"
         return phrase
+
+    @property
+    def skipped_phrase(self) -> str:
+        """Such as "races between two users at 3 endpoints", or empty."""
+        phrases = [
+            f"{COMPETITION_NAMES[competition]} at {counted(_count_endpoints(reasons), 'endpoint')}"
+            for competition, reasons in self.skipped.items()
+        ]
+        return f"races {', and '.join(phrases)}" if phrases else ""
 
 
 def coverage_of(results: Results) -> Coverage:
@@ -41,6 +55,7 @@ def coverage_of(results: Results) -> Coverage:
         total=len(endpoints),
         partly_examined=by_obstacle(examined),
         not_examined=not_examined,
+        skipped={each: reasons for each in Competition if (reasons := _by_skip(examined, each))},
         explorations=[each for endpoint in examined.values() for each in endpoint.explorations],
     )
 
@@ -72,6 +87,19 @@ def by_obstacle(endpoints: Mapping[str, EndpointResult], kind: type[NotExamined]
         for obstacle in endpoint.obstacles
         if isinstance(obstacle, kind)
     )
+
+
+def _by_skip(endpoints: Mapping[str, EndpointResult], competition: Competition) -> dict[str, list[str]]:
+    return _by_reason(
+        (skip.reason, name)
+        for name, endpoint in endpoints.items()
+        for skip in endpoint.skips
+        if skip.competition is competition
+    )
+
+
+def _count_endpoints(reasons: EndpointsByReason) -> int:
+    return len({name for names in reasons.values() for name in names})
 
 
 def _by_reason(reasons_and_endpoints: Iterable[tuple[str, str]]) -> dict[str, list[str]]:

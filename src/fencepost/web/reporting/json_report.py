@@ -11,7 +11,7 @@ from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason
 from fencepost.web.reporting.keys import Key, key_of
 from fencepost.web.reporting.report import Report
-from fencepost.web.results import EndpointResult, Exploration, Finding
+from fencepost.web.results import Competition, EndpointResult, Exploration, Finding
 
 FILE_NAME = "web.json"
 
@@ -34,6 +34,7 @@ def render(report: Report) -> str:
         "endpoints": {one_line(name): _endpoint(endpoint) for name, endpoint in sorted(results.endpoints.items())},
         "not_examined": _reasons(report.coverage.not_examined),
         "partly_examined": _reasons(report.coverage.partly_examined),
+        "skipped": {each.value: _reasons(report.coverage.skipped.get(each, {})) for each in Competition},
         "caveats": sorted(map(one_line, results.caveats)),
     }
     return json.dumps(document, indent=1) + "\n"

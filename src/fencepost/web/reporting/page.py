@@ -16,6 +16,7 @@ from fencepost.web.reporting.presentation import (
     members_heading,
     place_of,
     remarks_of,
+    skipped_heading,
 )
 from fencepost.web.reporting.report import Report
 
@@ -34,6 +35,7 @@ _TEMPLATE_FUNCTIONS = (
     place_of,
     relative_path,
     remarks_of,
+    skipped_heading,
 )
 
 

@@ -10,7 +10,9 @@ from fencepost.report.layout import Remark, describe_location
 from fencepost.text import counted, listed, one_line
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause, Group
+from fencepost.web.reporting.coverage import COMPETITION_NAMES
 from fencepost.web.reporting.report import Report, abridged
+from fencepost.web.results import Competition
 
 _FOLDED_MESSAGES = {
     Kind.PARTIAL_WRITE: "are not atomic",
@@ -60,6 +62,10 @@ def member_label(group: Group, cause: Cause, *, verbose: bool) -> tuple[str, str
     others = [name for name in cause.endpoints if name not in finding.endpoints]
     suffix = f" (also from {abridged(others, verbose=verbose)})" if others else ""
     return finding.symptom, one_line(finding.subject + suffix)
+
+
+def skipped_heading(competition: Competition) -> str:
+    return f"no race {COMPETITION_NAMES[competition]}"
 
 
 def place_of(cause: Cause) -> str:

@@ -20,6 +20,7 @@ from fencepost.web.reporting.presentation import (
     members_heading,
     place_of,
     remarks_of,
+    skipped_heading,
 )
 from fencepost.web.reporting.report import Report, abridged
 
@@ -48,6 +49,8 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
         for cause in report.accepted:
             yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width)
         yield _examined_lines(report, width)
+        for competition, reasons in coverage.skipped.items():
+            yield _reason_lines(f"{skipped_heading(competition)}:", reasons, width, verbose=True)
     yield [
         *_reason_lines("not examined:", coverage.not_examined, width, verbose=verbose),
         *_reason_lines("only partly examined:", coverage.partly_examined, width, verbose=verbose),
@@ -128,6 +131,8 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     if coverage.examined:
         hint = "; -v shows the notes" if report.notes and not options.verbose else ""
         lines += row("explored", describe_explorations(coverage.explorations))
+        if coverage.skipped:
+            lines += row("skipped", coverage.skipped_phrase + ("" if options.verbose else "; -v says why"))
         lines += row("settings", describe_settings(report))
         lines += row("found", describe_found(report) + hint, styles.BAD if report.failing else "")
     if coverage.examined and not report.errors:

@@ -65,6 +65,12 @@ def test_withdraw(with_token, user, url):
     assert Wallet.objects.get().balance == 87.5
 
 
+@pytest.mark.parametrize("url", ["/wrong/restock", "/wrong/sample"])
+def test_stock(forced, user, url):
+    Product.objects.create(created_by=user, stock=10)
+    assert forced.post(url).status_code == 200
+
+
 def test_join(with_session):
     with_session.post("/wrong/join", {"invitation": Invitation.objects.create().pk})
     assert Invitation.objects.get().accepted_at

@@ -1,20 +1,32 @@
-"""Decides which contests are still worth a race, so that no cause is explored or reported twice."""
+"""Decides which contests are worth a race, so that no cause is reported twice, and says why the others are not."""
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from fencepost.web.examination.harm import Baseline, Harm, depends_on_user
 from fencepost.web.examination.races import HarmfulRace
-from fencepost.web.examination.rivals.contests import Contest, StagedContest
+from fencepost.web.examination.rivals.contests import Contest, StagedContest, plan_contests, why_no_second_user
 from fencepost.web.examination.stage import Run
-from fencepost.web.results import Scenario, Symptom
+from fencepost.web.results import Competition, Scenario, Skip, Symptom
+
+NO_LIMIT = "no stock, balance or limit was found that can be lowered until it is enough for only one request"
+ALREADY_REFUSED = "a second request is refused even without a lower stock or limit"
+ALREADY_FOUND = "another race on the same rows already has a finding"
+SAME_FOR_ALL = "the request writes the same for each user, so it was raced only as a double submit"
 
 _MISCOUNTS = (Symptom.APPLIED_TWICE, Symptom.LOST_UPDATE, Symptom.NOT_SERIALIZABLE)
 
 
 class Agenda:
-    """Begins with the outcome of the plain double submit. Go through the contests in the order of their plan."""
+    """The contests of one request. It begins with the outcome of the plain double submit."""
 
     def __init__(self, baseline: Baseline, races: Sequence[HarmfulRace]) -> None:
+        once = baseline.alone[0]
+        self._plan = plan_contests(once)
+        self._raced: set[Competition] = set()
+        self._reasons = {Competition.LAST_ONE: NO_LIMIT}
+        """Why each competition was left out, unless it is among those that were raced."""
+        if not any(contest.twin for contest in self._plan):
+            self._reasons[Competition.TWO_USERS] = why_no_second_user(once)
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
         """For each scenario that works without scarcity: A followed by B, and B by itself."""
         self._causes = {race.harm.cause for race in races}
@@ -23,27 +35,46 @@ class Agenda:
         """The tables about which another race would tell nothing new."""
         self._settle(Scenario.DOUBLE_SUBMIT, races)
 
-    def needs(self, contest: Contest) -> bool:
-        if contest.contested <= self._settled:
-            return False
-        if contest.scarcity is None:
-            return True
-        plain = self._plain.get(contest.scenario)
-        return plain is not None and not refuses_second(*plain, contest.contested)
+    @property
+    def skips(self) -> set[Skip]:
+        return {Skip(each, reason) for each, reason in self._reasons.items() if each not in self._raced}
+
+    def skip(self, contest: Contest, reason: str) -> None:
+        self._reasons[contest.competition] = reason
+
+    def contests(self) -> Iterator[Contest]:
+        """Yield those that are worth staging. That depends on what the earlier ones have shown."""
+        for contest in self._plan:
+            plain = self._plain.get(contest.scenario)
+            if contest.contested <= self._settled:
+                self.skip(contest, ALREADY_FOUND)
+            elif contest.scarcity is None:
+                yield contest
+            elif plain is None:  # two users do not work even with plenty in stock
+                continue
+            elif refuses_second(*plain, contest.contested):
+                self.skip(contest, ALREADY_REFUSED)
+            else:
+                yield contest
 
     def admits(self, contest: Contest, staged: StagedContest) -> bool:
-        """Return whether to race a contest that is needed. This runs its requests one after the other."""
-        if contest.scenario is Scenario.TWO_USERS and not depends_on_user(staged.alone):
-            return False  # it is a double submit by another name
+        """Return whether to race a contest. This runs its requests one after the other."""
+        if contest.twin and not depends_on_user(staged.alone) and not contest.has_lock_per_user:
+            self.skip(contest, SAME_FOR_ALL)
+            return False
         serial = staged.stage.run(*staged.parts)
         is_refused = refuses_second(serial, staged.alone[1], contest.contested)
         if contest.scarcity is not None:
             return is_refused
         self._plain[contest.scenario] = (serial, staged.alone[1])
-        return not (is_refused and self._lets_both_pass)  # a double submit has got past the same check
+        if is_refused and self._lets_both_pass:  # a double submit has got past the same check
+            self.skip(contest, ALREADY_FOUND)
+            return False
+        return True
 
-    def news(self, contest: Contest, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
+    def record(self, contest: Contest, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
         """Take note of the races of a contest, and return those that no earlier one has shown."""
+        self._raced.add(contest.competition)
         new = [race for race in races if self._is_new(contest, race.harm)]
         self._causes.update(race.harm.cause for race in races)
         if contest.scarcity is None:
@@ -72,7 +103,10 @@ def _matters(harm: Harm) -> bool:
 
 
 def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:
-    """A refusal may also look like success, as with a flash message. The request then leaves the tables alone."""
+    """Return whether B is refused if it runs after A.
+
+    A refusal may look like success, as with a flash message. The request then leaves the tables alone.
+    """
     if serial.outlines[1] != second_alone.outlines[0]:
         return True
     writes = [each for each in serial.statements if each.actor == 1 and each.has_committed_writes]

@@ -14,7 +14,7 @@ from fencepost.web.examination.rivals.users import evidently_owns, is_loaded_fir
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import stage_with
 from fencepost.web.records import NotExamined
-from fencepost.web.results import Finding, Scenario
+from fencepost.web.results import Competition, Finding, Scenario
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,6 +31,15 @@ class Contest:
     @property
     def scenario(self) -> Scenario:
         return Scenario.TWO_USERS if self.twin else Scenario.DOUBLE_SUBMIT
+
+    @property
+    def competition(self) -> Competition:
+        return Competition.LAST_ONE if self.scarcity else Competition.TWO_USERS
+
+    @property
+    def has_lock_per_user(self) -> bool:
+        rows = RowGraph.before(self.once)
+        return self.twin is not None and self.twin.has_own_lock(rows, Usage.of(self.once, rows))
 
     @property
     def name(self) -> str:
@@ -64,7 +73,10 @@ class StagedContest(NamedTuple):
 
 
 def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Contest]:
-    """Return first the contests of two users, beginning with the plain one, and then those of a double submit."""
+    """Return first the contests of two users, beginning with the plain one, and then those of a double submit.
+
+    A write without an earlier read is atomic, so it is contested only with ``includes_blind_writes``.
+    """
     rows = RowGraph.before(once)
     usage = Usage.of(once, rows)
     if includes_blind_writes:
@@ -77,6 +89,14 @@ def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Con
             contests = [plain, *(_scarce(once, guess, twin) for guess in guesses if guess.contested in contested)]
             break
     return [*contests, *(_scarce(once, guess, None) for guess in guess_scarcities(rows, usage))]
+
+
+def why_no_second_user(once: Run) -> str:
+    """Explain a plan that has no contest of two users."""
+    rows = RowGraph.before(once)
+    if requesting_user(rows, Usage.of(once, rows)) is None:
+        return "no user or cart was recognized in the queries"
+    return "neither user would read a row that the other one writes"
 
 
 def _twins(rows: RowGraph, usage: Usage) -> Iterator[tuple[Twin, bool]]:

@@ -53,6 +53,11 @@ class Twin:
                         owned = region.name
         return None
 
+    def has_own_lock(self, rows: RowGraph, usage: Usage) -> bool:
+        """Return whether the request locks a row of its user, which stops a double submit but not a second user."""
+        locks = [region for effects in usage.statements if not effects.writes for region in effects.locks]
+        return any(region.where and rows.is_within(row, region) for region in locks for row in self.originals)
+
     def _is_private(self, region: Region) -> bool:
         for column, text in region.where:
             originals = self.translation.get(f"{region.name}.{column}", {})
@@ -75,7 +80,21 @@ def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) ->
                 keys.renew(row, renewable)
     keys.spread()
     copies = [TableRow(row.table, keys.translated(row)) for row in originals]
-    return Twin(user, frozenset(originals), copies, keys.translation)
+    kept = set(_kept_references(rows, usage, user, follows))
+    translation = {column: values for column, values in keys.translation.items() if column not in kept}
+    return Twin(user, frozenset(originals), copies, translation)
+
+
+def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Iterator[str]:
+    """Yield each ``table.column`` through which a shared row refers to the user, before and after its update.
+
+    Django's ``save()`` writes all columns back. If these were translated, the twin would take the row over.
+    """
+    for old, new in usage.changed.items():
+        for key, parent in rows.parents(old):
+            is_unchanged = new is not None and rows.values(new, key.columns) == rows.values(old, key.columns)
+            if parent == user and is_unchanged and not follows(old.table, key):
+                yield from (f"{old.table}.{column}" for column in key.columns)
 
 
 def _belongings(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Collection[TableRow]:

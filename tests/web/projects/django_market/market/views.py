@@ -2,6 +2,7 @@
 
 from decimal import Decimal
 
+from django.contrib.auth.models import User
 from django.db import IntegrityError, transaction
 from django.db.models import F
 from django.urls import path
@@ -112,6 +113,26 @@ def wrong_join(request):
     Membership.objects.get_or_create(user=request.user)
     invitation.accepted_at = timezone.now()
     invitation.save()
+    return Response()
+
+
+@view
+def wrong_restock(request):
+    """The rows do not show who has done this. The lock stops only a double click."""
+    User.objects.select_for_update().get(pk=request.user.pk)
+    product = Product.objects.get()
+    product.stock += 1
+    product.save()
+    return Response()
+
+
+@view
+def wrong_sample(request):
+    """Both users take as many steps, but only the seller's can lose an update."""
+    product = Product.objects.get()
+    product.stock = (product.stock if product.created_by_id == request.user.pk else F("stock")) - 1
+    product.save()
+    Membership.objects.create(user=request.user)
     return Response()
 
 
