@@ -63,6 +63,28 @@ def test_a_value_is_taken_apart(value, expected):
     assert leaves_of(value) == tuple(Leaf(path, text) for path, text in expected.items())
 
 
+class Streamed:
+    status_code = 200
+
+    @property
+    def content(self):
+        raise RuntimeError("the body has not been read")
+
+
+class Detached:
+    def __init__(self):
+        self.id = 1
+
+    @property
+    def status_code(self):
+        raise RuntimeError("the session is closed")
+
+
+def test_a_property_that_raises_does_not_end_the_race():
+    assert leaves_of(Detached()) == (Leaf(".id", "1"),)
+    assert leaves_of(Streamed()) == (Leaf("", "<Streamed>", is_opaque=True),)
+
+
 def test_a_cycle_ends():
     value = [1]
     value.append(value)

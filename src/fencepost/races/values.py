@@ -141,11 +141,18 @@ def _public_slots(value: object) -> list[tuple[str, object]]:
 
 def _response_parts(value: object) -> list[tuple[str, object]]:
     """Return the status and the body of an HTTP response. Its other attributes lead into the whole framework."""
-    status = getattr(value, "status_code", None)
+    status = _attribute_or_none(value, "status_code")
     if not isinstance(status, int):
         return []
     for name in ("content", "data", "body"):
-        body = getattr(value, name, None)
+        body = _attribute_or_none(value, name)
         if isinstance(body, bytes):
             return [(".status_code", status), (f".{name}", body)]
     return []
+
+
+def _attribute_or_none(value: object, name: str) -> object:
+    try:
+        return getattr(value, name)
+    except Exception:  # noqa: BLE001 - a property may need a body that was not read, or an ORM's closed session
+        return None
