@@ -44,7 +44,9 @@ def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: 
             return general
         message = f"{faulted.name} leaves a lock that nobody can release{condition(evidence.triggers)}"
         return replace(general, kind=Kind.LOCK_NOT_RELEASED, message=message)
-    *_, release, _ = evidence.calls
+    if len(evidence.calls) < 2:
+        return general
+    release = evidence.calls[-2]
     if release.operation.call.function != lock.release or _is_refusal(evidence.failing, lock):
         return general
     stack = release.own_steps[-1].event.stack if release.own_steps else ()

@@ -1,0 +1,16 @@
+"""The rules for a lock cope with any history."""
+
+from fencepost.diagnosis.evidence import Evidence
+from fencepost.diagnosis.locks import explain_holders
+from fencepost.model.base import Call
+from fencepost.model.history import Operation
+from fencepost.problems import WrongResult
+from fencepost.traces import CallTrace
+from fencepost.violations import LockHolders, Violation
+
+
+def test_an_incorrect_result_of_the_very_first_call_is_explained():
+    lock = LockHolders("enter", "leave", refused=False)
+    first = Operation(Call("enter"), result=False, trace=CallTrace())
+    evidence = Evidence(Violation(WrongResult(first, (True,)), steps=[first], layout=lock))
+    assert explain_holders(evidence, None, lock).message == "enter() returns a wrong result"
