@@ -14,6 +14,8 @@ def test_harm_is_told_from_noise(project):
     # Every request also creates the row of a settings singleton, which must not taint it.
     outcome = project("django_triage").run()
     assert outcome.symptoms() == {
+        "POST /harmful/admit": {"accepted-twice"},
+        "POST /harmful/book": {"lost-update"},
         "POST /harmful/cache_lock": {"broken-from-then-on"},
         "POST /harmful/export": {"broken-from-then-on"},
         "POST /harmful/number": {"not-serializable"},
@@ -25,9 +27,10 @@ def test_harm_is_told_from_noise(project):
     }
     assert outcome.symptoms(harmful=False) == {
         "POST /harmless/append": {"not-serializable"},
+        "POST /harmless/confirm": {"accepted-twice"},
         "POST /harmless/view": {"lost-update"},
     }
-    assert len(outcome.examined) == 14
+    assert len(outcome.examined) == 17
     findings = {(each["endpoints"][0], each["scenario"]): each for each in outcome.report["findings"]}
     assert ("POST /harmful/refund", "crash") in findings
     stuck = findings["POST /harmful/export", "crash"]

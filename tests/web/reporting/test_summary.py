@@ -81,6 +81,12 @@ def test_all_the_harm_of_one_race_is_one_entry():
     assert text.count("error[") == 2
 
 
+def test_the_races_of_different_requests_to_one_endpoint_are_separate_entries():
+    with_coupon = race("buy", Symptom.ACCEPTED_TWICE, subject="coupon", test="test_shop.py::test_coupon")
+    text = text_of(report_of(results_of(with_coupon, race("buy", line=19))))
+    assert text.count("error[") == 2
+
+
 def test_notes_are_counted_unless_they_are_asked_for():
     notes = [race("a", Symptom.SERVER_ERROR, line=1), race("b", Symptom.SERVER_ERROR), crash("c", Symptom.MAIL_TWICE)]
     quiet, verbose, strict = (

@@ -8,6 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field, replace
+from http import HTTPStatus
 
 from fencepost.kinds import Kind
 from fencepost.model.effects import Attempt, Discrepancy
@@ -28,6 +29,8 @@ THE_CACHE = "the cache"
 """The subject of a harm that involves no table."""
 
 _LOGGED_OUT = ("401", "403")
+_CONFLICTS = (HTTPStatus.CONFLICT, HTTPStatus.GONE, HTTPStatus.PRECONDITION_FAILED, HTTPStatus.LOCKED)
+"""The statuses by which an application says that a request has come too late."""
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+|\b7\d{8}\b")
 """A time, or one of ``GENERATED_IDS``. Two responses that differ only in these hold no different secrets."""
 
@@ -43,6 +46,8 @@ class Harm:
     effect: Effect | None = None
     is_stuck: bool = False
     """Whether a crash has left a flag that is meant to be set only while the request runs."""
+    is_repetition: bool = False
+    """Whether the second of two accepted requests has only set the same values again, which seems not to matter."""
 
     @property
     def is_statistic(self) -> bool:
@@ -59,7 +64,11 @@ class Harm:
 
     @property
     def is_cosmetic(self) -> bool:
-        return self.is_statistic or self.is_tie
+        return self.is_statistic or self.is_tie or self.is_repetition
+
+    @property
+    def matters(self) -> bool:
+        return self.symptom.is_harmful and not self.is_cosmetic
 
     @property
     def cause(self) -> Hashable:
@@ -100,7 +109,25 @@ def harm_of_race(race: Run, baseline: Baseline, scenario: Scenario) -> Harm | No
     if changes not in allowed:
         expected = min(allowed, key=lambda each: distance(each, changes))
         harms.append(_harm_to_rows(race, baseline, scenario, expected))
-    return min(filter(None, harms), key=lambda harm: harm.symptom.rank, default=None)
+    harm = min(filter(None, harms), key=lambda harm: harm.symptom.rank, default=None)
+    if harm is not None and harm.matters:
+        return harm
+    claim = _claimed_twice(race, baseline) if scenario is Scenario.DOUBLE_SUBMIT else None
+    return claim if claim is not None and (claim.matters or harm is None) else harm
+
+
+def _claimed_twice(race: Run, baseline: Baseline) -> Harm | None:
+    """Return the harm if both requests set a flag that should have stopped the second, and only the responses differ.
+
+    That admits two people with one ticket, but it also confirms one address twice. The status tells the two apart.
+    """
+    refusal = baseline.serial[0].results[1].response
+    updates = Counter(change for change in race.changes if change.verb is Verb.UPDATE and not change.is_activity)
+    if refusal is None or not 400 <= refusal.status < 500 or not updates:
+        return None
+    if not baseline.refuses_second or not all(baseline.accepted(race)):
+        return None
+    return Harm(Symptom.ACCEPTED_TWICE, _first_written(race, updates), is_repetition=refusal.status not in _CONFLICTS)
 
 
 def depends_on_user(alone: Sequence[Run]) -> bool:

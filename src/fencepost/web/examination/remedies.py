@@ -21,7 +21,7 @@ _TERMS = {
         lock="select_for_update() inside transaction.atomic()",
         relative_update="an F() expression, and save(update_fields=...) for the other columns",
         transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
-        after_commit="from transaction.on_commit()",
+        after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
     ),
     OrmName.SQLALCHEMY: _Terms(
         lock="select(...).with_for_update()",

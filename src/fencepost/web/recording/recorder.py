@@ -164,5 +164,6 @@ class Recorder:
         )
         features: set[Hashable] = set(trace.relevant_uses)
         if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint
-            features.add(recording.endpoint)
+            # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
+            features.add((recording.endpoint, recording.written_tables))
         return Candidate(recording, frozenset(features), trace.updated_tables, checkpoint)

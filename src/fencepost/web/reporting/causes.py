@@ -64,7 +64,7 @@ def fold(causes: Iterable[Cause]) -> list[Group]:
 def _group_of(finding: Finding) -> Hashable:
     if finding.scenario is Scenario.CRASH:
         return finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help
-    return finding.is_harmful, finding.scenario, tuple(finding.endpoints)
+    return finding.is_harmful, finding.scenario, tuple(finding.endpoints), finding.test
 
 
 def _cause_of(finding: Finding) -> Hashable:

@@ -30,7 +30,7 @@ class Agenda:
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
         """For each scenario that works without scarcity: A followed by B, and B by itself."""
         self._causes = {race.harm.cause for race in races}
-        self._lets_both_pass = any(_matters(race.harm) and all(baseline.accepted(race.run)) for race in races)
+        self._lets_both_pass = any(race.harm.matters and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[str] = set()
         """The tables about which another race would tell nothing new."""
         self._settle(Scenario.DOUBLE_SUBMIT, races)
@@ -84,7 +84,7 @@ class Agenda:
         return new
 
     def _is_new(self, contest: Contest, harm: Harm) -> bool:
-        if contest.scarcity is not None and harm.subject in contest.contested and _matters(harm):
+        if contest.scarcity is not None and harm.subject in contest.contested and harm.matters:
             return True  # no earlier race has run into this limit
         if contest.scarcity is not None and harm.symptom in _MISCOUNTS:
             return False  # the limit has held, and the request that it has stopped was merely counted
@@ -93,13 +93,9 @@ class Agenda:
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
         """If only one request should have written a table, the cause lies in the check that stops the other one."""
         for race in races:
-            if _matters(race.harm):
+            if race.harm.matters:
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
                 self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
-
-
-def _matters(harm: Harm) -> bool:
-    return harm.symptom.is_harmful and not harm.is_cosmetic
 
 
 def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:

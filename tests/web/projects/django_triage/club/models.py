@@ -9,6 +9,7 @@ class Member(models.Model):
     name = models.CharField(max_length=50, default="")
     balance = models.IntegerField(default=0)
     is_subscribed = models.BooleanField(default=False)
+    admitted_at = models.DateTimeField(null=True)
     seen_at = models.DateTimeField(null=True)
     view_count = models.IntegerField(default=0)
 

@@ -67,6 +67,29 @@ def harmful_sign_in(request):
     return JsonResponse({"token": secrets.token_hex()})
 
 
+def harmless_confirm(request):
+    if Member.objects.get().is_subscribed:
+        return HttpResponse(status=400)
+    Member.objects.update(is_subscribed=True)
+    return HttpResponse()
+
+
+def harmful_admit(request):
+    if Member.objects.get().admitted_at:
+        return HttpResponse(status=409)
+    Member.objects.update(admitted_at=timezone.now())
+    return HttpResponse()
+
+
+@transaction.atomic
+def harmful_book(request):
+    """The voucher is safe, and stops the second of two requests before it gets to the balance."""
+    if "voucher" in request.POST and not Invoice.objects.filter(is_paid=False).update(is_paid=True):
+        return HttpResponse(status=409)
+    Member.objects.update(balance=Member.objects.get().balance - 10)
+    return HttpResponse()
+
+
 def harmless_export(request):
     now = timezone.now()
     is_free = Q(leased_until=None) | Q(leased_until__lt=now)
