@@ -69,6 +69,20 @@ import signal, sys
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 """
 
+WRITES_THROUGH_PATHLIB = """
+import json, pathlib
+
+def open(path): return pathlib.Path(path)
+def names(path): return json.loads(path.read_text()) if path.exists() else []
+def add(path, name="a"): path.write_text(json.dumps([*names(path), name]))
+"""
+
+
+def test_a_file_that_pathlib_has_truncated_stays_empty(tmp_path):
+    result = check_source(tmp_path, WRITES_THROUGH_PATHLIB, Check("interrupt", "add"))
+    assert result.status is Status.FAILED
+    assert "JSONDecodeError" in run_reproducer(tmp_path, result).stderr
+
 
 def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):
     result = check_source(tmp_path, INBOX + LOCKS_BEFORE_ITS_TRY, TAKE)

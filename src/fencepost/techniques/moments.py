@@ -30,6 +30,8 @@ INSTRUMENTATION = {"fencepost", "time_machine"}
 """Packages whose code runs within a call only during a check. A reproducer must count moments without them."""
 DRIVERS = {"pg8000", "psycopg", "psycopg2"}
 """A check file imports these, but they are not the code under test."""
+FILE_OPENERS = {"bz2", "codecs", "gzip", "lzma", "pathlib", "shutil", "tarfile", "zipfile"}
+"""If one of these opens a file for the code under test, that counts as if the code had called ``open`` itself."""
 
 
 @dataclass(frozen=True)
@@ -71,7 +73,7 @@ def moments_of(
     """Make the call of a scenario, and return its moments.
 
     Two kinds of return count: from a driver's call to the storage, and from a C function that the target's code called.
-    ``with_file_opens`` adds each opening of a file, for code that leaves that to ``pathlib`` or another library.
+    ``with_file_opens`` adds each opening of a file, for code that leaves that to another library.
     ``skips_frameworks`` leaves out the hundreds within a framework, except where it manages connections.
     """
     moments = []
@@ -82,7 +84,10 @@ def moments_of(
         if _package_of(caller) not in INSTRUMENTATION:
             returns[function.__name__] += 1
             at = FunctionReturn(function.__name__, returns[function.__name__])
-            if session.storage.is_driver_return(function) or (with_file_opens and function.__name__ == "open"):
+            opens_file = function.__name__ == "open"
+            while opens_file and _package_of(caller) in FILE_OPENERS and caller.f_back:
+                caller = caller.f_back
+            if session.storage.is_driver_return(function) or (with_file_opens and opens_file):
                 moments.append(Moment(at, location=None))
             elif is_own(caller) or caller.f_code.co_filename == STUB_FILE:
                 moments.append(Moment(at, CodeLocation(id(caller.f_code), caller.f_lasti)))
