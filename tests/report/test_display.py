@@ -100,7 +100,20 @@ def test_a_pipe_gets_a_line_of_progress_only_after_an_interval(monkeypatch):
 
 def test_the_progress_counts_bugs_rather_than_failed_checks():
     progress = gate_progress([found(), found(name="threads[1]")], [Check("kill", "a")] * 2, jobs=1, elapsed_s=1)
-    assert progress == Progress("2 of 4 checks, about 0 s left", 0.5, "1 bug")
+    assert (progress.text, progress.fraction, progress.found) == ("2 of 4 checks, about 0 s left", 0.5, "1 bug")
+
+
+@pytest.mark.parametrize("stream_type", [Terminal, io.StringIO])
+def test_a_bug_is_announced_once_while_the_run_goes_on(stream_type, monkeypatch):
+    monkeypatch.setattr(display, "LOG_PROGRESS_INTERVAL_S", 0)
+    stream = stream_type()
+    shown = Display(stream)
+    outcomes = [found(), found(name="threads[1]")]
+    for count in (1, 2):
+        shown.show_progress(gate_progress(outcomes[:count], [Check("kill", "a")], jobs=1, elapsed_s=1))
+    (announcement,) = re.findall("so far: .*", COLOR.sub("", stream.getvalue()))
+    assert outcomes[0].result.finding.diagnostic.message in announcement
+    assert "Ctrl-C" in announcement
 
 
 def test_the_table_wraps_its_descriptions_in_a_terminal():

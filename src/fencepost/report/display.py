@@ -2,7 +2,7 @@
 
 import os
 import time
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable
 from typing import TextIO
 
 from rich.console import Console
@@ -18,6 +18,8 @@ LOG_PROGRESS_INTERVAL_S = 10  # without a bar, each update is a new line
 MAX_BAR_WIDTH = 30
 MIN_BAR_WIDTH = 5
 ERASE_LINE = "\r\x1b[K"
+SO_FAR = "so far: "
+HOW_TO_SEE_MORE = "the full report follows when the run ends, or when you press Ctrl-C"
 
 
 class Display:
@@ -36,6 +38,7 @@ class Display:
         self._console = Console(file=stream, color_system="standard" if has_color else None, no_color=False)
         self._is_bar_visible = False
         self._last_progress = time.monotonic()
+        self._announced: set[Hashable] = set()
 
     @property
     def width(self) -> int | None:
@@ -58,14 +61,23 @@ class Display:
             line.append("; ")
             line.append(f"found {progress.found}", styles.CAUTION)
         if self._has_bar:
+            self._announce_new_bugs(progress)
             self._draw_bar(line, progress.fraction)
         elif time.monotonic() - self._last_progress >= LOG_PROGRESS_INTERVAL_S:
             self._last_progress = time.monotonic()
+            self._announce_new_bugs(progress)
             self.write(line)
 
     def clear_progress(self) -> None:
         """Erase the progress bar, so that other code can print."""
         self._emit("")
+
+    def _announce_new_bugs(self, progress: Progress) -> None:
+        for cause, headline in progress.headlines.items():
+            if cause not in self._announced:
+                hint = "" if self._announced else f"; {HOW_TO_SEE_MORE}"
+                self._announced.add(cause)
+                self.write(Text.assemble((SO_FAR, styles.CAUTION), headline, (hint, styles.FAINT)))
 
     def _draw_bar(self, line: Text, fraction: float | None) -> None:
         room = self._console.width - 1  # a line that reaches the last column may wrap, and could then not be erased

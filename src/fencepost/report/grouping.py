@@ -34,6 +34,7 @@ _SortKey = tuple[int | str, ...]
 class Group:
     """The outcomes that show the same bug, or the same error."""
 
+    cause: Hashable
     best: Outcome
     """The outcome to show. It has the worst status of the group, so a warning or a known failure hides nothing."""
     others: Sequence[Outcome] = ()
@@ -64,7 +65,8 @@ def group_problems(outcomes: Iterable[Outcome]) -> list[Group]:
         if finding and not finding.framework and finding.diagnostic.kind.is_general:
             cause = specific_causes.get(_circumstances(outcome, finding.diagnostic), cause)
         members.setdefault(cause, []).append(outcome)
-    return sorted((Group(best, others) for best, *others in members.values()), key=_importance)
+    groups = [Group(cause, best, others) for cause, (best, *others) in members.items()]
+    return sorted(groups, key=_importance)
 
 
 def count_groups(groups: Sequence[Group]) -> str:
