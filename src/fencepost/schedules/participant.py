@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import assert_never
 
+from fencepost.program.host import IS_LINUX
 from fencepost.schedules.executions import ACTOR_NAMES, Outcome, Request, Stalled, Wait
 from fencepost.schedules.footprints import Footprint, conflict
 from fencepost.schedules.hosts import Host, Sleep
@@ -56,7 +57,8 @@ class Participant:
             has_slept_long = self.wait is Wait.HIDDEN or time.monotonic() - started > SHORT_SLEEP_S
             if self.sleep is not None and (self.sleep is not Sleep.WITH_TIMEOUT or has_slept_long):
                 return None
-        raise self.stalled("has neither made a request nor finished")
+        hint = "" if IS_LINUX else " (on macOS, some waits for a lock are not recognized)"
+        raise self.stalled(f"has neither made a request nor finished{hint}")
 
     def update(self, stop: Stop | None) -> None:
         """Take note of where the actor has stopped."""

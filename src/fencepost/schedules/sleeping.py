@@ -1,15 +1,21 @@
-"""Asks Linux whether a thread sleeps in a lock. Nothing is patched, so this covers locks that existed before the race.
+"""Asks the kernel whether a thread sleeps in a lock. Nothing is patched, so this covers locks that existed before.
 
-On other systems, no thread is ever known to sleep. An actor that waits for such a lock then stalls the scheduler.
+Linux names the system call in which a thread sleeps. macOS only says that it sleeps, so there ``lock_frames`` looks at
+its frame, and nothing is known of other processes. An actor whose wait is not recognized stalls the scheduler.
 """
 
 import ctypes
 import os
 import platform
 import re
+import threading
+from collections.abc import Callable
 from typing import NamedTuple
 
+from fencepost.program.host import IS_LINUX
+from fencepost.program.host_threads import darwin_thread, darwin_threads
 from fencepost.schedules.hosts import Sleep
+from fencepost.schedules.lock_frames import lock_call_of
 
 
 class _SyscallNumbers(NamedTuple):
@@ -33,6 +39,9 @@ class _Syscall(NamedTuple):
 
 def lock_sleep(pid: int, thread: int) -> Sleep | None:
     """Return how a thread sleeps in a lock, a condition, a queue, a future or a file lock. None if it does not."""
+    if not IS_LINUX:
+        state = darwin_thread(pid, thread) if pid == os.getpid() else None
+        return lock_call_of(thread) if state and state.is_asleep else None
     call = _sleeping_syscall(pid, thread)
     if call is None or _NUMBERS is None:
         return None
@@ -42,6 +51,16 @@ def lock_sleep(pid: int, thread: int) -> Sleep | None:
     if call.number != _NUMBERS.futex or command & _FUTEX_COMMAND_MASK != _FUTEX_WAIT_BITSET:
         return None
     return Sleep.WITH_TIMEOUT if timeout else Sleep.FOREVER
+
+
+def watch_for_waking(thread: int) -> Callable[[], bool]:
+    """Return a function that tells whether a thread of this process, which now sleeps in a lock, has been woken."""
+    pid = os.getpid()
+    if IS_LINUX:
+        return lambda: not lock_sleep(pid, thread)
+    # A thread that has got the lock and waits for the GIL sleeps in the same frame, but has used some CPU time.
+    before = darwin_thread(pid, thread)
+    return lambda: before is None or not before.is_asleep or darwin_thread(pid, thread) != before
 
 
 def waits_for_other_process(pid: int) -> bool:
@@ -65,8 +84,11 @@ def is_deadlocked(pid: int) -> bool:
     return _threads(pid, ignoring=None) == {pid} and _sleeping_syscall(pid, pid) == call
 
 
-def all_asleep(pid: int, *, ignoring: int | None = None) -> bool:
-    """Return whether there was a moment during this call at which no thread of the process could run."""
+def all_asleep(pid: int) -> bool:
+    """Return whether there was a moment during this call at which no other thread of the process could run."""
+    if not IS_LINUX:
+        return _all_asleep_on_darwin(pid)
+    ignoring = threading.get_native_id()
     threads = _threads(pid, ignoring)
     switches_before = [_context_switches(pid, thread) for thread in threads]
     if not all(_sleeping_syscall(pid, thread) for thread in threads):
@@ -75,8 +97,21 @@ def all_asleep(pid: int, *, ignoring: int | None = None) -> bool:
     return switches_before == switches_after and _threads(pid, ignoring) == threads
 
 
+def _all_asleep_on_darwin(pid: int) -> bool:
+    """Each look releases the GIL, which wakes a thread that only waits for that. Its CPU time then changes."""
+    before = darwin_threads(pid)
+    after = darwin_threads(pid)
+    sleepers = [
+        first for first, second in zip(before, after, strict=False) if first and first.is_asleep and first == second
+    ]
+    callers = 1 if pid == os.getpid() else 0
+    return len(sleepers) + callers == len(before) == len(after)
+
+
 def _sleeping_syscall(pid: int, thread: int) -> _Syscall | None:
     """Return the system call in which a thread sleeps. None if it can run, or only waits for the GIL."""
+    if not IS_LINUX:
+        return None
     # A thread that is being woken still shows its system call, but no longer counts as sleeping.
     if "State:\tS" not in _read(pid, thread, "status"):
         return None
@@ -106,5 +141,5 @@ def _read(pid: int, thread: int, name: str) -> str:
         # Text mode would import a codec. If another thread forked just then, its child would inherit the import's lock.
         with open(f"/proc/{pid}/task/{thread}/{name}", "rb") as file:
             return file.read().decode("ascii", errors="replace")
-    except OSError:  # the thread has exited, or this is not Linux
+    except OSError:  # the thread has exited
         return ""

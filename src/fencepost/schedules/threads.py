@@ -128,7 +128,7 @@ class ThreadHost(Host):
         if self._is_active() or not sleeping.lock_sleep(pid, self._native_id):
             return None
         # It may wait for a thread that works for it, and it also sleeps in a lock after it has reported a stop.
-        if not sleeping.all_asleep(pid, ignoring=threading.get_native_id()) or self._is_active():
+        if not sleeping.all_asleep(pid) or self._is_active():
             return None
         sleep = sleeping.lock_sleep(pid, self._native_id)
         frame = current_frames().get(self._actor.thread or 0)
@@ -136,7 +136,8 @@ class ThreadHost(Host):
         return Sleep.FOR_SIGNAL if sleep is Sleep.FOREVER and not is_plain_lock else sleep
 
     def hold_back(self) -> None:
-        self._memory_locks.hold_back(self._actor, has_woken=self._has_woken)
+        has_woken = sleeping.watch_for_waking(self._native_id)
+        self._memory_locks.hold_back(self._actor, has_woken=lambda: has_woken() or not self._link.stops.empty())
 
     def expect_hidden_wait(self, site: CallSite | None) -> None:
         self._memory_locks.expect(site)
@@ -151,9 +152,6 @@ class ThreadHost(Host):
         if self._actor.is_in_backend or not self._link.stops.empty():
             return True
         return any(backend.is_busy() for backend in self._backends)
-
-    def _has_woken(self) -> bool:
-        return not sleeping.lock_sleep(os.getpid(), self._native_id) or not self._link.stops.empty()
 
     def _run(self) -> None:
         actor = self._actor
