@@ -34,7 +34,6 @@ from fencepost.techniques.base import Profile
 from fencepost.techniques.replay import Replay, repeat_baseline
 
 SOFT_LIMIT_SHARE = 0.55  # of the hard limit; the remaining time is needed to tell a slow call from a hang
-THREADED_LIMIT_FACTOR = 4  # the stopwatch discounts only the main thread's waits for a CPU
 STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
 MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
 MAX_HINTS = 5  # each hint costs a replay
@@ -210,14 +209,9 @@ class CallSuite(Suite):
             may_reuse_handles=self._may_reuse_handles,
             may_use_threads=self._may_use_threads,
         )
-        hard_s = check.limit_s * max(1, check.effort)
-        soft_s = hard_s * SOFT_LIMIT_SHARE
-        if self._target.traits.must_finish_checks:
-            soft_s = math.inf
-            if profile.races_in_threads:
-                hard_s *= THREADED_LIMIT_FACTOR
+        limits = _limits(check, profile, must_finish=self._target.traits.must_finish_checks)
         try:
-            return self._supervisor.run(job, Limits(soft_s=soft_s, hard_s=hard_s, call_s=check.patience_s))
+            return self._supervisor.run(job, limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
             return Report(reporting_failed(error, check, self._target.name))
 
@@ -237,6 +231,13 @@ class CallSuite(Suite):
 def _open_and_close(context: CheckContext) -> None:
     with context.session:
         pass
+
+
+def _limits(check: Check, profile: Profile, *, must_finish: bool) -> Limits:
+    limit_s = check.limit_s * max(1, check.effort)
+    if must_finish:
+        return Limits(soft_s=math.inf, hard_s=limit_s * profile.limit_factor, call_s=check.patience_s)
+    return Limits(soft_s=limit_s * SOFT_LIMIT_SHARE, hard_s=limit_s, call_s=check.patience_s)
 
 
 def _prepare_for_fork(exploration: Exploration, profile: Profile, check: Check) -> None:

@@ -28,6 +28,8 @@ class Profile:
     """A finding may not recur, so the runner tries to reproduce it with a fixed schedule."""
     races_in_threads: bool = False
     """The technique lets threads stand in for processes, if ``CheckContext.may_use_threads`` allows it."""
+    limit_factor: float = 1
+    """Multiplies the time limit of a check that must finish. Any other check instead stops early, and still counts."""
     runs_in_chaos: bool = False
     """``fencepost chaos`` runs the technique repeatedly."""
     only_warns: bool = False

@@ -38,7 +38,8 @@ PREEMPTIONS_OF_TRIPLES = 2
 class Interleave(ScenarioTechnique):
     name = "interleave"
     summary = "Runs two or three calls concurrently, in every order of their storage accesses that can matter."
-    profile = Profile(races_in_threads=True)
+    # On an exercise, a check can take half of the usual limit even on an idle machine.
+    profile = Profile(races_in_threads=True, limit_factor=4)
     adds_waits = True
 
     def parts(self, target: Target) -> Sequence[str]:
