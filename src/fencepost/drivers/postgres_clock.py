@@ -77,9 +77,4 @@ class PostgresClock:
 
 def _is_blocked(exchange: Exchange) -> bool:
     """Return whether the backend waits for a lock or a timer: it sleeps, but has not sent a result."""
-    return is_backend_asleep(exchange.session.backend_pid) and not exchange.has_response()
-
-
-def is_backend_asleep(pid: int) -> bool:
-    """Return whether a process of a server on this machine sleeps. One that has exited does not."""
-    return process_state(pid) is RunState.ASLEEP
+    return process_state(exchange.session.backend_pid) is RunState.ASLEEP and not exchange.has_response()

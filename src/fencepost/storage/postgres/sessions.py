@@ -1,6 +1,6 @@
 """Looks at the sessions that other clients have in a database, and ends them."""
 
-from fencepost.drivers.postgres_clock import is_backend_asleep
+from fencepost.host.processes import RunState, process_state
 from fencepost.storage.postgres.server import AdminConnection
 
 # The sessions of all other clients in the database that is given as a parameter.
@@ -35,5 +35,5 @@ def are_advisory_locks_settled(connection: AdminConnection) -> bool:
     holders = connection.execute(_ADVISORY_LOCK_HOLDERS).fetchall()
     if not holders:
         return True
-    are_asleep = all(is_reading and is_backend_asleep(pid) for pid, is_reading in holders)
+    are_asleep = all(is_reading and process_state(pid) is RunState.ASLEEP for pid, is_reading in holders)
     return are_asleep and holders == connection.execute(_ADVISORY_LOCK_HOLDERS).fetchall()
