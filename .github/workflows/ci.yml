@@ -36,6 +36,20 @@ jobs:
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run -e gate
       - run: python3 -m venv .venv && .venv/bin/pip install -q tox-uv && .venv/bin/tox run
 
+  # The tests that the README's command leaves out, and a sample of the mutation tests.
+  slow:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.11"
+      - run: sudo apt-get update && sudo apt-get install --yes strace pgbouncer
+      - run: pip install tox-uv && tox run -e slow,exam
+
   # Uses the action as another repository would.
   action:
     runs-on: ubuntu-latest
