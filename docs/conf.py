@@ -4,6 +4,8 @@ project = html_title = "Fencepost"
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]
 html_theme = "furo"
 html_show_copyright = False
+html_static_path = ["_static"]
+html_css_files = ["tables.css"]
 myst_heading_anchors = 4
 
 add_module_names = False
