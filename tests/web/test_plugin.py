@@ -5,6 +5,8 @@ import sys
 
 import pytest
 
+from tests.web.conftest import Project
+
 
 @pytest.fixture
 def counter(project):
@@ -49,6 +51,18 @@ def test_the_status_of_pytest_comes_first(counter):
     outcome = counter.run("-k", "no_such_test")
     assert "error: nothing was examined: no test has run" in outcome.output
     assert outcome.exit_status == pytest.ExitCode.NO_TESTS_COLLECTED
+
+
+def test_a_stock_django_project_is_told_how_to_set_up_pytest(tmp_path):
+    (tmp_path / "manage.py").write_text("os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'mysite.settings')")
+    (tmp_path / "polls").mkdir()
+    (tmp_path / "polls" / "tests.py").touch()
+    (error,) = Project(tmp_path).run("-p", "no:django").report["errors"]
+    assert error == (
+        "nothing was examined: no test has run; for a Django project, run pip install pytest-django, and set"
+        " `DJANGO_SETTINGS_MODULE = mysite.settings` and `python_files = tests.py test_*.py`"
+        " in the section [pytest] of a new pytest.ini"
+    )
 
 
 def test_a_malformed_file_stops_the_run_before_any_test(counter):

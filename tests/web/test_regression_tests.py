@@ -33,7 +33,7 @@ def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
     assert found.pop("test_crash_with_production_settings") == ""
     assert found.pop("test_last_item") == ""
     expected = {
-        "test_crash": "RaceFound: error[failed-recovery]",
+        "test_crash": "RaceFound: error[failed-recovery]: the outcome is incorrect if the server crashes",
         "test_replay_gives_up": "Inconclusive: POST /restock writes",
         "test_other_status": f"Inconclusive: POST /buy responds 200 in {BUYING}, not 201",
         "test_refused_request": f"is not among the writing requests of {BUYING}: POST /buy (ordinal=2)",
@@ -96,5 +96,5 @@ def test_a_finding_is_kept_if_its_test_cannot_be_written():
     crash = SimpleNamespace(run=mock.Mock())  # it lacks everything else
     assert Writer(mock.Mock(), Options(), results).for_crash(finding(), crash) == finding()
     (caveat,) = results.caveats
-    assert caveat.startswith("a finding at POST /buy has no regression test, because writing it has failed")
+    assert caveat.startswith("a finding at POST /buy has no regression test, because writing that test has failed")
     crash.run.stage.seed.restore.assert_called_once()

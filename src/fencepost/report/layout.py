@@ -76,11 +76,16 @@ def finding_remarks(finding: Finding, notes: Iterable[str] = ()) -> list[Remark]
 
 
 def diagnostic_lines(
-    diagnostic: Diagnostic, level: Level = Level.ERROR, *, width: int | None = None, remarks: Sequence[Remark]
+    diagnostic: Diagnostic,
+    level: Level = Level.ERROR,
+    *,
+    width: int | None = None,
+    remarks: Sequence[Remark],
+    code: str = "",
 ) -> list[Text]:
     """Lay out the heading, the source line, the timeline and the difference, followed by these remarks."""
     diagnostic = diagnostic.printable()
-    lines = heading_lines(diagnostic, level, width)
+    lines = heading_lines(diagnostic, level, width, code=code)
     if diagnostic.location and diagnostic.location.source:
         lines += _source_lines(diagnostic.location)
     if diagnostic.timeline:
@@ -93,9 +98,9 @@ def diagnostic_lines(
     return lines + closing
 
 
-def heading_lines(diagnostic: Diagnostic, level: Level, width: int | None = None) -> list[Text]:
-    """Return the kind and the message, followed by the location if there is one."""
-    label = Text(f"{level}[{diagnostic.kind}]: ", level.style)
+def heading_lines(diagnostic: Diagnostic, level: Level, width: int | None = None, *, code: str = "") -> list[Text]:
+    """Return the kind, or ``code`` in its place, and the message, followed by the location if there is one."""
+    label = Text(f"{level}[{code or diagnostic.kind}]: ", level.style)
     lines = styles.hanging(label, one_line(diagnostic.message), width, styles.STRONG)
     if location := diagnostic.location:
         arrow = f"{_gutter(location)}--> "

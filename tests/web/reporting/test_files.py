@@ -82,8 +82,8 @@ def test_no_report_shows_a_password_or_obeys_the_application():
 def test_annotations_mark_each_new_cause_and_each_stale_entry():
     assert [line.split("::")[1] for line in annotations(everything(), GITHUB)] == [
         "error file=shop/views.py,line=17,title=Fencepost%3A lost-update",
-        "error file=shop/views.py,line=1,title=Fencepost%3A partial-write",
-        "error file=shop/views.py,line=2,title=Fencepost%3A partial-write",
+        "error file=shop/views.py,line=1,title=Fencepost%3A half-done",
+        "error file=shop/views.py,line=2,title=Fencepost%3A half-done",
         "warning file=accepted.toml,title=Fencepost%3A stale entry",
     ]
     assert annotations(report_of(Results()), GITHUB)[0].startswith("::error title=Fencepost::nothing was examined")

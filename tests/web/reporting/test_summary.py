@@ -19,7 +19,7 @@ def test_one_line_is_one_entry_with_its_worst_symptom():
     worst = race("buy", Symptom.ACCEPTED_TWICE, scenario=Scenario.TWO_USERS, regression_test="def test(): ...")
     assert text_of(report_of(results_of(mild, race(), worst))) == (
         """\
-error[lost-update]: POST /buy shows accepted-twice
+error[accepted-twice]: POST /buy shows accepted-twice
   --> shop/views.py:17 in buy
    |
 17 | product.save()
@@ -62,11 +62,11 @@ def test_crashes_with_one_remedy_are_folded():
     findings = [crash("a", line=1), crash("b", line=2), crash("long", Symptom.BROKEN, line=3)]
     findings.append(crash("long", line=3, endpoints=["PUT /alias"]))
     text = text_of(report_of(results_of(*findings, crash("pay", line=4, remedy="pass an idempotency key"))))
-    assert "error[partial-write]: 4 endpoints are not atomic; for example, POST /long shows broken" in text
+    assert "error[broken-from-then-on]: 4 endpoints are not atomic; for example, POST /long shows broken" in text
     assert "\n    POST /a  half-done  shop/views.py:1 in a\n    POST /b  half-done  shop/views.py:2 in b\n" in text
     assert text.count("error[") == text.count("request A") == 2
     assert "the same line is also reached from PUT /alias" in text
-    assert "4 new findings" in text
+    assert "4 new findings (grouped into 2 errors)" in text
 
 
 def test_all_the_harm_of_one_race_is_one_entry():
@@ -76,7 +76,7 @@ def test_all_the_harm_of_one_race_is_one_entry():
         race("take", scenario=Scenario.TWO_USERS, endpoints=["POST /buy"]),
     ]
     text = text_of(report_of(results_of(*findings)))
-    assert text.startswith("error[lost-update]: POST /buy shows broken")
+    assert text.startswith("error[broken-from-then-on]: POST /buy shows broken")
     assert "the same race also causes (-v shows their tests):\n    half-done  basket  shop/views.py:17 in save" in text
     assert text.count("error[") == 2
 
@@ -92,7 +92,7 @@ def test_notes_are_counted_unless_they_are_asked_for():
     quiet, verbose, strict = (
         report_of(results_of(*notes), **options) for options in ({}, {"verbose": True}, {"strict": True})
     )
-    assert "no new findings, 3 notes (1 mail-twice, 2 server-error); -v shows the notes" in text_of(quiet)
+    assert "no new findings, 3 notes (1 mail-twice, 2 server-error); web.html or -v shows the notes" in text_of(quiet)
     assert "-->" not in text_of(quiet)
     assert text_of(verbose).count("warning[") == text_of(strict).count("error[") == 3
     assert "reproduce: pytest --fencepost -v test_shop.py" in text_of(verbose)
@@ -141,7 +141,7 @@ def test_the_summary_counts_the_races_that_were_skipped_and_says_why_on_request(
     }
     quiet, verbose = (report_of(results_of(endpoints=endpoints), verbose=each) for each in (False, True))
     phrase = "races between two users at 1 endpoint, and for the last item in stock at 2 endpoints"
-    assert f"skipped:  {phrase}; -v says why\n" in text_of(quiet)
+    assert f"skipped:  {phrase}; web.html or -v says why\n" in text_of(quiet)
     assert "no race for the last item in stock:\n  - no stock: PUT /a and PUT /b\n" in text_of(verbose)
     assert phrase in page.render(quiet)
     assert "<h2>No race between two users</h2>" in page.render(quiet)

@@ -17,13 +17,10 @@ from fencepost.web.examination.harm import Harm
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.remedies import remedy_for
 from fencepost.web.examination.stage import Run
-from fencepost.web.examination.timelines import RequestTimeline
+from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.records import SESSION_TABLES, Recording
 from fencepost.web.replay.messages import EffectKind
 from fencepost.web.results import Finding, Scenario, Symptom
-
-MAX_LASTING_WRITES = 3
-"""The timeline of a crash shows this many of the writes that were committed before it."""
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
@@ -67,8 +64,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
     conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), SESSION_TABLES)
-    proof = () if conclusion.anomaly is Anomaly.UNKNOWN else conclusion.evidence
-    evidence = {time for statement in proof for time in (statement.began, statement.ended)}
+    evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     if scenario is Scenario.PAIR:
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
     else:
@@ -93,17 +89,13 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
 def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
     harm, run = crash.harm, crash.run
     symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
-    last_step = max(index for index, action in enumerate(run.execution.actions) if action.actor == 0)
-    lasting = [
-        statement.began for statement in run.statements if statement.actor == 0 and statement.has_committed_writes
-    ]
     diagnostic = Diagnostic(
         kind=_EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE),
         trigger=Trigger.KILL,
         message=f"if the server crashes during {recording.endpoint}, {symptom}",
         location=_locate(harm, [crash.once, run]),
         actors=["request", "retry"],
-        timeline=RequestTimeline(run).entries({last_step, *lasting[-MAX_LASTING_WRITES:]} | _about(harm, run)),
+        timeline=RequestTimeline(run).entries(crash_evidence(run) | _about(harm, run)),
         difference=_difference(
             harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
         ),

@@ -7,6 +7,7 @@ from dataclasses import replace
 from fencepost.backends.postgres.backend import CLOSED_IN_TRANSACTION
 from fencepost.backends.sql.effects import Verb
 from fencepost.diagnostics import Entry, Role
+from fencepost.races.anomalies import Conclusion
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import TEXT_WIDTH, Timeline
 from fencepost.schedules.executions import Response
@@ -16,6 +17,8 @@ from fencepost.web.examination.stage import Run
 LATER_REQUEST = 2
 """The actor that shows an endpoint to be broken. Only its response matters, so it gets no column."""
 MAX_STATEMENTS = 4  # of one actor, apart from its commits
+MAX_LASTING_WRITES = 3
+"""The timeline of a crash shows this many of the writes that were committed before it."""
 STATEMENT_WIDTH = 90
 STRING_WIDTH = 20
 """A longer string is mostly a time, a hash or a token, so only its start is shown."""
@@ -82,6 +85,18 @@ class RequestTimeline(Timeline):
             return entry
         text = shorten(f"{entry.text}: {response.error}", TEXT_WIDTH)
         return replace(entry, text=text, location=self.locate(response.error_stack))
+
+
+def race_evidence(conclusion: Conclusion) -> set[int]:
+    """Return the indexes of the actions that the timeline of a race must show."""
+    return {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
+
+
+def crash_evidence(run: Run) -> set[int]:
+    """Return the indexes of the last action before a crash, and of the last writes that it leaves."""
+    last_step = max(index for index, action in enumerate(run.execution.actions) if action.actor == 0)
+    lasting = [each.began for each in run.statements if each.actor == 0 and each.has_committed_writes]
+    return {last_step, *lasting[-MAX_LASTING_WRITES:]}
 
 
 def _irrelevance(statement: Statement, evidence: Collection[int]) -> tuple[bool, bool, bool, int]:

@@ -73,12 +73,13 @@ class Dispatcher:
     def __init__(self) -> None:
         self.obstacle: Inconclusive | None = None
         """Why a replay has given up, if one has."""
+        self.requests: dict[int, RequestActor] = {}
+        """By actor, the requests of the latest schedule."""
         self._shared = SharedState()
-        self._actors_seen: set[int] = set()
 
     def serve(self, request: RequestActor) -> Result:
         try:
-            served = Relay(request.part, self._shared_state()).run()
+            served = Relay(request.part, self._join_schedule(request)).run()
         except NotExamined as obstacle:
             self.obstacle = inconclusive(request.part.replayer.recording.endpoint, obstacle)
             raise self.obstacle from None
@@ -91,15 +92,15 @@ class Dispatcher:
             effects=[effect.call for effect in served.effects],
         )
 
-    def _shared_state(self) -> SharedState:
+    def _join_schedule(self, request: RequestActor) -> SharedState:
         """Each schedule starts all of its actors, so one that has been here before begins the next schedule."""
         actor = current_actor()
         if actor is None:
             raise Inconclusive("a request can run only as an actor of fencepost.race(), or in Query.after()")
-        if actor.number in self._actors_seen or not self._actors_seen:
+        if actor.number in self.requests or not self.requests:
             self._shared = SharedState()
-            self._actors_seen.clear()
-        self._actors_seen.add(actor.number)
+            self.requests.clear()
+        self.requests[actor.number] = request
         return self._shared
 
 

@@ -11,6 +11,7 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 from fencepost.errors import ConfigError
+from fencepost.races.public import RaceFound
 from fencepost.races.servers import choose_server
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.postgres.databases import Databases
@@ -19,6 +20,7 @@ from fencepost.web.configuration import options_of
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.options import Options
+from fencepost.web.regression.failures import rewrite_failure
 from fencepost.web.regression.fixture import ReplayFixture
 from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, copy_node_id, stand_in_for
 from fencepost.web.regression.runs import OriginalRun, running
@@ -112,8 +114,13 @@ class RegressionTests:
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
         """To ``race``, a replay that gives up looks like an actor that fails. But it says nothing about the bug."""
         __tracebackhide__ = True
+        fixture = item.stash.get(_FIXTURE, None)
         try:
             return (yield)
+        except RaceFound as error:
+            if fixture and not fixture.dispatcher.obstacle:
+                rewrite_failure(error, fixture.dispatcher.requests)
+            raise
         finally:
-            if (fixture := item.stash.get(_FIXTURE, None)) and fixture.dispatcher.obstacle:
+            if fixture and fixture.dispatcher.obstacle:
                 raise fixture.dispatcher.obstacle.with_traceback(None) from None

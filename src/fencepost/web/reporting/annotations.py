@@ -20,7 +20,7 @@ def annotations(report: Report, environment: Mapping[str, str] = os.environ) -> 
         finding = cause.worst
         diagnostic = finding.diagnostic
         test_file = report.scope.root / finding.test.partition("::")[0]
-        properties = position_of(diagnostic.location, test_file, workspace) | {"title": f"Fencepost: {diagnostic.kind}"}
+        properties = position_of(diagnostic.location, test_file, workspace) | {"title": f"Fencepost: {finding.symptom}"}
         commands.append(command(Level.ERROR, properties, diagnostic_message(diagnostic, report.rerun_command(finding))))
     commands += [command(Level.ERROR, {"title": "Fencepost"}, [problem]) for problem in report.problems]
     file = path_within(report.options.accepted_path, workspace)

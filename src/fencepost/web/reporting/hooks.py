@@ -3,6 +3,7 @@
 import contextlib
 import time
 from collections.abc import Generator, Sequence
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -15,6 +16,7 @@ from fencepost.web.configuration import scope_of
 from fencepost.web.jobs import AwaitProgress, Collect, JobCounts
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.annotations import annotations
+from fencepost.web.reporting.django_setup import django_setup_advice
 from fencepost.web.reporting.files import accept_findings, write_results
 from fencepost.web.reporting.pytest_terminal import amended_last_line, display_for
 from fencepost.web.reporting.report import Report, ReportOptions
@@ -115,6 +117,8 @@ class ReportingHooks:
         if self._results.has_deselected_tests:
             self._scope.has_whole_files = False
         report = self._current_report()
+        if not self._scope.outcomes:
+            report = replace(report, setup_advice=django_setup_advice(self._config))
         if self._options.accept:
             report = accept_findings(report)
         return write_results(report)

@@ -76,6 +76,8 @@ def place_of(cause: Cause) -> str:
 def describe_found(report: Report) -> str:
     """Return a phrase such as "2 new findings, 1 accepted, 3 notes (2 server-error, 1 mail-twice)"."""
     parts = [counted(len(report.failing), "new finding") if report.failing else "no new findings"]
+    if len(report.groups) < len(report.failing):
+        parts[0] += f" (grouped into {counted(len(report.groups), 'error')})"
     if report.accepted:
         parts.append(f"{len(report.accepted):,} accepted")
     if report.notes:

@@ -62,6 +62,8 @@ class Report:
     """What ``--fencepost-accept`` has done to that file."""
     errors: Sequence[str] = ()
     """What has gone wrong after the examination."""
+    setup_advice: str = ""
+    """What may be the reason if no test has run."""
 
     @cached_property
     def acceptance(self) -> Acceptance:
@@ -134,7 +136,7 @@ class Report:
 
     def _incomplete(self) -> str:
         if not self.scope.outcomes:
-            return "nothing was examined: no test has run"
+            return f"nothing was examined: {self._why_nothing()}"
         message = "the run stopped early, so this report is incomplete"
         if self.results.unfinished:
             message += f"; the requests of {counted(self.results.unfinished, 'test')} were still being examined"
@@ -152,7 +154,7 @@ class Report:
     def _why_nothing(self) -> str:
         results = self.results
         if not self.scope.outcomes:
-            return "no test has run"
+            return f"no test has run; {self.setup_advice}" if self.setup_advice else "no test has run"
         if not results.requests:
             return (
                 "no test made a request to Django, Flask, FastAPI or Starlette; "

@@ -47,7 +47,7 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
         for group in fold(report.notes):
             yield _group_lines(report, group, Level.WARNING, width)
         for cause in report.accepted:
-            yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width)
+            yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width, code=cause.worst.symptom)
         yield _examined_lines(report, width)
         for competition, reasons in coverage.skipped.items():
             yield _reason_lines(f"{skipped_heading(competition)}:", reasons, width, verbose=True)
@@ -63,7 +63,7 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
 
 def _group_lines(report: Report, group: Group, level: Level, width: int | None) -> list[Text]:
     remarks = remarks_of(report, group, verbose=report.options.verbose)
-    lines = diagnostic_lines(diagnostic_of(group), level, width=width, remarks=remarks)
+    lines = diagnostic_lines(diagnostic_of(group), level, width=width, remarks=remarks, code=group.worst.symptom)
     lines += _reproduction_lines(report, group.causes[0])
     if group.is_folded:
         lines += [Text(), *_member_lines(report, group)]
@@ -129,10 +129,12 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     options, coverage = report.options, report.coverage
     lines = row("examined", coverage.endpoints_phrase)
     if coverage.examined:
-        hint = "; -v shows the notes" if report.notes and not options.verbose else ""
+        hint = f"; {page.FILE_NAME} or -v shows the notes" if report.notes and not options.verbose else ""
         lines += row("explored", describe_explorations(coverage.explorations))
         if coverage.skipped:
-            lines += row("skipped", coverage.skipped_phrase + ("" if options.verbose else "; -v says why"))
+            lines += row(
+                "skipped", coverage.skipped_phrase + ("" if options.verbose else f"; {page.FILE_NAME} or -v says why")
+            )
         lines += row("settings", describe_settings(report))
         lines += row("found", describe_found(report) + hint, styles.BAD if report.failing else "")
     if coverage.examined and not report.errors:

@@ -1,0 +1,51 @@
+"""Rewrites the failure of a regression test in the terms of requests.
+
+``race`` shows up to ten statements of each actor in full. For a request, those are mostly sessions and password hashes.
+"""
+
+import shlex
+from collections.abc import Mapping
+from dataclasses import replace
+
+from fencepost.diagnostics import Diagnostic
+from fencepost.races.anomalies import conclude
+from fencepost.races.oracle import Problem, Verdict
+from fencepost.races.pins import parse_schedule
+from fencepost.races.public import RaceFound
+from fencepost.report import styles
+from fencepost.report.layout import Remark, diagnostic_lines
+from fencepost.schedules.executions import Inconclusive
+from fencepost.web.examination.actors import CRASHED
+from fencepost.web.examination.stage import Run
+from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
+from fencepost.web.records import SESSION_TABLES, NotExamined
+from fencepost.web.regression.actors import RequestActor
+
+
+def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor]) -> None:
+    """Run the failing schedule once more for its timeline. Leave the error as it is unless two requests have raced."""
+    if requests.keys() != {0, 1} or len(error.diagnostic.actors) != len(requests):
+        return
+    first, second = requests[0], requests[1]
+    try:
+        run = first.alone.stage.run(first.part, second.part, schedule=parse_schedule(error.schedule, len(requests)))
+    except (NotExamined, Inconclusive):  # an actor may do more than make its request
+        return
+    error.diagnostic = _with_timeline(error.diagnostic, run).printable()
+    command = shlex.join(["pytest", "--fencepost", first.part.replayer.recording.test])
+    remarks = [Remark("note", note) for note in error.diagnostic.notes]
+    remarks.append(Remark("help", f"to see the finding and how to fix it, run {command}"))
+    error.args = (styles.plain(diagnostic_lines(error.diagnostic, remarks=remarks)),)
+
+
+def _with_timeline(diagnostic: Diagnostic, run: Run) -> Diagnostic:
+    if run.outlines[0] == CRASHED:
+        message = "the outcome is incorrect if the server crashes, and the client tries again"
+        actors = ["request", "retry"]
+        evidence = crash_evidence(run)
+    else:
+        conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), SESSION_TABLES)
+        message = conclusion.sentence
+        actors = ["request A", "request B"]
+        evidence = race_evidence(conclusion)
+    return replace(diagnostic, message=message, actors=actors, timeline=RequestTimeline(run).entries(evidence))

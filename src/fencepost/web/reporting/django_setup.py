@@ -1,0 +1,61 @@
+"""Tells a Django project whose tests have only run through ``manage.py test`` what pytest needs."""
+
+import fnmatch
+import os
+import re
+import sys
+from pathlib import Path
+
+import pytest
+
+from fencepost.text import listed
+
+SETTINGS_VARIABLE = "DJANGO_SETTINGS_MODULE"
+
+_DEFAULT_SETTINGS = re.compile(rf"""{SETTINGS_VARIABLE}["'],\s*["']([\w.]+)""")
+
+
+def django_setup_advice(config: pytest.Config) -> str:
+    """Return the steps that are still missing, or nothing."""
+    scripts = [directory / "manage.py" for directory in (config.invocation_params.dir, config.rootpath)]
+    script = next(filter(os.path.isfile, scripts), None)
+    if script is None:
+        return ""
+    steps = []
+    if not config.pluginmanager.has_plugin("django"):
+        steps.append("run pip install pytest-django")
+    if lines := _missing_options(config, script):
+        file = config.inipath.name if config.inipath else "the section [pytest] of a new pytest.ini"
+        steps.append(f"set {listed([f'`{line}`' for line in lines])} in {file}")
+    return f"for a Django project, {', and '.join(steps)}" if steps else ""
+
+
+def _missing_options(config: pytest.Config, script: Path) -> list[str]:
+    lines = []
+    if not _has_settings(config):
+        lines.append(f"{SETTINGS_VARIABLE} = {_settings_module(script)}")
+    patterns = config.getini("python_files")
+    is_collected = any(fnmatch.fnmatch("tests.py", pattern) for pattern in patterns)
+    if not is_collected and any(script.parent.glob("*/tests.py")):
+        lines.append("python_files = tests.py test_*.py")
+    return lines
+
+
+def _has_settings(config: pytest.Config) -> bool:
+    """pytest-django copies its options to the environment. Without it, the option may still be in the file."""
+    conf = sys.modules.get("django.conf")
+    if SETTINGS_VARIABLE in os.environ or (conf is not None and conf.settings.configured):
+        return True
+    return config.inipath is not None and SETTINGS_VARIABLE in _read(config.inipath)
+
+
+def _settings_module(script: Path) -> str:
+    match = _DEFAULT_SETTINGS.search(_read(script))
+    return match[1] if match else "PROJECT.settings"
+
+
+def _read(path: Path) -> str:
+    try:
+        return path.read_text(errors="replace")
+    except OSError:
+        return ""
