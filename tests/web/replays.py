@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from fencepost.web.channel import Channel
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.replay.link import Link
 
 

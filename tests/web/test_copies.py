@@ -19,10 +19,10 @@ from fencepost.races.servers import choose_server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.orms.alembic import NOT_MIGRATED, alembic_caveats
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
 from fencepost.web.recording.snapshots import take_snapshot
-from fencepost.web.records import NotExamined
 from fencepost.web.schemas.base import THE_COPY, Declarations
 
 

@@ -110,7 +110,7 @@ def test_celery_tasks_are_neither_run_nor_published():
 
     outcome = replayed(enqueue)
     assert [text for _, text, _ in calls(outcome)] == ["ship(1, fast=True)", "bill(2)", "celery.chain()", "ship(4)"]
-    assert outcome.obstacle.startswith("needs the result of the task ship (")
+    assert outcome.obstacle.startswith("needs the result of the task ship, which a replay does not run (")
 
 
 @responses.activate

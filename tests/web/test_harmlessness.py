@@ -15,8 +15,8 @@ from fencepost.backends.postgres.client import Client
 from fencepost.races.servers import choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination import replayer
+from fencepost.web.obstacles import Aborted
 from fencepost.web.recording import recorder, traces
-from fencepost.web.records import Aborted, NotExamined
 from fencepost.web.replay import checkpoint
 from tests.web.replays import in_replay
 
@@ -29,6 +29,7 @@ def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):
     export = outcome.directory / "export.csv"
     assert export.read_text() == "once\n"
     assert outcome.obstacles("POST /export")[0].startswith(f"writes the file {export} (visits/views.py:")
+    assert "help: a replay is stopped before it writes a file" in outcome.output
     assert outcome.obstacles("POST /announce")[0].startswith("uses a connection to 127.0.0.1:")
 
 
@@ -92,7 +93,7 @@ def test_a_fork_that_hangs_in_a_lock_does_not_hang_the_test(monkeypatch):
         lock = threading.Lock()
         lock.acquire()
         os.register_at_fork(after_in_child=lock.acquire)
-        with contextlib.closing(checkpoint.Checkpoint(None)) as hanging, pytest.raises(NotExamined, match="hangs"):
+        with contextlib.closing(checkpoint.Checkpoint(None)) as hanging, pytest.raises(Aborted, match="hangs"):
             hanging.wait_until_detached()
         return psutil.Process().children()
 

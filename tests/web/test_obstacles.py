@@ -14,8 +14,9 @@ from fencepost.web.examination.replayer import receive
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Claim, Done, Job, Task
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
-from fencepost.web.records import Aborted, InternalFailure, NotExamined, OrmName, Recording, Snapshot
+from fencepost.web.records import OrmName, Recording, Snapshot
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
 

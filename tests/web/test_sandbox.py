@@ -63,7 +63,7 @@ def sandboxed(scratch):
         def replay(link):
             channel = link._channel
             link.connect(channel, set_tripwires(detach_descriptors({channel.fileno()}, positions)))
-            Sandbox(address, str(scratch), link.give_up)
+            Sandbox(address, str(scratch), link.block)
             with contextlib.suppress(Exception):
                 return function()
 
@@ -205,7 +205,7 @@ def test_a_datagram_is_stopped(sandboxed):
 
 def test_another_database_behind_the_proxy_is_refused(sandboxed, tmp_path):
     outcome = sandboxed(lambda: psycopg2.connect(host=str(tmp_path), port=1, dbname="shop"))
-    assert outcome.obstacle.startswith("connects to the database shop, which is not the copy")
+    assert outcome.obstacle.startswith("connects to the database shop, which is not Fencepost's copy")
 
 
 @pytest.mark.parametrize("use", [lambda client: client.sendall(b"x"), lambda client: client.recv(1)], ids="wr")

@@ -8,9 +8,9 @@ from starlette.routing import Route
 from fencepost.races.servers import choose_server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.frameworks.starlette import route_template
+from fencepost.web.obstacles import UnsupportedStack
 from fencepost.web.orms.sqlalchemy import hook
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import UnsupportedStack
 from tests.web.conftest import PROJECTS
 
 ACCOUNT = "POST /v1/accounts/{number}"

@@ -3,7 +3,8 @@
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from fencepost.web.records import Aborted, InternalFailure, NotExamined, Recording
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
+from fencepost.web.records import Recording
 from fencepost.web.results import Results
 
 

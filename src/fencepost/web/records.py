@@ -8,7 +8,6 @@ from typing import NamedTuple, Self
 from urllib.parse import urlsplit
 
 from fencepost.program.call_sites import CallStack
-from fencepost.races.values import error_text
 from fencepost.web.schemas.base import PostgresSchema, Schema
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})
@@ -84,23 +83,3 @@ class Response:
         if not self.location:
             return str(self.status)
         return f"{self.status} to {_VARIABLE_SEGMENT.sub('*', urlsplit(self.location).path)}"
-
-
-class NotExamined(Exception):
-    """A request cannot be examined. The message continues the sentence "This endpoint ..."."""
-
-
-class UnsupportedStack(NotExamined):
-    """Fencepost cannot examine any request of this kind, so the run must not pass."""
-
-
-class Aborted(NotExamined):
-    """A process has timed out or was killed. That may depend on the load of the machine, so the run must not pass."""
-
-
-class InternalFailure(NotExamined):
-    """Fencepost itself has failed, so the run must not pass."""
-
-    @classmethod
-    def of(cls, error: Exception) -> Self:
-        return cls(f"has hit a bug in Fencepost ({error_text(error)})")

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from fencepost.diagnostics import Diagnostic
 from fencepost.schedules.executions import Schedule
-from fencepost.web.records import Aborted, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Aborted, NotExamined, UnsupportedStack
 
 
 class Scenario(Enum):

@@ -8,7 +8,7 @@ from typing import Any
 from fencepost.diagnostics import Diagnostic, Entry, Location, Role
 from fencepost.kinds import Kind, Trigger
 from fencepost.report import styles
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.scope import Scope

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.errors import ConfigError
-from fencepost.web.records import NotExamined, UnsupportedStack
+from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.reporting.accepted_file import AcceptedEndpoint, parse, read_accepted, render, write_accepted
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of, portable_path

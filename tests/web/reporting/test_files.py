@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import write_results
 from fencepost.web.results import Results, Symptom

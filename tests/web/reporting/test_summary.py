@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 
-from fencepost.web.records import Aborted, InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario, Skip, Symptom

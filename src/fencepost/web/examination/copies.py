@@ -20,8 +20,9 @@ from fencepost.races.servers import Server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.templates import complete_schema
+from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.orms.base import Address
-from fencepost.web.records import InternalFailure, NotExamined, Snapshot, TableRows, UnsupportedStack
+from fencepost.web.records import Snapshot, TableRows
 from fencepost.web.schemas.base import (
     THE_COPY,
     Declarations,

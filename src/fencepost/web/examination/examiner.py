@@ -20,8 +20,8 @@ from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Done, Job
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Options
-from fencepost.web.records import NotExamined
 from fencepost.web.replay import kernel
 from fencepost.web.results import Results
 

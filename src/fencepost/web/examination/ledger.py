@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable
 
 from fencepost.web.jobs import Claim, Done, Job, JobCounts
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Results
 
 MAX_ATTEMPTS = 3

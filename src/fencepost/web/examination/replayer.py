@@ -5,8 +5,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any, cast
 
 from fencepost.web.channel import Channel
-from fencepost.web.records import Aborted, NotExamined, Recording
-from fencepost.web.replay.messages import CreateTables, Executing, Prepare, Replay, Target
+from fencepost.web.obstacles import Aborted, NotExamined
+from fencepost.web.records import Recording
+from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation
@@ -21,7 +22,7 @@ class Replayer:
     def __init__(self, recording: Recording, channel: Channel) -> None:
         self.recording = recording
         self._channel = channel
-        self._target: Target | None = None
+        self._setup: ReplaySetup | None = None
         self._warm_up: list[Loadable] = []
         self._obstacle: NotExamined | None = None
         self._replay_lifelines: set[Channel] = set()
@@ -38,32 +39,32 @@ class Replayer:
         for lifeline in list(self._replay_lifelines):
             lifeline.close()
 
-    def create_tables(self, target: Target) -> Declarations:
-        with self._fork(CreateTables(target, self.recording.snapshot)) as fork:
+    def create_tables(self, setup: ReplaySetup) -> Declarations:
+        with self._fork(CreateTables(setup, self.recording.snapshot)) as fork:
             while isinstance(message := _receive_in_time(fork), Executing):
                 fork.send(None)
             return cast("Declarations", message)
 
-    def prepare(self, target: Target) -> None:
+    def prepare(self, setup: ReplaySetup) -> None:
         """Point the checkpoint at a copy. That is possible only once."""
         if self._obstacle is not None:
             raise self._obstacle
-        if self._target is None:
+        if self._setup is None:
             try:
-                _send(self._channel, Prepare(target))
+                _send(self._channel, Prepare(setup))
                 _receive_in_time(self._channel)
             except NotExamined as obstacle:
                 self._obstacle = obstacle
                 self.close()
                 raise
-            self._target = target
-        elif target != self._target:
+            self._setup = setup
+        elif setup != self._setup:
             raise NotExamined("has a test that changes the database schema between its requests")
 
     def replay(self, elapsed_s: float, translation: Translation) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""
         warm_up, self._warm_up = self._warm_up, []
-        return self._fork(Replay(elapsed_s, warm_up, translation))
+        return self._fork(StartReplay(elapsed_s, warm_up, translation))
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables

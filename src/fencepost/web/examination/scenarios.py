@@ -19,8 +19,8 @@ from fencepost.web.examination.rivals.agenda import Agenda
 from fencepost.web.examination.rivals.contests import Contest, UnfitContest, staged_contest
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
-from fencepost.web.records import Aborted, InternalFailure, NotExamined
 from fencepost.web.regression.writer import Lineup, Writer
 from fencepost.web.results import Exploration, Results, Scenario
 

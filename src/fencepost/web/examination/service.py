@@ -25,8 +25,8 @@ from fencepost.web.channel import Channel
 from fencepost.web.examination.ledger import Ledger
 from fencepost.web.examination.processes import start_module
 from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job
+from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.options import Options
-from fencepost.web.records import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.replay.checkpoint import NICENESS
 from fencepost.web.results import Results
 

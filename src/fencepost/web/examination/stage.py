@@ -20,7 +20,7 @@ from fencepost.schedules.threads import ThreadHost
 from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part, Relay, Served, SharedState
 from fencepost.web.examination.changes import Changes, changes_of
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 
 
 class Stage:

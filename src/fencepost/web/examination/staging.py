@@ -8,7 +8,8 @@ from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.records import NotExamined, TableRows
+from fencepost.web.obstacles import NotExamined
+from fencepost.web.records import TableRows
 from fencepost.web.replay.messages import EffectKind
 
 

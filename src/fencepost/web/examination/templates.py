@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, literal
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName
 from fencepost.web.schemas.sqlite_to_postgres import translate
 

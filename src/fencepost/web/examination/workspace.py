@@ -6,7 +6,7 @@ from fencepost.web.examination.copies import Copies, Copy
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.options import Options
 from fencepost.web.orms.base import Address
-from fencepost.web.replay.messages import Target
+from fencepost.web.replay.messages import ReplaySetup
 
 
 @dataclass(frozen=True)
@@ -19,10 +19,10 @@ class Workspace:
     def copy_for(self, replayer: Replayer) -> Copy:
         """Return a copy with the tables of a request. If there is none yet, its checkpoint creates them."""
         snapshot = replayer.recording.snapshot
-        return self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._target(replayer, address)))
+        return self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._setup(replayer, address)))
 
     def prepare(self, replayer: Replayer, copy: Copy) -> None:
-        replayer.prepare(self._target(replayer, copy.address))
+        replayer.prepare(self._setup(replayer, copy.address))
 
-    def _target(self, replayer: Replayer, address: Address) -> Target:
-        return Target(replayer.recording.orm, address, self.options.settings, self.scratch, self.options.effects)
+    def _setup(self, replayer: Replayer, address: Address) -> ReplaySetup:
+        return ReplaySetup(replayer.recording.orm, address, self.options.settings, self.scratch, self.options.effects)

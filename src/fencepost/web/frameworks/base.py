@@ -27,7 +27,7 @@ class Production:
     """For a framework whose tests replace the dependency that commits."""
 
 
-class Request(Protocol):
+class IncomingRequest(Protocol):
     """A request that the application is about to serve."""
 
     status: int | None
@@ -41,7 +41,7 @@ class Request(Protocol):
         """Serve the request. This is called in a fork that was made before the application saw it."""
 
 
-Record = Callable[[Request], AbstractContextManager[None]]
+Record = Callable[[IncomingRequest], AbstractContextManager[None]]
 """A hook lets the application serve each request within this context."""
 
 

@@ -11,7 +11,8 @@ from typing import Any
 
 from fencepost.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
-from fencepost.web.records import NotExamined, Response
+from fencepost.web.obstacles import NotExamined
+from fencepost.web.records import Response
 
 MODULE = "starlette.applications"
 

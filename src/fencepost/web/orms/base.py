@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from fencepost.program.call_sites import CallStack
-from fencepost.web.records import NotExamined, OrmName, Snapshot
+from fencepost.web.obstacles import NotExamined
+from fencepost.web.records import OrmName, Snapshot
 from fencepost.web.schemas.base import Declarations
 
 MISSES_COPY = "uses a database connection that Fencepost cannot redirect to PostgreSQL"

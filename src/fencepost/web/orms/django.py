@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from fencepost.patching import patched
+from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.orms.django_tables import create_tables
-from fencepost.web.records import NotExamined, OrmName, Snapshot, UnsupportedStack
+from fencepost.web.records import OrmName, Snapshot
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.settings import DJANGO_DATABASE_SETTINGS, ISOLATION_LEVEL
 from fencepost.web.stacks import request_stack

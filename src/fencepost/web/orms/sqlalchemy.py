@@ -7,12 +7,13 @@ from collections.abc import Hashable, Iterator, Mapping
 from typing import Any
 
 from fencepost.program.call_sites import CallStack
+from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.orms.sqlalchemy_engines import StandIns
 from fencepost.web.orms.sqlalchemy_sessions import InheritedSessions, is_flushing_set_up
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
-from fencepost.web.records import NotExamined, OrmName, Snapshot, UnsupportedStack
+from fencepost.web.records import OrmName, Snapshot
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.settings import ISOLATION_LEVEL
 from fencepost.web.stacks import request_stack

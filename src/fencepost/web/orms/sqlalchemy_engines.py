@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 from fencepost.web.frameworks.base import run_in_new_loop
 from fencepost.web.instances import instances_of
+from fencepost.web.obstacles import UnsupportedStack
 from fencepost.web.orms.base import Address
-from fencepost.web.records import UnsupportedStack
 
 # ruff: noqa: SLF001 - SQLAlchemy has no public way to do any of this
 

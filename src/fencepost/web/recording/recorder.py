@@ -13,13 +13,14 @@ from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
 from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import flask, starlette
-from fencepost.web.frameworks.base import Request
+from fencepost.web.frameworks.base import IncomingRequest
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import Aborted, InternalFailure, NotExamined, Recording
+from fencepost.web.records import Recording
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.results import Results
 
@@ -80,7 +81,7 @@ class Recorder:
             trace.obstacle = InternalFailure.of(error)
 
     @contextlib.contextmanager
-    def record(self, request: Request) -> Iterator[None]:
+    def record(self, request: IncomingRequest) -> Iterator[None]:
         """A request that another one makes, as to a mounted application, counts as a part of that."""
         if getpid() != self._pid or self._own_trace.get() in self._active:
             yield
@@ -102,7 +103,7 @@ class Recorder:
             return own
         return active[0] if len(active) == 1 else None
 
-    def _begin(self, request: Request, trace: RequestTrace) -> Checkpoint | None:
+    def _begin(self, request: IncomingRequest, trace: RequestTrace) -> Checkpoint | None:
         checkpoint = None
         with self._lock:
             self.results.requests += 1
@@ -113,7 +114,7 @@ class Recorder:
             self._active.append(trace)  # only now, since a timeout of the test may interrupt the fork
         return checkpoint
 
-    def _end(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
+    def _end(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> None:
         is_kept = False
         with self._lock:
             self._active.remove(trace)
@@ -125,7 +126,7 @@ class Recorder:
                 if checkpoint is not None and not is_kept:
                     checkpoint.close()
 
-    def _keep(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
+    def _keep(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals[endpoint] += 1
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
@@ -147,7 +148,7 @@ class Recorder:
         self._candidates.append(candidate)
         return True
 
-    def _candidate(self, request: Request, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
+    def _candidate(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
         if trace.obstacle is not None:
             raise trace.obstacle
         assert trace.orm and trace.snapshot and checkpoint  # noqa: S101, PT018 - or there would be an obstacle

@@ -8,7 +8,8 @@ from typing import Any
 
 from fencepost.backends.postgres.client import Query
 from fencepost.backends.sql.quoting import identifier
-from fencepost.web.records import NotExamined, Snapshot, TableRows, UnsupportedStack, Value
+from fencepost.web.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.records import Snapshot, TableRows, Value
 from fencepost.web.schemas import postgres, sqlite
 from fencepost.web.schemas.base import Schema, TableName, table_keys
 

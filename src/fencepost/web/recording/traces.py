@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
+from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.recording.snapshots import take_snapshot
-from fencepost.web.records import SESSION_TABLES, NotExamined, OrmName, Snapshot, UnsupportedStack
+from fencepost.web.records import SESSION_TABLES, OrmName, Snapshot
 from fencepost.web.stacks import request_stack
 
 READ = "SELECT"

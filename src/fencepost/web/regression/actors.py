@@ -9,7 +9,7 @@ from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part, Relay, SharedState
 from fencepost.web.examination.crashes import crash_points
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.measures import (
     has_committed_all,
     has_uncommitted_writes,

@@ -18,7 +18,8 @@ from fencepost.schedules.executions import Inconclusive
 from fencepost.web.examination.actors import CRASHED
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
-from fencepost.web.records import SESSION_TABLES, NotExamined
+from fencepost.web.obstacles import NotExamined
+from fencepost.web.records import SESSION_TABLES
 from fencepost.web.regression.actors import RequestActor
 
 

@@ -14,7 +14,7 @@ from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, usual_stage
 from fencepost.web.examination.workspace import Workspace
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
 from fencepost.web.regression.contests import contest_again
 from fencepost.web.regression.measures import count_effects, value_of

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 import pytest
 from _pytest.runner import runtestprotocol
 
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.recording.recorder import Candidate, Recorder
-from fencepost.web.records import NotExamined
 from fencepost.web.regression.originals import Marked
 from fencepost.web.results import Results
 

@@ -13,8 +13,8 @@ from posix import _exit, fork, getpgrp, kill, nice, setsid, waitpid  # tests may
 from time import time  # a mock of `time.time` may return anything
 
 from fencepost.web.channel import Channel
-from fencepost.web.frameworks.base import Request
-from fencepost.web.records import NotExamined
+from fencepost.web.frameworks.base import IncomingRequest
+from fencepost.web.obstacles import Aborted
 from fencepost.web.replay.descriptors import detach_descriptors, file_positions
 from fencepost.web.replay.limits import limit_resources, tether
 from fencepost.web.replay.server import ForkServer
@@ -33,7 +33,7 @@ class Checkpoint:
     Once it is detached, ``channel`` can be passed to an examiner. It then ends when all copies of that are closed.
     """
 
-    def __init__(self, request: Request) -> None:
+    def __init__(self, request: IncomingRequest) -> None:
         self._pid = 0
         positions = file_positions()
         self.channel, theirs = Channel.pair()
@@ -58,10 +58,10 @@ class Checkpoint:
         try:
             self.channel.send(None)
             if not self.channel.is_ready(DETACH_TIMEOUT_S):
-                raise NotExamined("cannot be forked: the new process hangs, perhaps in a lock of another thread")
+                raise Aborted("cannot be replayed: the fork of its test hangs, perhaps on a lock of another thread")
             self.channel.receive()
         except (EOFError, OSError):
-            raise NotExamined("cannot be forked: the new process has exited") from None
+            raise Aborted("cannot be replayed: the fork of its test has exited") from None
         self._reap()
 
     def close(self) -> None:
@@ -83,7 +83,7 @@ def _fork_quietly() -> int:
         return fork()
 
 
-def _wait_for_examiner(request: Request, channel: Channel, positions: Mapping[int, int]) -> None:
+def _wait_for_examiner(request: IncomingRequest, channel: Channel, positions: Mapping[int, int]) -> None:
     gc.disable()  # a collection would copy every page, and might close a connection of the test
     setsid()
     request_time = time()

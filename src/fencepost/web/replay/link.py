@@ -7,7 +7,7 @@ from typing import Any, NoReturn
 
 from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.web.channel import Channel
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import Blocked, NotExamined
 from fencepost.web.replay.messages import Crash
 from fencepost.web.replay.tripwires import Tripwire
 from fencepost.web.stacks import request_stack
@@ -41,15 +41,19 @@ class Link:
                 self.end(reply)
             return reply
 
-    def give_up(self, reason: str) -> NoReturn:
-        """End the replay before it does harm. The application could catch an exception, and try another way."""
+    def block(self, action: str) -> NoReturn:
+        """End the replay before it does harm."""
+        self.give_up(action, Blocked)
+
+    def give_up(self, reason: str, kind: type[NotExamined] = NotExamined) -> NoReturn:
+        """End the replay. The application could catch an exception, and try another way."""
         sites = sorted(request_stack(), key=lambda site: INSTALLED_PACKAGES in site.path)
         if sites:
             path = sites[0].path.rpartition(INSTALLED_PACKAGES)[2].removeprefix(self._project)
             reason = f"{reason} ({path}:{sites[0].line})"
         if self._channel is None:
-            raise NotExamined(reason)
-        self.end(NotExamined(reason))
+            raise kind(reason)
+        self.end(kind(reason))
 
     def end(self, message: object) -> NoReturn:
         """Exit with a last message. When it arrives, the connections to the copy are closed already."""
@@ -58,7 +62,7 @@ class Link:
             with self._lock:
                 for tripwire in self._tripwires:
                     if reason := tripwire.breach():
-                        message = NotExamined(reason)
+                        message = Blocked(reason)
                 own = self._channel.fileno()
                 closerange(0, own)
                 closerange(own + 1, MAX_DESCRIPTOR)

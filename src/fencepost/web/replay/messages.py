@@ -17,7 +17,9 @@ from fencepost.web.translation import Translation
 
 
 @dataclass(frozen=True)
-class Target:
+class ReplaySetup:
+    """What a checkpoint must know before it can use the copy."""
+
     orm: OrmName
     address: Address
     settings: Mapping[str, object]
@@ -31,19 +33,19 @@ class Target:
 class CreateTables:
     """The reply is the ORM's ``Declarations``."""
 
-    target: Target
+    setup: ReplaySetup
     snapshot: Snapshot
 
 
 @dataclass(frozen=True)
 class Prepare:
-    """Must come once, before the first ``Replay``. The reply is None."""
+    """Must come once, before the first ``StartReplay``. The reply is None."""
 
-    target: Target
+    setup: ReplaySetup
 
 
 @dataclass(frozen=True)
-class Replay:
+class StartReplay:
     elapsed_s: float
     """The clock of the replay starts this long after the time of the test's request."""
     warm_up: Sequence[Loadable] = ()

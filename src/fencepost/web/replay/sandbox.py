@@ -49,19 +49,19 @@ _SENDING_EVENTS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"
 class Sandbox:
     """Once created, it stays in force for this process and its forks. Only ``scratch`` can be written."""
 
-    def __init__(self, address: Address, scratch: str, give_up: Callable[[str], NoReturn]) -> None:
+    def __init__(self, address: Address, scratch: str, block: Callable[[str], NoReturn]) -> None:
         self.allows_forks = False
         self._address = address
         self._scratch = scratch
-        self._give_up = give_up
+        self._block = block
         sys.dont_write_bytecode = True
         tempfile.tempdir = os.environ["TMPDIR"] = scratch
         self._drivers = intercept_connects(self._check_postgres)
         self._drivers.__enter__()
         self._guard_sqlite_connections()
         self._complete_audit_events()
-        kernel.trap_shared_memory(lambda names: give_up(f"writes to shared memory, such as {', '.join(names)}"))
-        kernel.trap_connections(lambda: give_up("connects to the network through a library written in C"))
+        kernel.trap_shared_memory(lambda names: block(f"writes to shared memory, such as {', '.join(names)}"))
+        kernel.trap_connections(lambda: block("connects to the network through a library written in C"))
         kernel.restrict(scratch=scratch, sockets=address.host)
         sys.addaudithook(self._audit)
 
@@ -72,7 +72,7 @@ class Sandbox:
             return
 
         def refuse(*_: object) -> NoReturn:
-            self._give_up("uses an SQLite connection that was open before the request")
+            self._block("uses an SQLite connection that was open before the request")
 
         for connection in instances_of(sqlite.Connection):
             with contextlib.suppress(sqlite.ProgrammingError):  # it is closed, or belongs to another thread
@@ -88,16 +88,16 @@ class Sandbox:
 
         if open_descriptor is posix.open:
             os.open = open_by_full_path
-        _posixsubprocess.fork_exec = lambda *_: self._give_up("starts a process")
+        _posixsubprocess.fork_exec = lambda *_: self._block("starts a process")
 
     def _check_postgres(self, destination: Destination) -> None:
         address = self._address
         is_proxy = destination.host == address.host or destination.socket_path == address.socket_path
         if not is_proxy or destination.hostaddr or destination.service:
             server = destination.hostaddr or destination.host or destination.socket_path or "the default address"
-            self._give_up(f"connects to PostgreSQL at {address_text((server, destination.port))}")
+            self._block(f"connects to PostgreSQL at {address_text((server, destination.port))}")
         if destination.database != address.database:  # the server may be the user's
-            self._give_up(f"connects to the database {destination.database}, which is not the copy")
+            self._block(f"connects to the database {destination.database}, which is not Fencepost's copy")
 
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event == "open":
@@ -132,26 +132,26 @@ class Sandbox:
 
     def _check_file(self, real_path: str, verb: str = "writes") -> None:
         if real_path != os.devnull and not f"{real_path}/".startswith((f"{self._scratch}/", "/memfd:")):
-            self._give_up(f"{verb} the file {real_path}")
+            self._block(f"{verb} the file {real_path}")
 
     def _check_socket_event(self, event: str, arguments: Sequence[Any]) -> None:
         if event == "socket.getaddrinfo":
-            self._give_up(f"connects to {address_text(tuple(arguments))}")
+            self._block(f"connects to {address_text(tuple(arguments))}")
         elif event in _LOOKUP_EVENTS:
-            self._give_up(f"looks up the host {address_text(arguments[0])}")
+            self._block(f"looks up the host {address_text(arguments[0])}")
         elif event in _SENDING_EVENTS and arguments[1] not in (None, self._address.socket_path):
-            self._give_up(f"connects to {address_text(arguments[1])}")
+            self._block(f"connects to {address_text(arguments[1])}")
         elif event == "socket.bind" and isinstance(arguments[1], str):
             self._check_file(os.path.realpath(arguments[1].replace("\0", "@")))
 
     def _check_process_event(self, event: str, arguments: Sequence[Any]) -> None:
         if event in _PROGRAM_EVENTS:
             program, _, _ = os.fsdecode(arguments[0]).partition(" ")  # the rest of a command may hold a secret
-            self._give_up(f"starts the program {program}")
+            self._block(f"starts the program {program}")
         elif event == "os.forkpty" or (event == "os.fork" and not self.allows_forks):
-            self._give_up("starts a process")
+            self._block("starts a process")
         elif event == "os.killpg" or (event == "os.kill" and arguments[1] and arguments[0] != posix.getpid()):
-            self._give_up("sends a signal to another process")
+            self._block("sends a signal to another process")
 
 
 def _joined(directory: int | None, path: Any) -> str:

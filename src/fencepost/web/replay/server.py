@@ -19,12 +19,13 @@ from fencepost.host import fork_safe_environment
 from fencepost.patching import like_builtin
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
-from fencepost.web.frameworks.base import Production, Request, server_error
+from fencepost.web.frameworks.base import IncomingRequest, Production, server_error
+from fencepost.web.obstacles import InternalFailure, NotExamined
 from fencepost.web.orms.base import BeforeStatement, Redirect, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
-from fencepost.web.records import InternalFailure, NotExamined, OrmName, Response
+from fencepost.web.records import OrmName, Response
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
@@ -37,10 +38,10 @@ from fencepost.web.replay.messages import (
     CreateTables,
     Executing,
     Prepare,
-    Replay,
+    ReplaySetup,
     Responded,
     Sleeping,
-    Target,
+    StartReplay,
     Translating,
 )
 from fencepost.web.replay.sandbox import Sandbox
@@ -56,7 +57,9 @@ class ForkServer:
     _orm_name: OrmName
     _production: Production
 
-    def __init__(self, request: Request, request_time: float, channel: Channel, inherited: Sequence[Inherited]) -> None:
+    def __init__(
+        self, request: IncomingRequest, request_time: float, channel: Channel, inherited: Sequence[Inherited]
+    ) -> None:
         self._request = request
         self._request_time = request_time
         self._channel = channel
@@ -71,10 +74,10 @@ class ForkServer:
             message, attachments = self._channel.receive_with_attachments()
             match message:
                 case Prepare():
-                    self._channel.send(_attempt("cannot be pointed at the copy", self._prepare, message.target))
+                    self._channel.send(_attempt("cannot be redirected to PostgreSQL", self._prepare, message.setup))
                 case CreateTables():
                     self._in_fork(attachments, functools.partial(self._create_tables, message))
-                case Replay():
+                case StartReplay():
                     warmup.load(message.warm_up)
                     self._in_fork(attachments, functools.partial(self._replay, message))
 
@@ -104,34 +107,34 @@ class ForkServer:
         if self._sandbox is not None:
             self._sandbox.allows_forks = allowed
 
-    def _redirect(self, target: Target, before_statement: BeforeStatement) -> None:
+    def _redirect(self, setup: ReplaySetup, before_statement: BeforeStatement) -> None:
         for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
             del os.environ[name]
         os.environ.update(fork_safe_environment())
-        self._sandbox = Sandbox(target.address, target.scratch, self._link.give_up)
-        self._orm_name = target.orm
+        self._sandbox = Sandbox(setup.address, setup.scratch, self._link.block)
+        self._orm_name = setup.orm
         with real_date_classes():
-            self._orm = _REDIRECTS[target.orm](target.address, target.settings, before_statement)
-        self._production = Production(target.settings, self._orm.commit_injected)
+            self._orm = _REDIRECTS[setup.orm](setup.address, setup.settings, before_statement)
+        self._production = Production(setup.settings, self._orm.commit_injected)
 
     def _create_tables(self, message: CreateTables) -> object:
-        def create(target: Target) -> Declarations:
-            self._redirect(target, lambda _stack: self._link.ask(Executing(())))  # a sign of life
+        def create(setup: ReplaySetup) -> Declarations:
+            self._redirect(setup, lambda _stack: self._link.ask(Executing(())))  # a sign of life
             return self._orm.create_tables(message.snapshot)
 
         gc.enable()  # migrations leave a lot of garbage
-        return _attempt("has tables that cannot be created in PostgreSQL", create, message.target)
+        return _attempt("has tables that cannot be created in PostgreSQL", create, message.setup)
 
-    def _prepare(self, target: Target) -> None:
+    def _prepare(self, setup: ReplaySetup) -> None:
         link = self._link
-        self._redirect(target, lambda stack: link.ask(Executing(stack)))
-        report_effects(link, target.effects)
+        self._redirect(setup, lambda stack: link.ask(Executing(stack)))
+        report_effects(link, setup.effects)
         share_caches(link, self._request_time)
         time.sleep = like_builtin(lambda _seconds: link.ask(Sleeping()))
         remember_hashes()
         warmup.load_django_routes()
 
-    def _replay(self, message: Replay) -> Responded | NotExamined:
+    def _replay(self, message: StartReplay) -> Responded | NotExamined:
         watch = warmup.Watch()
         start_clock(self._request_time, message.elapsed_s)
         try:
@@ -171,10 +174,10 @@ def _reap_children() -> None:
             pass
 
 
-def _attempt(complaint: str, function: Callable[[Target], object], target: Target) -> object:
+def _attempt(complaint: str, function: Callable[[ReplaySetup], object], setup: ReplaySetup) -> object:
     """Return the result of a function, or else the reason why the request is not examined."""
     try:
-        return function(target)
+        return function(setup)
     except NotExamined as obstacle:
         return obstacle
     except Exception as error:  # noqa: BLE001 - it runs the code of the project

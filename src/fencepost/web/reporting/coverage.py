@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from fencepost.text import counted, listed
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario
 
 EndpointsByReason = Mapping[str, list[str]]

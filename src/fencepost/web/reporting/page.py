@@ -8,6 +8,7 @@ from fencepost.text import one_line
 from fencepost.web.reporting.causes import fold
 from fencepost.web.reporting.coverage import describe_explorations
 from fencepost.web.reporting.presentation import (
+    advice_on_obstacles,
     describe_entry,
     describe_found,
     describe_settings,
@@ -23,6 +24,7 @@ from fencepost.web.reporting.report import Report
 FILE_NAME = "web.html"
 
 _TEMPLATE_FUNCTIONS = (
+    advice_on_obstacles,
     describe_entry,
     describe_explorations,
     describe_found,

@@ -8,9 +8,10 @@ from fencepost.diagnostics import Diagnostic
 from fencepost.kinds import Kind
 from fencepost.report.layout import Remark, describe_location
 from fencepost.text import counted, listed, one_line
+from fencepost.web.obstacles import Blocked
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause, Group
-from fencepost.web.reporting.coverage import COMPETITION_NAMES
+from fencepost.web.reporting.coverage import COMPETITION_NAMES, by_obstacle
 from fencepost.web.reporting.report import Report, abridged
 from fencepost.web.results import Competition
 
@@ -62,6 +63,15 @@ def member_label(group: Group, cause: Cause, *, verbose: bool) -> tuple[str, str
     others = [name for name in cause.endpoints if name not in finding.endpoints]
     suffix = f" (also from {abridged(others, verbose=verbose)})" if others else ""
     return finding.symptom, one_line(finding.subject + suffix)
+
+
+def advice_on_obstacles(report: Report) -> str:
+    if not by_obstacle(report.results.endpoints, Blocked):
+        return ""
+    return (
+        "a replay is stopped before it writes a file, uses the network or starts a program; "
+        "mock that call in the test, or list its function in the ini option fencepost_effects"
+    )
 
 
 def skipped_heading(competition: Competition) -> str:

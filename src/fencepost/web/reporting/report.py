@@ -10,7 +10,7 @@ from pathlib import Path
 from fencepost.report.paths import relative_path
 from fencepost.report.reproducers import ReproducerFile
 from fencepost.text import counted, listed
-from fencepost.web.records import Aborted, InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold

@@ -12,6 +12,7 @@ from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import Cause, Group, fold
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations
 from fencepost.web.reporting.presentation import (
+    advice_on_obstacles,
     describe_entry,
     describe_found,
     describe_settings,
@@ -51,9 +52,11 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
         yield _examined_lines(report, width)
         for competition, reasons in coverage.skipped.items():
             yield _reason_lines(f"{skipped_heading(competition)}:", reasons, width, verbose=True)
+    advice = advice_on_obstacles(report)
     yield [
         *_reason_lines("not examined:", coverage.not_examined, width, verbose=verbose),
         *_reason_lines("only partly examined:", coverage.partly_examined, width, verbose=verbose),
+        *(Remark("help", advice).lines(width) if advice else []),
     ]
     yield _stale_lines(report, width)
     yield _labeled(Text("caveat: ", styles.CAUTION), sorted(report.results.caveats), width)

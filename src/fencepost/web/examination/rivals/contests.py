@@ -13,7 +13,7 @@ from fencepost.web.examination.rivals.twins import Twin, make_twin
 from fencepost.web.examination.rivals.users import evidently_owns, is_loaded_first, presumably_owns, requesting_user
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import stage_with
-from fencepost.web.records import NotExamined
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Competition, Finding, Scenario
 
 

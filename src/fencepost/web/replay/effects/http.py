@@ -34,7 +34,7 @@ def report_request(reporter: Reporter, method: str, url: str, details: Mapping[s
     parts = urlsplit(url)
     if method not in UNSAFE_METHODS or (method == "POST" and _QUERY_PATH.search(parts.path)):
         return
-    key = parts.path or "/" if method in _IDEMPOTENT_METHODS else idempotency_key(dict(details))
+    key = (parts.path or "/") if method in _IDEMPOTENT_METHODS else idempotency_key(dict(details))
     reporter.report(EffectKind.CALL, f"{method} {parts.hostname or ''}".strip(), {"path": parts.path}, key)
 
 

@@ -40,7 +40,7 @@ class PendingResult:
         self._give_up()
 
     def _give_up(self) -> NoReturn:
-        self._reporter.give_up(f"needs the result of the task {self._name}")
+        self._reporter.give_up(f"needs the result of the task {self._name}, which a replay does not run")
 
 
 def stub(reporter: Reporter) -> None:
