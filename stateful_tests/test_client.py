@@ -78,7 +78,7 @@ async def run_session(client, path, sent):
 class ReceiverMachine(RuleBasedStateMachine):
     """Each rule runs one call on the model and on the real store. The invariants are checked after every rule."""
 
-    client = client  # the mutation tests replace this with a mutant
+    client = client  # --client replaces this, and so do the mutation tests
 
     def __init__(self):
         super().__init__()

@@ -40,7 +40,7 @@ def forge(ticket, field):
 class LeaseQueueMachine(RuleBasedStateMachine):
     """Each rule runs one call on the model and on the real queue. The invariants are checked after every rule."""
 
-    worker = worker  # the mutation tests replace this with a mutant
+    worker = worker  # --worker replaces this, and so do the mutation tests
     tickets = Bundle("tickets")
 
     def __init__(self):

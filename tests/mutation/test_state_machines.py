@@ -1,6 +1,9 @@
 """The state machines in ``stateful_tests`` find a mutant of every operation, and shrink the calls that show it."""
 
+import subprocess
+import sys
 import types
+from pathlib import Path
 
 import pytest
 from hypothesis import seed
@@ -57,3 +60,12 @@ def test_a_wrong_total_is_found_and_shrunk():
 )
 def test_a_mutant_of_each_other_operation_is_found(exercise, mutant_name, message):
     assert message in failure_report(exercise, mutant_name)
+
+
+def test_the_option_worker_selects_another_implementation(tmp_path):
+    path = tmp_path / "my_worker.py"
+    path.write_text(find_implementation("worker", "a new job has the token 1").source)
+    command = [sys.executable, "-m", "pytest", "-n0", "stateful_tests/test_worker.py", "--worker", str(path)]
+    process = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, check=False)  # noqa: S603 - our own command
+    assert process.returncode == 1
+    assert "rows.jobs[0].token is 1, expected 0" in process.stdout
