@@ -23,6 +23,7 @@ def test_a_failure_comes_with_the_command_that_repeats_it(tmp_path, broken_inbox
     process = chaos(tmp_path, broken_inbox, "--minutes", 0.02, "--technique", "crowd")
     assert process.returncode == 1
     assert "\n  reproduce: fencepost gate " in process.stdout
+    assert "`crowd` depends on timing, so it can pass by chance" in process.stdout
 
 
 def test_an_unknown_technique_is_refused_with_the_available_ones(tmp_path):

@@ -1,6 +1,7 @@
 """Turns a ``Violation`` into the ``Result`` that the user sees. This runs in the process of the check."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fencepost.diagnosis.diagnose import diagnose
 from fencepost.model.linearizability import final_states
@@ -10,7 +11,9 @@ from fencepost.target.target import Target
 from fencepost.violations import Clause, Force, Violation
 
 
-def result_of_violation(violation: Violation, target: Target, check: Check, *, without_fault: bool = False) -> Result:
+def result_of_violation(
+    violation: Violation, target: Target, check: Check, *, without_fault: bool = False, notes: Sequence[str] = ()
+) -> Result:
     """Return the result of a check that found this violation.
 
     It is a warning if only recommendations are violated, or if a framework is at fault.
@@ -23,7 +26,7 @@ def result_of_violation(violation: Violation, target: Target, check: Check, *, w
     status = Status.WARNING if is_warning else Status.FAILED
     diagnostic = diagnose(violation, target)
     finding = Finding(
-        diagnostic=diagnostic,
+        diagnostic=replace(diagnostic, notes=[*diagnostic.notes, *notes]),
         clauses=citations(clauses),
         state=list(violation.state),
         files=dict(violation.files),

@@ -159,12 +159,21 @@ class CheckJob(Job[Report]):
         return None
 
     def _report_violation(self, violation: Violation, *, without_fault: bool = False) -> Report:
-        result = result_of_violation(violation, self.exploration.target, self.check, without_fault=without_fault)
+        target = self.exploration.target
+        notes = [_timing_note(self.check.technique)] if self.profile.depends_on_timing else []
+        result = result_of_violation(violation, target, self.check, without_fault=without_fault, notes=notes)
         return Report(result, self._draft(violation))
 
     def _draft(self, violation: Violation) -> Draft:
         target = self.exploration.target
         return write_reproducer(as_reported(violation, target), target, is_new_storage=self.check.part == FIRST_OPEN)
+
+
+def _timing_note(technique: str) -> str:
+    return (
+        f"`{technique}` depends on timing, so it can pass by chance, even with the same seed;"
+        f" to confirm a fix, run `fencepost chaos FILE --technique {technique}`"
+    )
 
 
 def _count_uncompared_effects(context: CheckContext) -> None:
