@@ -1,4 +1,4 @@
-"""Four incorrect and three correct programs on psycopg 3, which schedules.py gives to each tool."""
+"""Four incorrect and three correct programs on psycopg 3, which explorers.py gives to each tool."""
 
 import contextlib
 from collections.abc import Callable, Iterator
