@@ -65,3 +65,12 @@ def test_flask_need_not_have_signals(monkeypatch):
     with recorded_by(flask_requests, flask) as requests:
         assert app.test_client().post("/a").text == "a"
     assert [request.endpoint for request in requests] == ["POST /<name>"]
+
+
+def test_the_error_of_a_flask_replay_is_noted_without_connecting_to_a_signal(monkeypatch):
+    monkeypatch.setattr(flask.got_request_exception, "connect", None)  # it raises in Flask 2.2 without blinker
+    app = flask.Flask(__name__)
+    app.post("/<name>")(lambda name: {}[name])
+    with recorded_by(flask_requests, flask) as requests:
+        app.test_client().post("/a")
+    assert requests[0].replay(Production({}, None)).error == "KeyError: 'a'"

@@ -65,13 +65,17 @@ class _Request:
     def replay(self, production: Production) -> Response:
         self.config.update({name: value for name, value in production.settings.items() if name.isupper()})
         errors = []
+        signal = importlib.import_module("flask").got_request_exception
+        send = signal.send
 
-        def note_error(_sender: object, exception: BaseException, **_: object) -> None:
+        def noting_error(*sender: object, exception: BaseException, **options: object) -> Any:
+            """To connect to the signal would need blinker."""
             errors.append(server_error(exception))
+            return send(*sender, exception=exception, **options)
 
-        importlib.import_module("flask").got_request_exception.connect(note_error)
         run_wsgi_app = importlib.import_module("werkzeug.test").run_wsgi_app
-        chunks, status, headers = run_wsgi_app(self.application, self.environ, buffered=True)
+        with patched(signal, "send", noting_error):
+            chunks, status, headers = run_wsgi_app(self.application, self.environ, buffered=True)
         if errors:
             return errors[0]
         return Response.of(int(status.split()[0]), headers, b"".join(chunks))
