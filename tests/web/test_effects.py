@@ -70,9 +70,9 @@ def test_no_django_backend_sends_mail(tmp_path):
         if not settings.configured:
             settings.configure()
         mail = importlib.import_module("django.core.mail")
-        backend = mail.get_connection("django.core.mail.backends.filebased.EmailBackend", file_path=tmp_path)
-        with backend:
-            return mail.send_mass_mail([("", "", "a@x", ["b@x"]), ("", "", "a@x", [])], connection=backend)
+        files = importlib.import_module("django.core.mail.backends.filebased")
+        with files.EmailBackend(alias="files", file_path=tmp_path) as backend:  # Django 6.1 warns without an alias
+            return backend.send_messages([mail.EmailMessage(to=["b@x"]), mail.EmailMessage(to=[])])
 
     outcome = replayed(send)
     assert calls(outcome) == [(MAIL, "send mail(to=['b@x'])", "")]
