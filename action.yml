@@ -4,27 +4,33 @@ branding:
   icon: shield
   color: green
 
+# `files`, `requirements` and `arguments` are split into words as in a shell, so quote a word that contains spaces.
+# Nothing in them is expanded: neither variables nor wildcards.
 inputs:
   files:
-    description: Paths of the check files, separated by spaces. They are imported and run without a sandbox.
+    description: Paths of the check files. They are imported and run without a sandbox.
     required: true
   requirements:
-    description: Arguments for `pip install` that provide what the check files import, separated by spaces.
+    description: >-
+      Arguments for `pip install` that provide what the check files import. For a PostgreSQL or Redis server, add
+      `fencepost[postgres]` or `fencepost[redis]`.
     default: ""
   arguments:
-    description: Additional options for `fencepost gate`, separated by spaces, such as `--strict --seed 7`.
+    description: Additional options for `fencepost gate`, such as `--strict -k "kill or interleave"`.
     default: ""
   python-version:
     description: The Python version for the checks, 3.11 or newer. Your other steps are not affected.
     default: "3.13"
   artifact:
-    description: The name of the results artifact. In a matrix, the job index is appended; otherwise, each use in a workflow needs its own name.
+    description: >-
+      The name of the results artifact. In a matrix, the ID and the index of the job are appended, as in
+      `fencepost-test-0`. Other uses in the same workflow run need a name of their own each.
     default: fencepost
 
 outputs:
   verdict:
     description: The verdict, which is `valid`, `invalid` or `unknown`. Empty if the gate did not start.
-    value: ${{ steps.gate.outputs.verdict }}
+    value: ${{ steps.summary.outputs.verdict }}
 
 # Inputs reach the scripts through `env`, because interpolating them would allow script injection.
 # Third-party actions are pinned by commit, because tags can be moved. Dependabot updates the pins.
@@ -37,7 +43,8 @@ runs:
         python-version: ${{ inputs.python-version }}
         update-environment: false
 
-    - shell: bash
+    - if: runner.os == 'Linux'
+      shell: bash
       run: |
         command -v strace > /dev/null && exit 0
         as_root=()
@@ -50,33 +57,32 @@ runs:
       env:
         PYTHON: ${{ steps.python.outputs.python-path }}
         FENCEPOST: ${{ github.action_path }}
-        FILES: ${{ inputs.files }}
-        REQUIREMENTS: ${{ inputs.requirements }}
-        ARGUMENTS: ${{ inputs.arguments }}
+        INPUT_FILES: ${{ inputs.files }}
+        INPUT_REQUIREMENTS: ${{ inputs.requirements }}
+        INPUT_ARGUMENTS: ${{ inputs.arguments }}
       run: |
-        read -r -d '' -a files <<< "$FILES" || true
-        read -r -d '' -a requirements <<< "$REQUIREMENTS" || true
-        read -r -d '' -a arguments <<< "$ARGUMENTS" || true
-        results=$(mktemp -d "$RUNNER_TEMP/fencepost-XXXXXX")
-        echo "results=$results" >> "$GITHUB_OUTPUT"
-        # This Python needs the variable to find libpython, but setup-python sets it only with update-environment.
+        # On Linux, this Python needs the variable to find libpython. setup-python sets it only with update-environment.
         LD_LIBRARY_PATH=$(dirname "$PYTHON")/../lib${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
         export LD_LIBRARY_PATH
-        "$PYTHON" -m venv "$results/venv"
-        "$results/venv/bin/pip" install --quiet "$FENCEPOST" "${requirements[@]}"
-        status=0
         # Do not redirect the output: the runner reads the annotations for findings from it.
-        "$results/venv/bin/fencepost" gate "${files[@]}" --results "$results/report" "${arguments[@]}" || status=$?
-        if [[ -f $results/report/summary.md ]]; then
-          cat "$results/report/summary.md" >> "$GITHUB_STEP_SUMMARY"
-          "$PYTHON" -c 'import json, sys; print("verdict=" + json.load(open(sys.argv[1]))["verdict"])' \
-            "$results/report/verdict.json" >> "$GITHUB_OUTPUT"
-        fi
-        exit "$status"
+        exec "$PYTHON" "$FENCEPOST/.ci/action.py"
+
+    - id: summary
+      if: always() && steps.gate.outputs.results != ''
+      shell: bash
+      env:
+        PYTHON: ${{ steps.python.outputs.python-path }}
+        RESULTS: ${{ steps.gate.outputs.results }}
+      run: |
+        [[ -f $RESULTS/summary.md ]] || exit 0
+        cat "$RESULTS/summary.md" >> "$GITHUB_STEP_SUMMARY"
+        LD_LIBRARY_PATH=$(dirname "$PYTHON")/../lib "$PYTHON" -I -c \
+          'import json, sys; print("verdict=" + json.load(sys.stdin.buffer)["verdict"])' \
+          < "$RESULTS/verdict.json" >> "$GITHUB_OUTPUT"
 
     - if: always() && steps.gate.outputs.results != ''
       uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
       with:
-        name: ${{ inputs.artifact }}${{ strategy.job-total > 1 && format('-{0}', strategy.job-index) || '' }}
-        path: ${{ steps.gate.outputs.results }}/report
+        name: ${{ inputs.artifact }}${{ strategy.job-total > 1 && format('-{0}-{1}', github.job, strategy.job-index) || '' }}
+        path: ${{ steps.gate.outputs.results }}
         if-no-files-found: ignore

@@ -1,0 +1,100 @@
+"""Runs the scripts of ``action.yml`` as a GitHub runner would. ``tox run -e install`` provides what they install."""
+
+import os
+import re
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+
+import pytest
+import yaml
+
+ROOT = Path(__file__).parents[1]
+ACTION = yaml.safe_load((ROOT / "action.yml").read_text())
+STEPS = {step["id"]: step for step in ACTION["runs"]["steps"] if "id" in step}
+EXPRESSION = re.compile(r"\$\{\{ (.*?) \}\}")
+BASH = ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c"]  # what `shell: bash` stands for
+OFFLINE = {
+    "PYTHONPATH": sysconfig.get_path("purelib"),  # for the dependencies and the build backend
+    "PIP_IGNORE_INSTALLED": "1",
+    "PIP_NO_BUILD_ISOLATION": "0",  # pip reads this as the value of `build_isolation`
+    "PIP_NO_COMPILE": "0",  # likewise
+    "PIP_NO_DEPS": "1",
+    "PIP_NO_INDEX": "1",
+}
+
+
+class Job:
+    """One use of the action, in a workspace whose path has a space."""
+
+    def __init__(self, directory, **inputs):
+        self.workspace = directory / "my project"
+        self.workspace.mkdir()
+        self.summary = directory / "summary.md"
+        self._directory = directory
+        self._context = {"github.action_path": str(ROOT), "steps.python.outputs.python-path": sys.executable}
+        for name, declaration in ACTION["inputs"].items():
+            self._context[f"inputs.{name}"] = inputs.get(name, declaration.get("default"))
+
+    def evaluate(self, text):
+        return EXPRESSION.sub(lambda expression: self._context.get(expression[1], ""), text)
+
+    def run(self, step):
+        outputs = self._directory / f"{step}.outputs"
+        outputs.touch()
+        environment = {
+            **os.environ,
+            **OFFLINE,
+            **{name: self.evaluate(value) for name, value in STEPS[step]["env"].items()},
+            "GITHUB_ACTIONS": "true",
+            "GITHUB_OUTPUT": str(outputs),
+            "GITHUB_STEP_SUMMARY": str(self.summary),
+            "GITHUB_WORKSPACE": str(self.workspace),
+            "RUNNER_TEMP": str(self._directory),
+        }
+        process = subprocess.run(  # noqa: S603 - our own script
+            [*BASH, STEPS[step]["run"]],
+            cwd=self.workspace,
+            env=environment,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        for line in outputs.read_text().splitlines():
+            name, _, value = line.partition("=")
+            self._context[f"steps.{step}.outputs.{name}"] = value
+        return process
+
+
+def test_quoted_inputs_reach_the_gate_and_its_findings_reach_the_job(tmp_path):
+    directory = "my $(touch evaluated) checks"
+    arguments = '-k "interleave and take" \\\n  --effort 0.2\n-n 1 --seed 1\n'
+    job = Job(tmp_path, files=f'"{directory}/check_inbox.py"', arguments=arguments)
+    (job.workspace / directory).mkdir()
+    inbox = (ROOT / "examples" / "inbox.py").read_text()
+    (job.workspace / directory / "check_inbox.py").write_text(inbox.replace("return row is not None", "return True"))
+
+    gate = job.run("gate")
+    assert gate.returncode == 1, gate.stdout + gate.stderr
+    assert f"::error file={directory}/check_inbox.py," in gate.stdout
+    assert not (job.workspace / "evaluated").exists()
+
+    assert job.run("summary").returncode == 0
+    assert job.evaluate(ACTION["outputs"]["verdict"]["value"]) == "invalid"
+    assert "take()" in job.summary.read_text()
+    upload = ACTION["runs"]["steps"][-1]
+    assert Path(job.evaluate(upload["with"]["path"]), "report.html").is_file()
+
+
+@pytest.mark.parametrize("name", ["files", "requirements", "arguments"])
+def test_an_unbalanced_quote_is_an_error_that_names_the_input(name, tmp_path):
+    job = Job(tmp_path, **{"files": "check.py", name: '-k "kill or'})
+    gate = job.run("gate")
+    message = f"cannot split the input `{name}` into words: no closing quotation; quote it as in a shell"
+    assert (gate.returncode, gate.stdout, gate.stderr) == (2, f"::error::{message}\n", "")
+
+
+def test_no_script_contains_an_expression():
+    """The runner would paste its value into the script, and the shell would evaluate that."""
+    assert [step for step in ACTION["runs"]["steps"] if "${{" in step.get("run", "")] == []
