@@ -5,7 +5,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 3 * * 0" # weekly; adds the browser and soak jobs
+    - cron: "17 3 * * 0" # weekly; adds the browser and soak jobs, and the newest dependencies
   workflow_dispatch:
 
 permissions:
@@ -52,8 +52,13 @@ jobs:
 
   # Uses the action as another repository would.
   action:
+    name: Action on Python ${{ matrix.python }}
     runs-on: ubuntu-latest
     timeout-minutes: 15
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.14"]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -61,6 +66,24 @@ jobs:
       - uses: ./
         with:
           files: examples/inbox.py
+          arguments: -k "kill or interleave"
+          python-version: ${{ matrix.python }}
+
+  # Installs each extra alone. The newest dependencies are not pinned, so they must not fail a pull request.
+  dependencies:
+    name: Dependencies
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.11"
+      - run: pip install tox-uv && tox run -e lowest
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: tox run -e extras
 
   # Tests report.html. The runner image includes the browser and its driver.
   browser:

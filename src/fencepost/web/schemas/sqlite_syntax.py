@@ -8,6 +8,8 @@ from dataclasses import dataclass
 import sqlglot
 from sqlglot import exp
 
+from fencepost.backends.sql.queries.values import Node
+
 _TOKEN = re.compile(
     r"""--[^\n]* | /\*.*?\*/ | '(?:[^']|'')*' | "(?:[^"]|"")*" | `(?:[^`]|``)*` | \[[^\]]*\] | [\w$]+ | \S""",
     re.VERBOSE | re.DOTALL,
@@ -73,7 +75,7 @@ def translated(sql: str) -> str:
         return sql
 
 
-def _without_type(node: exp.Expr) -> exp.Expr:
+def _without_type(node: Node) -> Node:
     """SQLite writes a boolean as 0 or 1. In quotes, PostgreSQL takes that for a boolean or a number, as needed."""
     parent = node.parent
     while isinstance(parent, exp.Paren):

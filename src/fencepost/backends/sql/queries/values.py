@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from itertools import product
+from typing import TYPE_CHECKING
 
 from sqlglot import exp
 
@@ -9,7 +10,10 @@ from fencepost.backends.sql.catalog import Column, Comparison
 from fencepost.backends.sql.templates import Blank, Blanks, literal_index
 from fencepost.schedules.footprints import Region
 
-Node = exp.Expr
+if TYPE_CHECKING:
+    Node = exp.Expr
+else:
+    Node = exp.Expression  # only annotations use it, and sqlglot has no Expr before version 30
 
 Where = dict[str, str]
 """The values that some columns have in all the rows in question."""

@@ -1,0 +1,58 @@
+"""What ``pyproject.toml`` declares agrees with what the package and the examples of the manual import."""
+
+import ast
+import re
+import shlex
+import sys
+import tomllib
+
+import pytest
+
+from tests.test_layout import MODULES, ROOT, top_level_imports_of
+
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+EXTRAS = PROJECT["optional-dependencies"]
+ALWAYS_THERE = sys.stdlib_module_names | {"annotationlib", "fencepost"}  # Python 3.14 added the former
+FRAMEWORKS = {"django", "sqlalchemy"}
+"""An example that uses one of these is for readers who have it."""
+
+INSTALL_SENTENCE = re.compile(r"\[Install Fencepost\]\(install\.md\)([^.:]*)")
+INSTALL_COMMAND = re.compile(r"^pip install (.*)", re.MULTILINE)
+OWN_MODULE = re.compile(r"`(\w+)[\w/]*\.py`")
+PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+
+
+def modules_of(requirements):
+    names = (re.match(r"[\w-]+", requirement)[0] for requirement in requirements)
+    return {name.removesuffix("-binary").replace("-", "_") for name in names}
+
+
+def imported_by(source):
+    names = set()
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Import):
+            names.update(alias.name for alias in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            names.add(node.module)
+    return {name.partition(".")[0] for name in names}
+
+
+def test_the_package_imports_what_it_declares():
+    imported = top_level_imports_of(MODULES.values()) - ALWAYS_THERE - {"_pytest"}
+    required = modules_of(PROJECT["dependencies"])
+    optional = modules_of(requirement for extra in EXTRAS.values() for requirement in extra)
+    assert imported <= required | optional
+    assert required - imported == {"pytest_xdist"}  # users pass -n to pytest, which loads it
+
+
+@pytest.mark.parametrize("name", ["django", "race", "servers", "sqlalchemy", "tutorial"])
+def test_a_page_tells_the_reader_to_install_what_its_examples_import(name):
+    page = (ROOT / "docs" / f"{name}.md").read_text()
+    requirements = list(PROJECT["dependencies"])
+    for extra in re.findall(r"`(.*?)`", INSTALL_SENTENCE.search(page)[1]):
+        requirements += EXTRAS[extra]
+    for arguments in INSTALL_COMMAND.findall(page):
+        requirements += shlex.split(arguments)
+    available = ALWAYS_THERE | FRAMEWORKS | modules_of(requirements) | set(OWN_MODULE.findall(page))
+    imported = {module for example in PYTHON_BLOCK.findall(page) for module in imported_by(example)}
+    assert imported - available == set()
