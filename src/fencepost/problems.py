@@ -8,7 +8,9 @@ from enum import Enum, auto
 from typing import Protocol, Self
 
 from fencepost.kinds import Kind
+from fencepost.model.generated import generated_places, masked
 from fencepost.model.history import Operation
+from fencepost.model.instances import Instance
 from fencepost.program.call_sites import CallStack
 from fencepost.timeline import Leak
 from fencepost.traces import EffectCall
@@ -41,7 +43,7 @@ class WrongState:
     @classmethod
     def between(cls, actual: object, *allowed: object, path: str = "") -> Self:
         """Descend into tuples of the same length, to the first item that equals its counterpart in no allowed state."""
-        tuples = [state for state in allowed if isinstance(state, tuple)]
+        tuples = [state for state in allowed if isinstance(state, tuple) and not isinstance(state, Instance)]
         if isinstance(actual, tuple) and len(tuples) == len(allowed) and {*map(len, tuples)} == {len(actual)}:
             fields = getattr(actual, "_fields", None)
             for index, item in enumerate(actual):
@@ -49,7 +51,8 @@ class WrongState:
                 if item not in counterparts:
                     step = f".{fields[index]}" if fields else f"[{index}]"
                     return cls.between(item, *counterparts, path=path + step)
-        return cls(path.lstrip("."), repr(actual), tuple(dict.fromkeys(map(repr, allowed))))
+        shown = masked(actual, generated_places(allowed))
+        return cls(path.lstrip("."), repr(shown), tuple(dict.fromkeys(map(repr, allowed))))
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,6 @@
 """The format of ``*.answers.txt``, which users have saved with earlier releases."""
 
-from fencepost.runner import Check, RunSettings
+from fencepost.runner import Check, RunSettings, Status
 from tests.check_files import run_check, write_check_file
 
 CHECK_FILE = """
@@ -26,3 +26,12 @@ unlock:
 def test_the_format_of_a_saved_baseline_does_not_change(tmp_path):
     run_check(write_check_file(tmp_path, CHECK_FILE), Check("answers", "all"), RunSettings(keep=True))
     assert (tmp_path / "mine.answers.txt").read_text() == SAVED
+
+
+def test_an_object_is_readable_and_still_matches_its_earlier_format(tmp_path):
+    source = CHECK_FILE.replace('{"at": time.time()}', 'types.SimpleNamespace(owner="x" * 60)') + "import types\n"
+    earlier = SAVED.replace("{'at': some float}  ", "('SimpleNamespace', {'owner': '" + "x" * 39)
+    (tmp_path / "mine.answers.txt").write_text(earlier)
+    result = run_check(write_check_file(tmp_path, source), Check("answers", "all"))
+    assert result.status is Status.PASSED
+    assert result.output[1] == f"  SimpleNamespace(owner='{'x' * 47}... after lock()"

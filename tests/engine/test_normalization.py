@@ -54,3 +54,10 @@ def test_iterators_and_sets_become_lists():
 
 def test_an_endless_iterator_is_truncated():
     assert set(normalize(itertools.repeat(1))) == {1}
+
+
+def test_an_object_prints_like_a_dataclass():
+    first = normalize([Mail("a", [Mail("b", [])])])
+    assert repr(first) == "[Mail(text='a', to=[Mail(text='b', to=[])])]"
+    assert repr(normalize(first)) == repr(first)
+    assert repr(generalize(first, normalize([Mail("c", [])]))) == "[Mail(text=some str, to=some list)]"

@@ -175,10 +175,10 @@ def test_long_values_are_reduced_to_the_part_that_differs():
         return repr({"orders": list(range(50)), "stock": stock, "customers": list("abcdefghij")})
 
     assert difference_of(shop(1), shop(0)) == [
-        "  get() returned ... 47, 48, 49], 'stock': 1, 'customers': ['a', ...",
-        "                                           ^",
-        "        expected ... 47, 48, 49], 'stock': 0, 'customers': ['a', ...",
-        "                                           ^",
+        "  get() returned {'orders': [0, 1, 2, 3, ... 47, 48, 49], 'stock': 1, 'customers': ['a', ...",
+        "                                                                   ^",
+        "        expected {'orders': [0, 1, 2, 3, ... 47, 48, 49], 'stock': 0, 'customers': ['a', ...",
+        "                                                                   ^",
     ]
 
 

@@ -94,6 +94,36 @@ def test_each_kind_of_outcome_is_compared(bug, detail, tmp_path):
     assert verdict_of(fixed) == (Reproduction.NOT_SHOWN, detail)
 
 
+NOTES = """
+import dataclasses, json, pathlib, uuid
+@dataclasses.dataclass
+class Note:
+    text: str
+    id: str
+def open(path): return pathlib.Path(path)
+def notes(file): return [Note(*row) for row in json.loads(file.read_text())] if file.exists() else []
+def add(file, text=("a", "b")):
+    note = Note(_stored(text), uuid.uuid4().hex[:8])
+    temporary = file.with_name(note.id)
+    temporary.write_text(json.dumps([dataclasses.astuple(each) for each in [*notes(file), note]]))
+    temporary.replace(file)
+    return note
+"""
+
+
+def test_a_generated_id_is_no_difference(tmp_path):
+    result = check_source(tmp_path, NOTES + "def _stored(text): return text\n", INTERLEAVE)
+    assert verdict_of(result) == (Reproduction.CONFIRMED, "")
+    assert result.finding.diagnostic.difference.actual == "[Note(text='a', id=some str)]"
+
+
+def test_the_value_next_to_a_generated_id_is_compared(tmp_path):
+    source = NOTES + "def _stored(text): return text.upper() if _in_reproducer() else text\n"
+    reproduction, detail = verdict_of(check_source(tmp_path, source, INTERLEAVE))
+    assert reproduction is Reproduction.NOT_SHOWN
+    assert "returned Note(text='B', id=some str)\", whereas the check got Note(text='b', id=some str)" in detail
+
+
 def test_the_same_exception_from_an_earlier_line_is_not_the_bug(tmp_path):
     source = f"{ONE_CALL}def add(shop): raise KeyError\ndef open(path):\n    if _in_reproducer(): raise KeyError\n"
     result = check_source(tmp_path, source + "    return path\n")

@@ -1,6 +1,7 @@
 """Finds the one observation of a violation that is wrong, and the values that would have been correct."""
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from difflib import SequenceMatcher
 
 from fencepost.diagnosis.counterfactuals import Counterfactuals
@@ -10,6 +11,7 @@ from fencepost.diagnosis.wrong_effects import difference_in_effects, notes_on_ef
 from fencepost.diagnostics import Difference
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.comparison import same_result
+from fencepost.model.generated import generated_places, masked
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import (
     BaselineChanged,
@@ -101,7 +103,8 @@ def _subject(evidence: Evidence, operation: Operation) -> str:
 
 
 def _of_result(operation: Operation, subject: str, reference: str, expected: Sequence[object]) -> Difference:
-    verb, actual = outcome(operation)
+    # A generated id is no difference, and must not distract from the real one.
+    verb, actual = outcome(replace(operation, result=masked(operation.result, generated_places(expected))))
     if isinstance(operation.result, Raised) and not any(isinstance(result, Raised) for result in expected):
         return Difference(f"{subject} {verb}", actual, EXPECTED, ("no exception",))
     texts = [_expected_text(result) for result in expected if not same_result(operation.result, result)]

@@ -10,10 +10,12 @@ from fencepost.engine.behaviors import BehaviorSearch
 from fencepost.engine.excuses import KnownCall, declared_results, idle_results, is_among
 from fencepost.engine.learned import Issuers, LearnedMachine, Operations
 from fencepost.engine.probe_choice import ProbeChooser
-from fencepost.engine.probes import ProbedModel, Probes
+from fencepost.engine.probes import NOT_CALLED, ProbedModel, Probes
 from fencepost.engine.snapshots import Prefix
 from fencepost.errors import ConfigError
 from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ticket
+from fencepost.model.comparison import same_result
+from fencepost.model.generated import Places, generated_places
 from fencepost.storage.resources import Resources
 from fencepost.target.arguments import combinations, domains_by_operation
 from fencepost.target.frameworks import MISSING_CLOSE_REMEDY
@@ -26,7 +28,8 @@ def with_inferred_model(target: Target, resources: Resources) -> Target:
     """Return the target with a model that is inferred from its own behavior."""
     baseline = Baseline(target, resources)
     resources.callback(baseline.stop)
-    return replace(target, model=InferredModel(target, baseline))
+    model = InferredModel(target, baseline)
+    return replace(target, model=model, generated_in=model.generated_in)
 
 
 class InferredModel(ProbedModel):
@@ -99,6 +102,17 @@ class InferredModel(ProbedModel):
         if (state, probes) not in self._observations:
             self._observations[state, probes] = self.baseline.observation(state, probes)
         return self._observations[state, probes]
+
+    def generated_in(self, function: str) -> Places:
+        """Return the places in the results of a function at which the baseline has never had a definite value."""
+        if function == "observe":
+            return generated_places(self._observations.values())
+        results = [step.result for step in self.machine.steps.values() if step.call.function == function]
+        for (_, probes), observation in self._observations.items():
+            if probes.calls and isinstance(observation, tuple):
+                probed = zip(probes.calls, observation, strict=True)
+                results += [result for call, result in probed if call.function == function]
+        return generated_places(result for result in results if not same_result(result, NOT_CALLED))
 
     def excused(self, call: Call, reply: object) -> bool:
         """Under contention, also accept a result that is declared as busy, and "nothing to do" from a writer."""

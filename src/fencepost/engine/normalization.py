@@ -6,14 +6,15 @@ from collections.abc import Iterator, Mapping
 
 from fencepost.model.base import Raised
 from fencepost.model.comparison import Wildcard, same_result
+from fencepost.model.instances import Instance
 
 MAX_ITEMS = 1000  # an iterator may be endless
 MAX_DEPTH = 3  # of objects within objects, which may form a cycle
 
 
 def normalize(value: object, depth: int = MAX_DEPTH) -> object:
-    """Return the value as builtins. An iterator becomes a list, and an object its type name and its attributes."""
-    if value is None or isinstance(value, bool | int | float | str | bytes | Raised):
+    """Return the value as plain values. An iterator becomes a list, and an object an ``Instance``."""
+    if value is None or isinstance(value, bool | int | float | str | bytes | Raised | Instance):
         return value
     if isinstance(value, Mapping):
         return {normalize(key, depth): normalize(item, depth) for key, item in value.items()}
@@ -33,7 +34,7 @@ def _normalize_object(value: object, depth: int) -> object:
             if isinstance(name, str):
                 attributes[name] = normalize(getattr(value, name, None), depth - 1)
     if attributes:
-        return type(value).__name__, attributes
+        return Instance((type(value).__name__, attributes))
     text = repr(value)
     if text.startswith("<"):  # it may hold a memory address
         return type(value).__name__

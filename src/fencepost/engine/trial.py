@@ -15,7 +15,9 @@ from fencepost.errors import ConfigError
 from fencepost.failpoints import Failpoint, on_failpoint
 from fencepost.model.base import WAIT, Call
 from fencepost.model.explore import Scenario
+from fencepost.model.generated import masked
 from fencepost.model.history import INDETERMINATE, Operation, in_sequence, next_time, overlapping
+from fencepost.model.instances import Instance
 from fencepost.model.linearizability import ANYTHING, final_states
 from fencepost.model.queries import steps
 from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
@@ -244,7 +246,7 @@ class Trial:
 
     def _wrong_state(self, actual: object, allowed: Sequence[object]) -> Violation:
         violation = self.violation(WrongState.between(actual, *allowed))
-        violation.observation = repr(actual)
+        violation.observation = repr(masked(actual, self.session.target.generated_in("observe")))
         violation.state = compare_states(actual, allowed[0])
         return violation
 
@@ -308,7 +310,7 @@ def compare_states(actual: object, expected: object) -> list[StateRow]:
 
 def _rows(state: object) -> list[str]:
     """Split a state into lines. A plain tuple within it is a table, while a named tuple is a row."""
-    if not isinstance(state, tuple):
+    if not isinstance(state, tuple) or isinstance(state, Instance):
         return [repr(state)]
     rows = []
     for part in state:

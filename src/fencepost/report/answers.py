@@ -1,11 +1,13 @@
-"""The table of what each operation returns. ``--keep`` saves it as ``*.answers.txt``, so the format is frozen."""
+"""The table of what each operation returns. ``--keep`` saves it as ``*.answers.txt``, so every format stays valid."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from fencepost.engine.exploration import Exploration
 from fencepost.model.base import WAIT, Raised
 from fencepost.model.explore import Scenario
+from fencepost.model.instances import with_plain_pairs
+from fencepost.text import ELLIPSIS
 from fencepost.timeline import format_result
 
 MAX_SIMILAR = 2  # two results of one type show the pattern
@@ -54,12 +56,34 @@ def _category(result: object) -> object:
 
 def answer_table(answers: Mapping[str, Sequence[Scenario]]) -> list[str]:
     """Format the result of ``distinct_answers``."""
+    return _table(answers, result_text)
+
+
+def earlier_answer_tables(exploration: Exploration) -> list[list[str]]:
+    """Return the tables that earlier releases may have saved for the same results."""
+    return [
+        _table(distinct_answers(exploration, with_searched=with_searched), earlier_result_text)
+        for with_searched in (False, True)
+    ]
+
+
+def result_text(result: object) -> str:
+    text = format_result(result)
+    return text if len(text) <= MAX_RESULT_WIDTH else text[:MAX_RESULT_WIDTH] + ELLIPSIS
+
+
+def earlier_result_text(result: object) -> str:
+    """Earlier releases wrote an object as a pair, and did not mark where they had cut a result off."""
+    return format_result(with_plain_pairs(result))[:MAX_RESULT_WIDTH]
+
+
+def _table(answers: Mapping[str, Sequence[Scenario]], text_of: Callable[[object], str]) -> list[str]:
     lines = []
     for operation, scenarios in answers.items():
         lines.append(f"{operation}:")
         is_writer = any(scenario.changes_state for scenario in scenarios)
         for scenario in scenarios:
-            result = format_result(scenario.result)[:MAX_RESULT_WIDTH]
+            result = text_of(scenario.result)
             calls = ", ".join(map(str, (*scenario.prefix, scenario.call)))
             note = ", which changes nothing" if is_writer and not scenario.changes_state else ""
             lines.append(f"  {result:<{RESULT_COLUMN_WIDTH}} after {calls}{note}")

@@ -48,12 +48,12 @@ def compare(actual: str, expected: str) -> tuple[list[Segment], list[Segment]]:
 
 
 def elide(segments: Sequence[Segment]) -> list[Segment]:
-    """Replace the common text that is far from any difference with an ellipsis."""
+    """Replace the common text that is far from any difference with an ellipsis, except for the value's start."""
     if not any(segment.differs for segment in segments):
         return list(segments)
     result = []
     for index, segment in enumerate(segments):
-        head = _first_words(segment.text) if index > 0 else ""
+        head = _first_words(segment.text)
         tail = _last_words(segment.text) if index < len(segments) - 1 else ""
         shortened = head + ELLIPSIS + tail
         if segment.differs or len(shortened) >= len(segment.text):

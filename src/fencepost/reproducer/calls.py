@@ -2,10 +2,11 @@
 
 import ast
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
+from fencepost.model.generated import Places, masked
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.django_connections import django_connection_of
 from fencepost.reproducer.check_file import CheckFile
@@ -58,13 +59,20 @@ class CallWriter:
     """Writes the calls of one program, and records what they print.
 
     ``is_inferred`` says that the check file has no model. ``close_style`` is how to close a handle if it has no
-    ``close`` function.
+    ``close`` function. For ``generated_in``, see ``Target``.
 
     The methods run nothing: each returns the lines of source code that do what its docstring says.
     """
 
     def __init__(
-        self, check_file: CheckFile, names: Names, dialect: Dialect, *, is_inferred: bool, close_style: CloseStyle
+        self,
+        check_file: CheckFile,
+        names: Names,
+        dialect: Dialect,
+        *,
+        is_inferred: bool,
+        close_style: CloseStyle,
+        generated_in: Callable[[str], Places],
     ) -> None:
         self.check_file = check_file
         self.names = names
@@ -75,6 +83,7 @@ class CallWriter:
         self.outcomes: list[Outcome] = []
         """What the lines so far print or raise, if the code under test behaves as it did in the check."""
         self._is_inferred = is_inferred
+        self._generated_in = generated_in
         self._close_style = close_style
 
     def open(self, client: int = 0) -> list[str]:
@@ -111,9 +120,12 @@ class CallWriter:
         self.outcomes.append(Printed(EXPECTED))
         return print_expected(text)
 
-    def show(self, label: str, expression: str, value: str) -> list[str]:
-        """Print an expression. ``value`` is the ``repr`` of what it was in the check."""
-        self.outcomes.append(Printed(label, value))
+    def show(self, label: str, expression: str, value: str, *, result_of: str = "") -> list[str]:
+        """Print an expression. ``value`` is the ``repr`` of what it was in the check.
+
+        If it is the result of a function of the check file, ``result_of`` names that, and ``value`` must be masked.
+        """
+        self.outcomes.append(Printed(label, value, self._generated_in(result_of) if result_of else ()))
         lines = []
         if len(expression) > MAX_PRINTED_EXPRESSION:
             result = self.names.variable("result")
@@ -153,9 +165,10 @@ class CallWriter:
         assignments, expression = self._evaluation(function, values, call.ticket if result is not None else None)
         if self._is_inferred and isinstance(result, list) and _returns_iterator(function):
             expression = f"list({expression})"  # the check consumed it, too
+        value = repr(masked(result, self._generated_in(call.function)))
         if display.prints or display.is_wrong:
-            return [*assignments, *self.show(label, expression, repr(result))]
-        return [with_comment(assignments[0] if assignments else expression, repr(result))]
+            return [*assignments, *self.show(label, expression, value, result_of=call.function)]
+        return [with_comment(assignments[0] if assignments else expression, value)]
 
     def assign_tickets(self, tickets: Mapping[Ticket, object], *, used_by: Sequence[Operation]) -> list[str]:
         """Define the tickets that these operations need, if the program does not make the calls that returned them."""

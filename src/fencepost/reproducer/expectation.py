@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fencepost.guard.addresses import SCRATCH_PREFIX
+from fencepost.model.generated import Places
 from fencepost.text import shorten
 
 ACTUAL = "actual:  "
@@ -52,7 +53,9 @@ class Printed:
 
     label: str
     value: str = ""
-    """The ``repr`` of the value."""
+    """The ``repr`` of the value, with its generated parts masked."""
+    generated: Places = ()
+    """In an expectation, the parts of the value that the check ignored, and that must be masked in a run as well."""
 
     def __str__(self) -> str:
         return f'printed "{shorten(f"{self.label} {self.value}", OUTCOME_WIDTH)}"'
@@ -91,6 +94,11 @@ class Expectation:
         if self.ending is Ending.FINISHES:
             return all(outcome.label == EXPECTED for outcome in self.outcomes)
         return not self.outcomes
+
+    @property
+    def generated_by_label(self) -> dict[str, Places]:
+        printed = [outcome for outcome in self.outcomes if isinstance(outcome, Printed)]
+        return {outcome.label: outcome.generated for outcome in printed if outcome.generated}
 
     def mismatch(self, outcomes: Sequence[Outcome], ending: Ending) -> str | None:
         """Describe the first way in which a run differs, or return None if it showed the bug."""

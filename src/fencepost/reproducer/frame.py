@@ -77,7 +77,12 @@ class Frame:
         self.names = Names(self.check_file, several_handles=several_handles)
         self.names.handle(0)  # the handle has the first choice of a name
         self.calls = CallWriter(
-            self.check_file, self.names, self.dialect, is_inferred=target.is_inferred, close_style=target.close_style
+            self.check_file,
+            self.names,
+            self.dialect,
+            is_inferred=target.is_inferred,
+            close_style=target.close_style,
+            generated_in=target.generated_in,
         )
         self.file_name = f"{self.check_file.subject}.db"
         self.setup = target.setup

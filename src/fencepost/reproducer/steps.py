@@ -147,7 +147,10 @@ class StepWriter:
         call = synchronous_call(observe, [Expression(self._calls.address)])
         if isinstance(symptom.actual, Raised):
             return [*self._calls.expect(symptom.expected), *self._calls.fail(call, symptom.actual)]
-        return [*self._calls.expect(symptom.expected), *self._calls.show(ACTUAL, call, symptom.actual)]
+        return [
+            *self._calls.expect(symptom.expected),
+            *self._calls.show(ACTUAL, call, symptom.actual, result_of=observe.name),
+        ]
 
     def _plain_step(self, operation: Operation, remarks: Sequence[str], *, is_last: bool) -> list[str]:
         lines = ["", *remarks] if remarks else []

@@ -158,6 +158,7 @@ class _ConfirmationJob(Job[_Verdict]):
         recording = Recording(
             log=str(log),
             labels=[outcome.label for outcome in expectation.outcomes],
+            generated=expectation.generated_by_label,
             normalizes=self.target.is_inferred,
             storage_url=url,
             owns_server=isinstance(storage, ServerStorage) and storage.is_ours,

@@ -12,7 +12,7 @@ import runpy
 import signal
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, NoReturn, Self
@@ -23,6 +23,7 @@ from fencepost.engine.normalization import normalize
 from fencepost.errors import exception_chain
 from fencepost.guard.addresses import ServerKind, ServerURL
 from fencepost.model.base import LOCKED
+from fencepost.model.generated import masked
 from fencepost.program import versions
 from fencepost.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
 from fencepost.storage.base import is_busy_message
@@ -42,6 +43,8 @@ class Recording:
 
     log: str
     labels: list[str]
+    generated: Mapping[str, Collection[str]]
+    """For some labels, the places in their values that the check ignored."""
     normalizes: bool
     """Whether the check normalized its results, as it does for a file without a model."""
     storage_url: str
@@ -62,7 +65,7 @@ def _decode(line: str) -> Outcome:
     fields = json.loads(line)
     if "names" in fields:
         return Thrown(fields["label"], tuple(fields["names"]), fields["message"])
-    return Printed(**fields)
+    return Printed(fields["label"], fields["value"])
 
 
 class Repr(str):
@@ -115,7 +118,7 @@ class Recorder:
         # Normalizing an iterator would run code that does not run for the user, who only prints it.
         if self._recording.normalizes and not isinstance(value, Iterator):
             value = normalize(value)
-        return Printed(label, repr(value))
+        return Printed(label, repr(masked(value, self._recording.generated.get(label, ()))))
 
     def _record(self, outcome: Outcome) -> None:
         os.write(self._log, f"{json.dumps(asdict(outcome))}\n".encode())

@@ -8,6 +8,7 @@ from typing import Any
 
 from fencepost.drivers.instruments import Instruments
 from fencepost.model.base import WAIT, Model
+from fencepost.model.generated import Places
 from fencepost.storage.base import Storage
 from fencepost.target.direct_state import DirectState
 from fencepost.target.effects import Effects
@@ -46,6 +47,8 @@ class Target:
     options: Options = field(default_factory=Options)
     is_inferred: bool = False
     """Whether the file has no ``MODEL``. Its results are then normalized, and a ticket stands for a whole result."""
+    generated_in: Callable[[str], Places] = lambda _function: ()
+    """Returns where the results of an operation, or of ``observe``, have values that differ in each run."""
     traits: Traits = field(default_factory=Traits)
     direct_state: DirectState | None = None
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fencepost.engine.context import CheckContext
 from fencepost.problems import BaselineChanged
-from fencepost.report.answers import answer_table, distinct_answers
+from fencepost.report.answers import answer_table, distinct_answers, earlier_answer_tables
 from fencepost.stats import Stat
 from fencepost.target.target import Target
 from fencepost.techniques.base import Profile, Technique
@@ -35,21 +35,21 @@ class Answers(Technique):
         answers = distinct_answers(context.exploration)
         context.output = answer_table(answers)
         context.stats[ANSWERS] = sum(map(len, answers.values()))
-        compare_or_keep(context, lambda: answer_table(distinct_answers(context.exploration, with_searched=False)))
+        compare_or_keep(context, lambda: earlier_answer_tables(context.exploration))
 
 
-def compare_or_keep(context: CheckContext, earlier_form: Callable[[], list[str]] = list) -> None:
+def compare_or_keep(context: CheckContext, earlier_forms: Callable[[], list[list[str]]]) -> None:
     """Compare the output of the check with the saved one or, with ``--keep``, save it."""
     saved = Path(context.target.module.__file__ or "").with_suffix(SAVED_SUFFIX)
     if context.settings.keep:
         saved.write_text("\n".join(context.output) + "\n", encoding="utf-8")
     elif saved.is_file():
-        _compare(saved, context.output, earlier_form())
+        _compare(saved, context.output, earlier_forms())
 
 
-def _compare(saved: Path, lines: list[str], earlier_form: list[str]) -> None:
+def _compare(saved: Path, lines: list[str], earlier_forms: list[list[str]]) -> None:
     saved_lines = saved.read_text(encoding="utf-8").splitlines()
-    if saved_lines not in (lines, earlier_form):
+    if saved_lines not in (lines, *earlier_forms):
         changes = tuple(line for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-")))
         listing = Listing(tuple(f"# {line}" for line in changes))
         raise Violation(BaselineChanged(saved.name, changes), layout=listing, clauses=[UNCHANGED])

@@ -9,7 +9,7 @@ from fencepost.model.base import WAIT
 from fencepost.model.clients import KILL, ClientCall, Script
 from fencepost.model.comparison import same_result
 from fencepost.problems import WrongResult
-from fencepost.report.answers import MAX_RESULT_WIDTH, RESULT_COLUMN_WIDTH
+from fencepost.report.answers import RESULT_COLUMN_WIDTH, earlier_result_text, result_text
 from fencepost.reproducer.names import letter_of
 from fencepost.target.target import Target
 from fencepost.techniques.answers import ANSWERS, Answers, compare_or_keep
@@ -18,7 +18,7 @@ from fencepost.techniques.locks.scripts import OBSERVER, model_of, starts, wait_
 from fencepost.techniques.locks.trials import trial_after
 from fencepost.techniques.programs import Programs
 from fencepost.techniques.random_programs import PROGRAMS
-from fencepost.timeline import format_result, operations_in
+from fencepost.timeline import operations_in
 
 
 class HolderAnswers(Technique):
@@ -31,14 +31,21 @@ class HolderAnswers(Technique):
 
     def run(self, context: CheckContext) -> None:
         model = model_of(context.target)
+        earlier_form = []
         for operation, calls in model.calls.items():
             context.output.append(f"{operation}:")
+            earlier_form.append(f"{operation}:")
             for start, call in product(starts(context.target), calls[:1]):
                 script = (*start.script, ClientCall(call, FIRST_CLIENT))
-                result = format_result(model.result_of(script))[:MAX_RESULT_WIDTH]
-                context.output.append(f"  {result:<{RESULT_COLUMN_WIDTH}} after {_describe(script)}")
+                result = model.result_of(script)
+                context.output.append(_row(result_text(result), script))
+                earlier_form.append(_row(earlier_result_text(result), script))
                 context.stats[ANSWERS] += 1
-        compare_or_keep(context)
+        compare_or_keep(context, lambda: [earlier_form])
+
+
+def _row(result: str, script: Script) -> str:
+    return f"  {result:<{RESULT_COLUMN_WIDTH}} after {_describe(script)}"
 
 
 def _describe(script: Script) -> str:
