@@ -9,7 +9,7 @@ def contests(outcome):
         (finding["endpoints"][0], finding["symptom"], finding["subject"], finding["contest"])
         for finding in outcome.report["findings"]
     ]
-    return sorted(found)
+    return sorted(found, key=lambda each: each[0])
 
 
 def scenarios(outcome, endpoint):
@@ -22,12 +22,16 @@ def test_django_users_compete_whichever_way_they_log_in(project):
         ("POST /wrong/book", "accepted-twice", "market_booking", "two users with market_event.capacity set to 1"),
         ("POST /wrong/checkout", "accepted-twice", "market_product", "two users with market_product.stock set to 2"),
         ("POST /wrong/join", "accepted-twice", "market_invitation", "two users"),
+        ("POST /wrong/join", "accepted-twice", "market_invitation", None),
         ("POST /wrong/redeem", "accepted-twice", "market_redemption", "two users"),
         ("POST /wrong/restock", "lost-update", "market_product", "two users"),
         ("POST /wrong/sample", "lost-update", "market_product", "two users"),
         ("POST /wrong/seat", "accepted-twice", "market_seat", "two users"),
+        ("POST /wrong/seat", "accepted-twice", "market_seat", None),
         ("POST /wrong/withdraw", "accepted-twice", "market_wallet", "one user with market_wallet.balance set to 12.50"),
     ]
+    assert "if two users send POST /wrong/seat" in outcome.output
+    assert "POST /wrong/seat is sent twice" not in outcome.output
     assert "with market_product.stock set to 2, so that there is enough for only one request" in outcome.output
     for name in ("checkout", "redeem", "seat"):
         assert "two_users" in scenarios(outcome, f"POST /right/{name}")

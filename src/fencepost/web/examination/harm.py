@@ -63,6 +63,10 @@ class Harm:
         return self.symptom is Symptom.NOT_SERIALIZABLE and is_alike
 
     @property
+    def is_only_in_responses(self) -> bool:
+        return self.symptom is Symptom.ACCEPTED_TWICE and not self.extra
+
+    @property
     def is_cosmetic(self) -> bool:
         return self.is_statistic or self.is_tie or self.is_repetition
 

@@ -13,7 +13,7 @@ from fencepost.web.examination.actors import Part
 from fencepost.web.examination.harm import Baseline, Harm, as_broken, harm_of_race, is_broken
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import SESSION_TABLES
-from fencepost.web.results import Exploration, Scenario, Symptom
+from fencepost.web.results import Exploration, Scenario
 
 
 @dataclass(frozen=True)
@@ -110,9 +110,8 @@ class RequestRace:
         harm, repeated = (harm_of_race(run, race.baseline, self._scenario) for run in (race.run, again))
         if harm is None or repeated is None or harm.cause != repeated.cause:
             return None
-        is_only_in_responses = harm.symptom is Symptom.ACCEPTED_TWICE and not harm.extra
         if (
-            is_only_in_responses
+            harm.is_only_in_responses
             and self._scenario is Scenario.DOUBLE_SUBMIT
             and self._is_guarded_by_session(race.baseline)
         ):

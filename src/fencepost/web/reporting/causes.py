@@ -81,6 +81,7 @@ def _importance(finding: Finding) -> tuple[int | str, ...]:
         not finding.is_harmful,
         finding.scenario is Scenario.CRASH,
         finding.symptom.rank,
+        finding.scenario is not Scenario.TWO_USERS,  # it shows better than a double submit who gets hurt
         finding.scenario.value,
         finding.endpoints[0],
         finding.subject,

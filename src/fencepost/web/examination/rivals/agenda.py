@@ -29,6 +29,8 @@ class Agenda:
             self._reasons[Competition.TWO_USERS] = why_no_second_user(once)
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
         """For each scenario that works without scarcity: A followed by B, and B by itself."""
+        # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
+        races = [race for race in races if not race.harm.is_only_in_responses]
         self._causes = {race.harm.cause for race in races}
         self._lets_both_pass = any(race.harm.matters and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[str] = set()
