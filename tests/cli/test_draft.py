@@ -47,6 +47,19 @@ def put(box, text=('a', 'b')):
 
 def get(box, newest=(True, False)):
     return box.get(newest=newest, block=False)
+
+
+# These methods are not checked:
+# - later() is async; add an async operation for it by hand
+# - call() has a parameter 'function' for which no example value can be generated
+# - broken() always raises OperationalError; check its arguments, and add any operation
+#   that must come before it
+#
+# To add one, write a function like those above. If it needs what another operation
+# returns, such as a generated id, name a parameter after that operation:
+#
+#     def get(store, add):
+#         return store.get(add.id)
 '''
 EXPECTED_NAME = "expected MODULE:CLASS as in an import, such as diskcache:Cache or shop.orders:Cart"
 WRITE_BY_HAND = "write a check file by hand, with an open(path) that creates the object"
@@ -70,6 +83,40 @@ def test_a_draft_has_the_methods_that_work_and_explains_the_others(tmp_path):
     )
     assert "  ('a',)               after put('a'), get(True)" in process.stdout
     assert process.stdout.endswith(", and run: fencepost gate check_box.py\n")
+
+
+NOTES = """
+import os, pathlib, types, uuid
+
+class Notes:
+    def __init__(self, path):
+        self.directory = pathlib.Path(path)
+        self.directory.mkdir(exist_ok=True)
+
+    def add(self):
+        id = uuid.uuid4().hex
+        (self.directory / id).write_text("text")
+        return RESULT
+    def get(self, note_id: str): return (self.directory / note_id).read_text()
+    def has(self, note: str): return os.path.exists(f"{self.directory}/{note}")
+    def find(self, word: str): return []
+    def fail(self, word: str): raise KeyError(word)
+"""
+
+
+@pytest.mark.parametrize(
+    ("result", "argument"), [("id", "add"), ("types.SimpleNamespace(id=id)", "add.id"), ("{'id': id}", "add['id']")]
+)
+def test_a_method_that_needs_a_generated_id_gets_it_from_another_operation(tmp_path, result, argument):
+    (tmp_path / "notes.py").write_text(NOTES.replace("RESULT", result))
+    process = draft(tmp_path, "notes:Notes")
+    assert (process.returncode, process.stderr) == (0, "")
+    source = (tmp_path / "check_notes.py").read_text()
+    assert f"def get(notes, add):\n    return notes.get({argument})\n" in source
+    assert f"def has(notes, add):\n    return notes.has({argument})\n" in source
+    assert "def find(notes, word=('a', 'b')):" in source
+    assert "# - fail() always raises KeyError" in source
+    assert "or name one after the operation whose result it needs" in process.stdout
 
 
 def test_an_existing_file_is_not_overwritten(tmp_path):

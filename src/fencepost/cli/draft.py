@@ -9,6 +9,7 @@ from typing import cast
 
 from fencepost.cli.drafting import WRITE_BY_HAND, Draft, draft_for
 from fencepost.cli.in_process import guarded
+from fencepost.cli.linking import Linker
 from fencepost.cli.options import DraftOptions
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.inferred import InferredModel
@@ -48,11 +49,12 @@ def _import_class(name: str) -> type:
 
 
 def _write_working_draft(draft: Draft, path: Path, class_name: str) -> list[str]:
-    """Write the draft, dropping one operation after another until it loads. Return its table of return values."""
+    """Write the draft, repairing or dropping its operations until it loads. Return its table of return values."""
+    linker = Linker(draft)
     while draft.operations:
         path.write_text(draft.source, encoding="utf-8")
         try:
-            return _tabulate_return_values(path)
+            return_values = _run(path, linker)
         except ConfigError as error:
             path.unlink()
             if error.function is None or error.function not in draft.operations:
@@ -63,16 +65,26 @@ def _write_working_draft(draft: Draft, path: Path, class_name: str) -> list[str]
                     *draft.source.splitlines(),
                 ]
                 raise ConfigError(f"the generated check file does not work: {error}", details) from None
-            draft.skip(error.function, error.reason)
+            if not linker.try_next(error.function):
+                draft.skip(error.function, error.reason)
+        else:
+            if return_values is not None:
+                return return_values
     raise ConfigError(
         f"{class_name} has no public method that can be called automatically; {WRITE_BY_HAND}",
         skipped_lines(draft.skipped),
     )
 
 
-def _tabulate_return_values(path: Path) -> list[str]:
-    """Load the file and call its operations without faults. Raise ``ConfigError`` if an operation is unusable."""
+def _run(path: Path, linker: Linker) -> list[str] | None:
+    """Load the file, call its operations without faults, and tabulate their return values.
+
+    Return None if the linker has changed the draft. Raise ``ConfigError`` if an operation is unusable.
+    """
     with loaded_target(path) as target:
         lines = answer_table(distinct_answers(Exploration(target)))
-        cast(InferredModel, target.model).require_useful_calls()
+        model = cast(InferredModel, target.model)
+        if linker.revise(model.machine.steps_by_operation(model.operations)):
+            return None
+        model.require_useful_calls()
     return lines

@@ -2,6 +2,7 @@
 
 import inspect
 import keyword
+import textwrap
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from inspect import Parameter
@@ -13,6 +14,7 @@ from fencepost.target.arguments import EXAMPLES_BY_TYPE, examples_of
 from fencepost.target.functions import signature_of
 from fencepost.target.operations import RESERVED_NAMES
 from fencepost.target.source import WORD
+from fencepost.text import one_line
 
 PATH_HINTS = ("path", "file", "dir", "folder", "db", "location", "url")
 """Words that suggest that a parameter is the location of the data. The likeliest come first."""
@@ -39,6 +41,57 @@ A default that is a tuple lists the example values to try for that parameter.
 
 from {module} import {name}'''
 
+HOW_TO_ADD = """\
+# To add one, write a function like those above. If it needs what another operation
+# returns, such as a generated id, name a parameter after that operation:
+#
+#     def get(store, add):
+#         return store.get(add.id)"""
+COMMENT_WIDTH = 88
+
+
+@dataclass(frozen=True)
+class Link:
+    """Passes what an earlier call of ``operation`` returned to a parameter, in place of example values."""
+
+    parameter: str
+    operation: str
+    accessor: str
+    """The source code that selects a part of the result, such as ``.id``. It may be empty."""
+
+
+@dataclass(frozen=True)
+class Method:
+    """A method that can be called with generated arguments. ``handle`` is the name for its instance."""
+
+    handle: str
+    name: str
+    parameters: Sequence[Parameter]
+    required: Sequence[Parameter]
+
+    @property
+    def example_parameters(self) -> list[str]:
+        return [parameter.name for parameter in self.required if parameter.name not in NON_BLOCKING_ARGUMENTS]
+
+    def operation(self, link: Link | None = None) -> str:
+        """Return a function that calls the method. The default of a parameter is a tuple of examples."""
+        own_parameters = [self.handle, link.operation] if link else [self.handle]
+        arguments = []
+        for parameter in self.required:
+            if parameter.name in NON_BLOCKING_ARGUMENTS:
+                value = repr(NON_BLOCKING_ARGUMENTS[parameter.name])
+            elif link and parameter.name == link.parameter:
+                value = link.operation + link.accessor
+            else:
+                value = parameter.name
+                own_parameters.append(f"{parameter.name}={_examples(parameter)!r}")
+            arguments.append(f"{parameter.name}={value}" if parameter.kind == Parameter.KEYWORD_ONLY else value)
+        optional = [parameter.name for parameter in self.parameters if parameter not in self.required]
+        blocking = [option for option in optional if option in NON_BLOCKING_ARGUMENTS]
+        arguments += [f"{option}={NON_BLOCKING_ARGUMENTS[option]!r}" for option in blocking]
+        call = f"{self.handle}.{self.name}({', '.join(arguments)})"
+        return f"def {self.name}({', '.join(own_parameters)}):\n    return {call}"
+
 
 @dataclass
 class Draft:
@@ -48,16 +101,39 @@ class Draft:
     open_function: str
     operations: dict[str, str] = field(default_factory=dict)
     """The source of each operation, by name."""
+    methods: dict[str, Method] = field(default_factory=dict)
+    """The method that each operation calls, unless that is a special one."""
+    links: dict[str, Link] = field(default_factory=dict)
+    """The link of each operation that has one."""
     skipped: dict[str, str] = field(default_factory=dict)
     """For each method that has no operation, the reason, which continues a sentence about that method."""
 
     @property
     def source(self) -> str:
-        return "\n\n\n".join([self.header, self.open_function, *self.operations.values()]) + "\n"
+        parts = [self.header, self.open_function, *self.operations.values()]
+        if self.skipped:
+            parts.append(self._comment_on_skipped())
+        return "\n\n\n".join(parts) + "\n"
+
+    def link(self, operation: str, link: Link | None) -> None:
+        """Rewrite an operation with this link, or with example values only."""
+        self.operations[operation] = self.methods[operation].operation(link)
+        if link:
+            self.links[operation] = link
+        else:
+            del self.links[operation]
 
     def skip(self, operation: str, reason: str) -> None:
         del self.operations[operation]
+        self.methods.pop(operation, None)
         self.skipped[operation] = reason
+
+    def _comment_on_skipped(self) -> str:
+        lines = ["# These methods are not checked:"]
+        for name, reason in self.skipped.items():
+            text = one_line(f"{name}() {reason}")
+            lines += textwrap.wrap(text, COMMENT_WIDTH, initial_indent="# - ", subsequent_indent="#   ")
+        return "\n".join([*lines, "#", HOW_TO_ADD])
 
 
 def draft_for(cls: type) -> Draft:
@@ -132,28 +208,12 @@ def _add_method(draft: Draft, handle: str, name: str, method: Callable[..., obje
         if not _examples(parameter):
             draft.skipped[name] = _lacks_examples(parameter)
             return
-    draft.operations[name] = _operation(handle, name, parameters, required)
+    draft.methods[name] = Method(handle, name, parameters, required)
+    draft.operations[name] = draft.methods[name].operation()
 
 
 def _lacks_examples(parameter: Parameter) -> str:
     return f"has a parameter {parameter.name!r} for which no example value can be generated"
-
-
-def _operation(handle: str, name: str, parameters: Sequence[Parameter], required: Sequence[Parameter]) -> str:
-    """Return a function that calls the method. The default of each of its parameters is a tuple of examples."""
-    own_parameters = [handle]
-    arguments = []
-    for parameter in required:
-        if parameter.name in NON_BLOCKING_ARGUMENTS:
-            value = repr(NON_BLOCKING_ARGUMENTS[parameter.name])
-        else:
-            value = parameter.name
-            own_parameters.append(f"{parameter.name}={_examples(parameter)!r}")
-        arguments.append(f"{parameter.name}={value}" if parameter.kind == Parameter.KEYWORD_ONLY else value)
-    optional = [parameter.name for parameter in parameters if parameter not in required]
-    blocking = [option for option in optional if option in NON_BLOCKING_ARGUMENTS]
-    arguments += [f"{option}={NON_BLOCKING_ARGUMENTS[option]!r}" for option in blocking]
-    return f"def {name}({', '.join(own_parameters)}):\n    return {handle}.{name}({', '.join(arguments)})"
 
 
 def _has_no_default(parameter: Parameter) -> bool:

@@ -145,13 +145,15 @@ class InferredModel(ProbedModel):
             raise operation_error(function, f"is never called, because {sources} never returns a value to pass to it")
         first = results[0]
         if isinstance(first, Raised) and all(result == first for result in results):
-            error = operation_error(function, f"always raises {first.error}; {self._remedy_for(first)}")
+            error = operation_error(function, f"always raises {first.error}; {self._remedy_for(name, first)}")
             error.program = [f"# {format_result(first)}"]
             raise error
 
-    def _remedy_for(self, constant_error: Raised) -> str:
+    def _remedy_for(self, name: str, constant_error: Raised) -> str:
         if self._target.function("open").returns_nothing:
             return "make open() return the handle"
         if self._target.may_keep_connection and constant_error.error == "OperationalError":
             return MISSING_CLOSE_REMEDY
-        return "check the example values of its parameters"
+        if len(self._target.function(name).parameters) == 1 or self._operations.issuers_for(name):
+            return "check its arguments, and add any operation that must come before it"
+        return "check the example values of its parameters, or name one after the operation whose result it needs"
