@@ -70,3 +70,16 @@ def test_the_example_of_a_changed_result_differs_from_the_baseline_of_its_fixed_
     assert run_command(tmp_path, example.fixed, example, "--keep") == (0, [])
     assert run_command(tmp_path, example.wrong, example) == (1, [Kind.CHANGED_RESULT])
     assert run_command(tmp_path, example.fixed, example) == (0, [])
+
+
+def test_the_fix_for_a_partial_write_keeps_the_mode_and_leaves_no_temporary_file(tmp_path):
+    namespace = {}
+    exec(first_example(Kind.PARTIAL_WRITE).fixed, namespace)  # noqa: S102 - our own example
+    file = tmp_path / "notes"
+    file.touch()
+    file.chmod(0o640)
+    namespace["save"](file, "new")
+    with pytest.raises(TypeError):
+        namespace["save"](file, b"not text")
+    assert (file.read_text(), file.stat().st_mode & 0o777) == ("new", 0o640)
+    assert list(tmp_path.iterdir()) == [file]

@@ -1,6 +1,7 @@
 import os
+import shutil
+import uuid
 from pathlib import Path
-from tempfile import NamedTemporaryFile
 
 
 def open(path):
@@ -12,8 +13,15 @@ def load(file):
 
 
 def save(file, text=("draft", "final")):
-    with NamedTemporaryFile("w", dir=file.parent, delete=False) as temp:
-        temp.write(text)
-        temp.flush()
-        os.fsync(temp.fileno())
-    os.replace(temp.name, file)
+    temp = file.with_name(f".{file.name}.{uuid.uuid4().hex}.tmp")
+    try:
+        with temp.open("x") as stream:
+            if file.exists():
+                shutil.copymode(file, temp)
+            stream.write(text)
+            stream.flush()
+            os.fsync(stream.fileno())
+        os.replace(temp, file)
+    except BaseException:
+        temp.unlink(missing_ok=True)
+        raise
