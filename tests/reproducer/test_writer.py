@@ -101,6 +101,8 @@ def test_a_whole_reproducer(write):
                 del shop_b[t1.name]  # raises KeyError
             except Exception as error:
                 print("ack() raised", repr(error))
+            else:
+                print("ack() raised no exception")
             time.sleep(5)
             print("expected: 0")
             print("actual:  ", claim(shop_a))  # None

@@ -205,6 +205,8 @@ class CallWriter:
             *indented([with_comment(line, self._describe(error))]),
             f"except {base_class} as {variable}:",
             f"{INDENT}print({label!r}, repr({variable}))",
+            "else:",  # or the call would print nothing once the bug is fixed
+            f"{INDENT}print({label + ' no exception'!r})",
         ]
 
     def _cancelled_call(self, call: CancelledCall, client: int) -> list[str]:

@@ -13,7 +13,7 @@ from fencepost.reproducer.renaming import imported_name, rename, unused_name
 from fencepost.reproducer.runtime_source import RUNTIME_PACKAGE, RuntimeModule, runtime_modules
 from fencepost.target.syntax import names_in
 
-RUNTIME_HEADING = "# The rest of this file only injects the fault. It is copied from Fencepost."
+RUNTIME_HEADING = "# You need not read on. The rest is copied from Fencepost, and only injects the fault."
 PROXY_MODULE = f"{RUNTIME_PACKAGE}.postgres_routing"
 """This module and its imports are long, and needed as a whole. Trimming and formatting them would take seconds."""
 PROXY_PLACEHOLDER = "PROXY_PLACEHOLDER = None"
