@@ -23,6 +23,10 @@ class Unsupported(Exception):
     """A technique cannot be applied to this target or on this machine. The check is skipped with this message."""
 
 
+class NotApplicable(Unsupported):
+    """The fault of a technique cannot happen to this target, so skipping the check leaves nothing untried."""
+
+
 class DeadlineExceeded(BaseException):
     """A check has timed out. It is not an ``Exception``, so that the code under test is unlikely to catch it."""
 

@@ -212,6 +212,9 @@ class Result:
     unseen_drivers: list[str] = field(default_factory=list)
     """The drivers that the target uses and whose statements Fencepost cannot intercept."""
 
+    is_applicable: bool = True
+    """False if the check was skipped because it has nothing to try on this target."""
+
     @classmethod
     def from_config_error(cls, error: ConfigError) -> Self:
         return cls(Status.ERROR, str(error), list(error.program))

@@ -24,6 +24,9 @@ class Stat:
     is_share: bool = False
     """Whether the count is a part of ``TOTAL``, and is shown as "3 of 8"."""
 
+    explanation: str = ""
+    """What the count means for the user, if its label cannot say that."""
+
     def label(self, count: int) -> str:
         """Return the words that follow this count."""
         plural = self.plural or self.key

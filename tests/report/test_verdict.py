@@ -79,7 +79,16 @@ def test_a_skipped_row_gives_its_reason():
 
 def test_a_row_with_a_timeout_is_incomplete():
     row = row_of(PASSED, outcome(Status.TIMED_OUT, message="in scenario 3"))
-    assert (row.label, row.description) == ("incomplete", "1 kill; timed out: a in scenario 3")
+    assert row.label == "incomplete"
+    assert row.description == (
+        "1 kill; kill[a] reached its time limit in scenario 3; that is a limit on the search, not a hang in your code"
+    )
+
+
+def test_a_row_explains_a_count_that_needs_it():
+    at_risk = Stat("calls at risk", explanation="they may be lost")
+    assert row_of(outcome(counts={KILLS: 1, at_risk: 2})).description == "1 kill, 2 calls at risk; they may be lost"
+    assert row_of(outcome(counts={KILLS: 1, at_risk: 0})).description == "1 kill"
 
 
 def test_a_row_is_incomplete_if_the_run_stopped_before_all_of_its_checks():
@@ -94,6 +103,13 @@ def test_the_caveats_of_the_verdict_keep_their_wording():
     rows = tabulate([outcome(Status.TIMED_OUT), outcome(Status.SKIPPED, technique="syscalls")])
     expected = "valid (timed out before the end: kill; not all was tried: syscalls)"
     assert verdict_with_caveats(Verdict.VALID, rows) == expected
+
+
+def test_a_check_that_does_not_apply_is_no_caveat():
+    result = Result(Status.SKIPPED, "there is no lock", is_applicable=False)
+    rows = tabulate([PASSED, Outcome("x.py::blocked[a]", Check("blocked", "a"), result)])
+    assert verdict_with_caveats(Verdict.VALID, rows) == "valid"
+    assert (rows[1].label, rows[1].description) == ("skipped", "there is no lock")
 
 
 def test_remaining_checks_are_expected_to_take_as_long_as_others_of_their_technique():

@@ -62,7 +62,7 @@ def test_a_timeout_is_shown_in_the_table_and_next_to_the_verdict(tmp_path):
     process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
     assert process.stdout.rstrip().endswith("verdict: valid (timed out before the end: blocked)")
     assert "blocked  incomplete" in process.stdout
-    assert "take in scenario 3 of 10" in process.stdout
+    assert "blocked[take] reached its time limit in scenario 3 of 10" in " ".join(process.stdout.split())
     assert "timed out before the end" in result_file(tmp_path, "summary.md")
 
 
@@ -110,6 +110,15 @@ def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
     process = gate(tmp_path, "mine.py::kill[make]")
     assert "skipped make (the call has no failpoint, so" in process.stdout
     assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: kill)")
+
+
+def test_what_does_not_apply_is_no_caveat(tmp_path):
+    write_check_file(tmp_path, WITHOUT_FAILPOINTS)
+    checks = [Check("blocked", "make"), Check("interleave", "made"), Check("interleave", "make")]
+    with Runner(tmp_path / "mine.py") as runner:
+        results = [runner.run(check) for check in checks]
+    assert [result.status for result in results] == [Status.SKIPPED] * 3
+    assert [result.is_applicable for result in results] == [False, False, True]
 
 
 def test_the_text_of_a_result_cannot_make_the_runner_retry(tmp_path):

@@ -4,7 +4,7 @@ from fencepost.diagnosis.remedies import remedy_for_kind
 from fencepost.diagnosis.symptoms import hang_message
 from fencepost.diagnostics import Diagnostic
 from fencepost.engine.context import CheckContext, Coverage
-from fencepost.errors import ConfigError, Unsupported
+from fencepost.errors import ConfigError, NotApplicable, Unsupported
 from fencepost.guard.callers import raising_line
 from fencepost.kinds import Kind, Trigger
 from fencepost.problems import CallHangs
@@ -17,10 +17,16 @@ from fencepost.target.target import Target
 
 def completed(context: CheckContext) -> Result:
     """Return the result of a technique that returned: ``PASSED``, or ``SKIPPED`` if it could not try everything."""
-    gap = context.coverage.gap or _why_nothing_was_tried(context)
-    if gap:
-        return Result(Status.SKIPPED, gap, output=context.output)
+    if context.coverage.gap:
+        return Result(Status.SKIPPED, context.coverage.gap, output=context.output)
+    if reason := _why_nothing_was_tried(context):
+        only_reads = bool(context.stats[SCENARIOS]) and not context.exploration.is_writer(context.part)
+        return Result(Status.SKIPPED, reason, output=context.output, is_applicable=not only_reads)
     return Result(Status.PASSED, output=context.output)
+
+
+def skipped(reason: Unsupported) -> Result:
+    return Result(Status.SKIPPED, str(reason), is_applicable=not isinstance(reason, NotApplicable))
 
 
 def _why_nothing_was_tried(context: CheckContext) -> str | None:

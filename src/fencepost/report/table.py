@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
+from fencepost.engine.exploration import SHORT
 from fencepost.explored import ExploredRace
 from fencepost.report.explored import describe_explored
 from fencepost.report.outcomes import Outcome
@@ -35,8 +36,10 @@ class Row:
     explored: list[ExploredRace] = field(default_factory=list)
     skipped: dict[str, list[str]] = field(default_factory=dict)
     """The skipped parts, grouped by the reason for skipping them."""
-    timeouts: list[str] = field(default_factory=list)
-    """Each part that timed out, followed by where it was at the time."""
+    has_skipped_work: bool = False
+    """Whether a part was skipped although it applies to the file."""
+    timeouts: list[tuple[str, str]] = field(default_factory=list)
+    """Each part that timed out, and where it was at the time."""
     unseen_drivers: list[str] = field(default_factory=list)
     unfinished: int = 0
     """The number of selected checks that have no outcome, because the run was stopped."""
@@ -52,8 +55,9 @@ class Row:
         self.explored += result.explored
         if result.status is Status.SKIPPED:
             self.skipped.setdefault(result.message, []).append(outcome.check.part)
+            self.has_skipped_work |= result.is_applicable
         if result.status is Status.TIMED_OUT:
-            self.timeouts.append(f"{outcome.check.part} {result.message}")
+            self.timeouts.append((outcome.check.part, result.message))
         self.unseen_drivers = sorted({*self.unseen_drivers, *result.unseen_drivers})
 
     @property
@@ -73,6 +77,11 @@ class Row:
         return Status.TIMED_OUT if self.unfinished and self.status.found_nothing else self.status
 
     @property
+    def has_gap(self) -> bool:
+        """Whether something that could go wrong was not tried."""
+        return self.has_skipped_work or (self.status is Status.SKIPPED and not self.skipped)
+
+    @property
     def label(self) -> str:
         return STATUS_LABELS[self.displayed_status]
 
@@ -88,14 +97,24 @@ class Row:
             phrases.append(f"{share}{counted(self.checks, 'check')} failed")
         # Next to a failure or an error, the details of the coverage would only distract, so leave them out there.
         if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
+            phrases += [stat.explanation for stat, count in self.stats.items() if count and stat.explanation]
             phrases += describe_explored(self.explored)
             phrases += self._describe_skips(is_whole_row=not phrases)
-        phrases += [f"timed out: {timeout}" for timeout in self.timeouts]
+        phrases += self._describe_timeouts()
         if self.unfinished:
             phrases.append(f"{counted(self.unfinished, 'check')} did not finish")
         if self.unseen_drivers:
             phrases.append(f"cannot intercept {' or '.join(self.unseen_drivers)}")
         return "; ".join(phrases)
+
+    def _describe_timeouts(self) -> list[str]:
+        if not self.timeouts:
+            return []
+        phrases = []
+        for part, position in self.timeouts:
+            check = "the check of the shortest scenarios" if part == SHORT else f"{self.technique}[{part}]"
+            phrases.append(f"{check} reached its time limit {position}")
+        return [*phrases, "that is a limit on the search, not a hang in your code"]
 
     def _describe_skips(self, *, is_whole_row: bool) -> list[str]:
         if not self.skipped:
@@ -120,7 +139,7 @@ def tabulate(outcomes: Iterable[Outcome], unfinished: Iterable[tuple[str, Check]
 
 
 def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
-    """Say which techniques of a valid run timed out or were skipped, or return None if there are none.
+    """Say which techniques of a valid run timed out or left a gap, or return None if there are none.
 
     Scripts read the ``verdict:`` line, so this wording must not change.
     """
@@ -129,7 +148,7 @@ def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
     phrases = []
     if timed_out := {row.technique for row in rows if row.timeouts}:
         phrases.append(f"timed out before the end: {', '.join(sorted(timed_out))}")
-    if skipped := {row.technique for row in rows if row.skipped or row.status is Status.SKIPPED}:
+    if skipped := {row.technique for row in rows if row.has_gap}:
         phrases.append(f"not all was tried: {', '.join(sorted(skipped))}")
     return "; ".join(phrases) if phrases else None
 

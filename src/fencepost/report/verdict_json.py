@@ -116,7 +116,7 @@ def _encode_row(row: Row) -> JsonObject:
         "seconds": row.seconds,
         "did": row.stats.by_key(),
         "untried": row.skipped,
-        "timed_out": row.timeouts,
+        "timed_out": [f"{part} {position}" for part, position in row.timeouts],
         "unseen_drivers": row.unseen_drivers,
         "races": [_encode_races(lineup, group) for lineup, group in by_lineup(row.explored).items()],
     }

@@ -110,7 +110,7 @@ class CheckJob(Job[Report]):
     def _report_error(self, context: CheckContext, error: BaseException) -> Report:
         check = self.check
         if isinstance(error, Unsupported):
-            return Report(Result(Status.SKIPPED, str(error)))
+            return Report(endings.skipped(error))
         if isinstance(error, ConfigError):
             return Report(Result.from_config_error(error))
         if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit

@@ -35,6 +35,10 @@ class LockUnavailable(Exception):
     """``Storage.locked`` cannot take its lock, usually because the code under test holds a conflicting one."""
 
 
+class NothingToLock(LockUnavailable):
+    """The storage has no locks that another connection could hold."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Dialect:
     """What a reproducer needs to know about a storage."""

@@ -20,7 +20,7 @@ from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.schedules.actor import Backend
 from fencepost.storage import sqlite_content, sqlite_files
-from fencepost.storage.base import Dialect, LockUnavailable, Storage
+from fencepost.storage.base import Dialect, LockUnavailable, NothingToLock, Storage
 from fencepost.storage.directory import DirectorySnapshot, Entry, restore_directory, snapshot_directory
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.redirection import hiding_other_servers
@@ -134,7 +134,7 @@ class FileStorage(Storage[DirectorySnapshot]):
         """Keep a transaction open in each SQLite database within the context. Other files are not locked."""
         databases = list(_databases_in(directory))
         if not databases:
-            raise LockUnavailable("there is no SQLite database to lock")
+            raise NothingToLock("there is no SQLite database to lock")
         with contextlib.ExitStack() as stack:
             try:
                 for path in databases:

@@ -15,14 +15,14 @@ from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
 from fencepost.engine.tasks import statements_stay_traced
 from fencepost.engine.trial import Trial, dry_run, recovery_variants
-from fencepost.errors import Unsupported
+from fencepost.errors import NotApplicable, Unsupported
 from fencepost.failpoints import Failpoint, at_failpoint, on_blocked
 from fencepost.guard.addresses import ServerKind
 from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario
 from fencepost.reproducer.faults import ReadLockHeld, WriteLockHeld
 from fencepost.stats import Stat
-from fencepost.storage.base import LockUnavailable
+from fencepost.storage.base import LockUnavailable, NothingToLock
 from fencepost.target.target import Target
 from fencepost.techniques.base import ScenarioTechnique
 from fencepost.timeline import Fault, FaultEvent, Remark
@@ -67,7 +67,7 @@ class Blocked(ScenarioTechnique):
             if not context.stats.tried_anything:  # say so if that is because the storage has nothing to lock
                 context.session.go_to(None)
                 if reason := _why_no_read_lock(context.session):
-                    raise Unsupported(reason)
+                    raise NotApplicable(reason) if isinstance(reason, NothingToLock) else Unsupported(reason)
 
     def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
         session = context.session
@@ -84,13 +84,13 @@ class Blocked(ScenarioTechnique):
             context.count_fault(scenario.call, READ_LOCKS if isinstance(lock, _ReadLock) else write_locks)
 
 
-def _why_no_read_lock(session: Session) -> str | None:
+def _why_no_read_lock(session: Session) -> LockUnavailable | None:
     """Return None if another connection can take a read lock on the storage as it is now."""
     try:
         with session.storage.locked(session.directory, writes=False):
             return None
     except LockUnavailable as error:
-        return str(error)
+        return error
 
 
 def _lockable_failpoints(session: Session, scenario: Scenario) -> tuple[bool, ...]:

@@ -37,7 +37,10 @@ RANDOM_DISKS_PER_CANCELLATION = 2  # there are many cancellations to get through
 DISKS = Stat("disks after a power cut", plural="crash states", singular="crash state")
 BROKEN_DISKS = Stat("of them broken", plural="inconsistent")
 LOST_CALLS = Stat(
-    "calls that a cut can take back", plural="acknowledged calls at risk", singular="acknowledged call at risk"
+    "calls that a cut can take back",
+    plural="acknowledged calls at risk",
+    singular="acknowledged call at risk",
+    explanation='a power loss can undo a call that has returned; POWER_CUT = "durable" makes that an error',
 )
 
 

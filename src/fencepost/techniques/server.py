@@ -14,7 +14,7 @@ from fencepost.engine.context import CheckContext
 from fencepost.engine.exploration import operation_parts
 from fencepost.engine.session import Session
 from fencepost.engine.trial import Trial
-from fencepost.errors import Unsupported
+from fencepost.errors import NotApplicable
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 from fencepost.kinds import Trigger
 from fencepost.model.explore import Scenario
@@ -72,7 +72,7 @@ class Server(ScenarioTechnique):
 
 def _server_of(target: Target) -> ServerStorage[Any]:
     if not isinstance(target.storage, ServerStorage):
-        raise Unsupported("the storage is not a server")
+        raise NotApplicable("the storage is not a server")
     return target.storage
 
 

@@ -16,7 +16,7 @@ from typing import IO
 import psutil
 
 from fencepost.engine.fork import Fork
-from fencepost.errors import Unsupported
+from fencepost.errors import NotApplicable, Unsupported
 from fencepost.program.host import IS_LINUX
 from fencepost.storage.files import FileStorage
 
@@ -48,7 +48,7 @@ class Message(enum.Enum):
 def require_strace(storage: object) -> None:
     """Raise ``Unsupported`` if strace is missing, or would not see the disk of this storage."""
     if not isinstance(storage, FileStorage):
-        raise Unsupported("the storage is a server")
+        raise NotApplicable("the storage is a server")
     if not IS_LINUX:
         raise Unsupported("strace needs Linux")
     if not shutil.which("strace"):

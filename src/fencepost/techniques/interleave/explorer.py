@@ -204,4 +204,4 @@ def _use_other_data(one: Footprint, other: Footprint) -> bool:
 
 
 def _describe(race: Race) -> str:
-    return "+".join(",".join(call.function for call in calls) for calls in race.actors)
+    return " against ".join(" then ".join(f"{call.function}()" for call in calls) for calls in race.actors)
