@@ -102,7 +102,8 @@ class _Rules:
         for stale in self._stale_reads():
             later_reads = [step for step in stale.later_steps if step.impact.reads]
             if later_reads and self._is_only_wrong_reader(stale.reader):
-                message = f"{stale.reader.name} reads partly before and partly after a concurrent {stale.writer.name}"
+                writer = stale.writer.name_at(stale.commit.step)
+                message = f"{stale.reader.name} reads partly before and partly after a concurrent {writer}"
                 return self._conclusion(
                     Kind.INCONSISTENT_READ, message, [stale.read, stale.commit.step, later_reads[0]]
                 )
@@ -110,7 +111,8 @@ class _Rules:
 
     def lost_update(self) -> Conclusion | None:
         """A call overwrites what another one wrote after its read, and it is as if that call had never been made."""
-        for stale, write in self._stale_writes():
+        # What is lost is rather a write of the call itself than the empty storage that its ``open`` has created.
+        for stale, write in sorted(self._stale_writes(), key=lambda pair: pair[0].commit.step.in_open):
             reader = stale.reader
             writer = stale.writer
             if not (write.impact.overwrites and write.impact.writes & stale.objects):
@@ -121,10 +123,12 @@ class _Rules:
             # if it is needed in any order. Otherwise one of the calls should not have written, as in a double claim.
             if self._has_wrong_results and not self._counterfactuals.always_write(self._race, [reader, writer]):
                 continue
-            if reader.name == writer.name:
-                message = f"two concurrent calls of {reader.name} lose one of the writes"
+            overwriting = reader.name_at(write)
+            overwritten = writer.name_at(stale.commit.step)
+            if overwriting == overwritten:
+                message = f"two concurrent calls of {overwriting} lose one of the writes"
             else:
-                message = f"{reader.name} overwrites the write of a concurrent {writer.name}"
+                message = f"{overwriting} overwrites the write of a concurrent {overwritten}"
             return self._conclusion(Kind.LOST_UPDATE, message, [stale.read, stale.commit.step, write])
         return None
 
@@ -137,8 +141,8 @@ class _Rules:
             is_unrelated = SCHEMA in stale.objects and SCHEMA not in write.impact.writes
             if is_unrelated or stale.reader.operation.result == LOCKED:
                 continue
-            reader = "open()" if write.in_open else stale.reader.name
-            writer = "open()" if stale.commit.step.in_open else stale.writer.name
+            reader = stale.reader.name_at(write)
+            writer = stale.writer.name_at(stale.commit.step)
             objects = joined(_object_text(stale.read, name) for name in sorted(stale.objects))
             message = f"{reader} checks {objects} and then writes, but a concurrent {writer} changes it in between"
             return self._conclusion(Kind.CHECK_THEN_ACT, message, [stale.read, stale.commit.step, write])
@@ -203,10 +207,14 @@ def _object_text(step: Step, name: str) -> str:
     return name if name == SCHEMA else f"the {noun} {name!r}"
 
 
-def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, bool]:
-    """Prefer a write that raised, and then a write to the very thing that was read."""
+def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, ...]:
+    """Prefer a write that raised, and then a write to the very thing that was read.
+
+    Among those, the likeliest cause is an ``open`` that replaces what an operation has written.
+    """
     stale, write = candidate
-    return write is not stale.reader.failed_step, not write.impact.writes & stale.objects
+    starts_over = write.in_open and write.impact.overwrites and not stale.commit.step.in_open
+    return write is not stale.reader.failed_step, not write.impact.writes & stale.objects, not starts_over
 
 
 def _within_common_function(step: Step, other: Step) -> CallStack:

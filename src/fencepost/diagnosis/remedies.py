@@ -74,7 +74,7 @@ def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
         return remedy_for_effects(evidence.problem, conclusion.trigger)
     medium = _medium(conclusion, target)
     return (
-        _for_sharing(evidence, conclusion.trigger)
+        _for_sharing(evidence, conclusion)
         or _for_crash(evidence, conclusion, medium)
         or (medium and _BY_MEDIUM.get(conclusion.kind, {}).get(medium))
         or remedy_for_kind(conclusion.kind)
@@ -86,14 +86,17 @@ def remedy_for_kind(kind: Kind) -> str:
     return _BY_KIND.get(kind, "")
 
 
-def _for_sharing(evidence: Evidence, trigger: Trigger) -> str | None:
+def _for_sharing(evidence: Evidence, conclusion: Conclusion) -> str | None:
     """Return the help for a handle or a storage that is shared in a way that the code does not expect."""
+    trigger = conclusion.trigger
     if isinstance(evidence.problem, ForkBlocked):
         return "fork before any thread starts, or open the handle after the fork"
     if evidence.fork_ending:
         return "remember os.getpid() when taking a lock or opening a connection, and release it only in that process"
     if evidence.fails_to_open_concurrently:
         return "create the schema or the files once, before the processes start, or under a lock that all of them take"
+    if conclusion.kind in (Kind.LOST_UPDATE, Kind.CHECK_THEN_ACT) and _ends_in_open(conclusion):
+        return "open() races with other processes, too: let it check and write under the lock that the operations take"
     if trigger is Trigger.LOCK_TIMEOUT and evidence.failing and evidence.failing is evidence.faulted:
         return "wait for the lock, or let the lock error reach the caller"
     if trigger is Trigger.FORK:
@@ -128,6 +131,10 @@ def _for_crash(evidence: Evidence, conclusion: Conclusion, medium: _Medium | Non
             return "keep SQLite's journal on disk and synced: avoid journal_mode = OFF or MEMORY, and synchronous = OFF"
         case _:
             return None
+
+
+def _ends_in_open(conclusion: Conclusion) -> bool:
+    return bool(conclusion.steps) and conclusion.steps[-1].in_open
 
 
 def _blames(conclusion: Conclusion, action: FileAction) -> bool:

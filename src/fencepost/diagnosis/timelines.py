@@ -116,7 +116,7 @@ class _Builder:
         operation = call.operation
         if operation.call.function == WAIT:
             return [(call.trace.started_ns, Entry(Role.NOTE, f"{operation.call.arguments[0]:g} s pass"))]
-        timed: list[_Timed] = [(call.trace.started_ns, Entry(Role.CALL, self._call_text(call), call.actor))]
+        timed = self._beginnings(call)
         if self.is_detailed(call):
             timed += self._accesses(call)
         timed += self._effects(call)
@@ -130,6 +130,14 @@ class _Builder:
             text = shorten(" ".join(outcome(operation)), TEXT_WIDTH)
             timed.append((call.ended_ns, Entry(Role.RESULT, text, call.actor, location)))
         return sorted(timed, key=lambda pair: pair[0])
+
+    def _beginnings(self, call: TracedCall) -> list[_Timed]:
+        """Return the start of a call. If the steps of its ``open`` are shown, that is a call of its own."""
+        entry = Entry(Role.CALL, self._call_text(call), call.actor)
+        shows_open = self.is_detailed(call) and any(step.in_open for step in self._informative_steps(call))
+        if shows_open and call.opened_ns is not None:
+            return [(call.trace.started_ns, Entry(Role.CALL, "open()", call.actor)), (call.opened_ns, entry)]
+        return [(call.trace.started_ns, entry)]
 
     def _delays(self, calls: Sequence[TracedCall]) -> list[_Timed]:
         """Return the lock waits, and the automatic commits before which another call has run.
@@ -183,7 +191,7 @@ class _Builder:
         steps = self._informative_steps(call)
         chosen = self._choose_steps(call, steps)
         timed: list[_Timed] = []
-        for is_chosen, group in groupby(steps, key=chosen.__contains__):
+        for (is_chosen, _), group in groupby(steps, key=lambda step: (step in chosen, step.in_open)):
             run = list(group)
             if is_chosen or len(run) == 1:  # a note would take as much room as a single step
                 timed += [(step.time_ns, self._access_entry(call, step)) for step in run]

@@ -70,6 +70,10 @@ class TracedCall:
     def name(self) -> str:
         return f"{self.operation.call.function}()"
 
+    def name_at(self, step: Step) -> str:
+        """Name the function that executes one of the steps."""
+        return "open()" if step.in_open else self.name
+
     @property
     def has_succeeded(self) -> bool:
         """Whether the call returned normally."""
@@ -108,6 +112,12 @@ class TracedCall:
     @property
     def stopped_in_open(self) -> bool:
         return self._event_of(Milestone.OPENING) is not None and self._event_of(Milestone.OPENED) is None
+
+    @property
+    def opened_ns(self) -> int | None:
+        """When ``open`` returned, if the call had to begin with it."""
+        opened = self._event_of(Milestone.OPENED)
+        return opened.time_ns if opened else None
 
     def is_in_open(self, event: Event) -> bool:
         if self._event_of(Milestone.OPENING) is None:

@@ -53,9 +53,12 @@ def with_fixed_schedule(context: CheckContext, violation: Violation) -> Violatio
     """Try to reproduce a violation of ``crowd`` with two calls in a fixed schedule, or with one killed call."""
     rounds = _split_into_rounds(violation.operations)
     errors = _errors_in(rounds[-1]) if rounds else []
-    if errors and len(rounds) == 1 and len(rounds[0]) > 1:  # most likely a race to create the storage
-        other = next(operation for operation in rounds[0] if operation is not errors[0])
-        return replace(violation, layout=FirstOpens(errors[0], other))
+    if len(rounds) == 1 and len(rounds[0]) > 1:
+        for error in errors:
+            if not _can_happen_serially(context.target.model.large, error, rounds[0]):
+                # This is most likely a race to create the storage.
+                other = next(operation for operation in rounds[0] if operation is not error)
+                return replace(violation, layout=FirstOpens(error, other))
     if context.target.traits.must_finish_checks:
         return None
 
@@ -85,6 +88,18 @@ def _errors_in(operations: Sequence[Operation]) -> list[Operation]:
     return [
         operation for operation in operations if isinstance(operation.result, Raised) and operation.result != LOCKED
     ]
+
+
+def _can_happen_serially(model: Model, error: Operation, first_round: Sequence[Operation]) -> bool:
+    """Return whether an error is a correct result after some of the other calls, as for a duplicate key."""
+    for order in permutations(first_round):
+        states = [model.empty]
+        for operation in order:
+            outcomes = [outcome for state in states for outcome in steps(model, state, operation.call)]
+            if operation is error and any(result == error.result for _, result in outcomes):
+                return True
+            states = [after for after, _ in outcomes]
+    return False
 
 
 def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Operation]) -> Prefix:
