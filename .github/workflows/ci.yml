@@ -50,6 +50,24 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes strace pgbouncer
       - run: pip install tox-uv && tox run -e slow,exam
 
+  # Python 3.11 has the fewest of the system's functions there, and 3.14 has other bytecode for a lock.
+  macos:
+    name: macOS, Python ${{ matrix.python }}
+    runs-on: macos-latest
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.14"]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: ${{ matrix.python }}
+      - run: pip install tox-uv && tox run -e macos
+
   # Uses the action as another repository would.
   action:
     name: Action on Python ${{ matrix.python }}

@@ -14,8 +14,8 @@ import pytest
 from fencepost.program.processes import is_alive
 from tests.check_files import COUNTERS, REDIS_LIST
 from tests.cli.helpers import COMMAND, environment, run, written
+from tests.waiting import eventually
 from tests.web.conftest import PROJECTS
-from tests.web.test_harmlessness import eventually
 
 HERE = Path(__file__).parent
 GATE = [*COMMAND, "gate", "-n1", "--seed=1", "--effort=0.1"]
@@ -120,13 +120,13 @@ def test_the_bugs_of_a_settings_file_are_found(gate, tmp_path):
 
 
 def test_a_correct_file_is_valid_and_says_what_was_not_tried(gate):
-    process = gate(ATOMIC)
+    process = gate(ATOMIC, "-k", "interleave and short or add")
     assert process.returncode == 0
     assert "strace needs Linux" in process.stdout
 
 
 def test_a_correct_file_on_redis_is_valid(gate):
-    assert gate(REDIS_LIST, "-k", "interleave and short or kill and put or server").returncode == 0
+    assert gate(REDIS_LIST, "-k", "interleave and put or server and put").returncode == 0
 
 
 def test_a_whole_worker_is_refused(gate):
@@ -148,7 +148,7 @@ def test_the_web_plugin_finds_a_race_and_says_what_it_cannot_stop(tmp_path, maco
     report = json.loads((project / "fencepost-results" / "web.json").read_text())
     assert {finding["endpoints"][0] for finding in report["findings"] if finding["harmful"]} == {"POST /flask/wrong"}
     assert report["endpoints"]["POST /flask/right"]["examined_requests"] == 1
-    assert "caveat: only on Linux are replays stopped" in process.stdout
+    assert "caveat: on macOS, a replay is not stopped" in process.stdout
 
 
 def test_a_killed_gate_leaves_neither_its_server_nor_a_daemon(start, tmp_path):

@@ -4,7 +4,6 @@ import contextlib
 import os
 import signal
 import threading
-import time
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -12,12 +11,14 @@ import psutil
 import pytest
 
 from fencepost.backends.postgres.client import Client
+from fencepost.program.processes import is_alive
 from fencepost.races.servers import choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination import replayer
 from fencepost.web.obstacles import Aborted
 from fencepost.web.recording import recorder, traces
 from fencepost.web.replay import checkpoint
+from tests.waiting import eventually
 from tests.web.replays import in_replay
 
 
@@ -31,19 +32,6 @@ def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):
     assert outcome.obstacles("POST /export")[0].startswith(f"writes the file {export} (visits/views.py:")
     assert "help: a replay is stopped before it writes a file" in outcome.output
     assert outcome.obstacles("POST /announce")[0].startswith("uses a connection to 127.0.0.1:")
-
-
-def eventually(condition):
-    """Nothing signals a change of an unrelated process."""
-    while not (result := condition()):
-        time.sleep(0.02)
-    return result
-
-
-def is_alive(process):
-    with contextlib.suppress(psutil.NoSuchProcess):
-        return process.status() != psutil.STATUS_ZOMBIE
-    return False
 
 
 def processes_in(directory):

@@ -49,8 +49,8 @@ def caveats() -> list[str]:
         return []
     return [
         (
-            "only on Linux are replays stopped from writing to shared memory and mapped files, and their C extensions"
-            " from writing files, starting programs and opening connections"
+            "on macOS, a replay is not stopped from writing to shared memory or a mapped file, and its C extensions can"
+            " write files, start programs and open connections; mock such calls in their tests"
         )
     ]
 
