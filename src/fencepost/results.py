@@ -141,6 +141,8 @@ class Finding:
     reproduction: Reproduction = Reproduction.NOT_RUN
     reproduction_detail: str = ""
     """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
+    python_path: list[str] = field(default_factory=list)
+    """The directories of the project from which the reproducer imports, relative to the working directory."""
     clauses: list[Citation] = field(default_factory=list)
     """The clauses of the contract that are violated."""
     script: list[str] = field(default_factory=list)

@@ -153,6 +153,7 @@ def test_a_module_of_the_project_is_found_as_the_docstring_says(tmp_path, monkey
     result = check_source(tmp_path / "app", source)
     assert verdict_of(result) == (Reproduction.CONFIRMED, "")
     assert "Run it with PYTHONPATH=app from" in " ".join(result.reproducer)
+    assert result.finding.python_path == ["app"]
 
 
 def test_effects_are_stubbed(tmp_path):

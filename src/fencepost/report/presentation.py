@@ -1,6 +1,8 @@
 """Presents a finding or an error in the context of its run: which checks found it, and how to reproduce it."""
 
 import json
+import os
+import shlex
 from collections.abc import Sequence
 
 from rich.text import Text
@@ -13,7 +15,7 @@ from fencepost.report.outcomes import Outcome
 from fencepost.report.paths import relative_path
 from fencepost.report.run import Run
 from fencepost.results import Finding, Reproduction, Status
-from fencepost.text import indented, listed
+from fencepost.text import indented, listed, one_line
 
 TRIGGER_NAMES = {
     Trigger.NONE: "no fault",
@@ -124,6 +126,9 @@ def _error_with_details(outcome: Outcome, width: int | None = None) -> list[Text
 
 def _reproducer_lines(finding: Finding, path: str, code: Sequence[str], width: int | None = None) -> list[Text]:
     lines = Remark("reproducer", path).lines()
+    if path and finding.python_path:
+        command = f"PYTHONPATH={shlex.quote(os.pathsep.join(finding.python_path))} python {shlex.quote(path)}"
+        lines += Remark("run it with", one_line(command)).lines()
     if code:
         lines += [Text(), *map(Text, indented(code)), Text()]
     if caveat := reproduction_caveat(finding):

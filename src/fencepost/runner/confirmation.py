@@ -65,6 +65,8 @@ class Confirmer:
         if draft not in self._verdicts:
             self._verdicts[draft] = self._supervise(draft, check)
         verdict = self._verdicts[draft]
+        if result.finding:
+            result = replace(result, finding=replace(result.finding, python_path=self._relative_python_path(draft)))
         return _with_verdict(result, replace(verdict, code=self._with_docstring(verdict.code, draft, result)))
 
     def text_of(self, report: Report) -> list[str]:
@@ -76,8 +78,10 @@ class Confirmer:
     def _with_docstring(self, code: Sequence[str], draft: Draft, result: Result) -> list[str]:
         if all(line.startswith("#") for line in code):  # it only describes the finding
             return list(code)
-        python_path = [os.path.relpath(directory) for directory in self._python_path(draft)]
-        return [*docstring(draft, result.message, python_path), "", *code]
+        return [*docstring(draft, result.message, self._relative_python_path(draft)), "", *code]
+
+    def _relative_python_path(self, draft: Draft) -> list[str]:
+        return [os.path.relpath(directory) for directory in self._python_path(draft)]
 
     def _python_path(self, draft: Draft) -> list[str]:
         return [directory for directory in self._project_directories if directory in draft.import_roots]
