@@ -35,3 +35,11 @@ def test_an_object_is_readable_and_still_matches_its_earlier_format(tmp_path):
     result = run_check(write_check_file(tmp_path, source), Check("answers", "all"))
     assert result.status is Status.PASSED
     assert result.output[1] == f"  SimpleNamespace(owner='{'x' * 47}... after lock()"
+
+
+def test_a_generated_id_in_an_error_message_is_no_change_but_a_new_word_is(tmp_path):
+    source = CHECK_FILE.replace('"taken"', 'f"taken by {time.time_ns():x}"')
+    check = Check("answers", "all")
+    run_check(write_check_file(tmp_path, source), check, RunSettings(keep=True))
+    assert run_check(write_check_file(tmp_path, source), check).status is Status.PASSED
+    assert run_check(write_check_file(tmp_path, source.replace("taken", "held")), check).status is Status.WARNING

@@ -1,6 +1,7 @@
 """Shows what each operation of a file without a model returns, and compares that with what ``--keep`` saved."""
 
 import difflib
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -21,6 +22,9 @@ UNCHANGED = Clause(
 )
 
 ANSWERS = Stat("answers", plural="distinct results", singular="distinct result")
+
+_ERROR_MESSAGE = re.compile(r"^  raises \w+: (.*?) +after ")
+_ID_OR_TIME = re.compile(r"(?=[\w.:-]*\d)[\w.:-]{6,}")
 
 
 class Answers(Technique):
@@ -49,7 +53,18 @@ def compare_or_keep(context: CheckContext, earlier_forms: Callable[[], list[list
 
 def _compare(saved: Path, lines: list[str], earlier_forms: list[list[str]]) -> None:
     saved_lines = saved.read_text(encoding="utf-8").splitlines()
-    if saved_lines not in (lines, *earlier_forms):
+    if _without_ids(saved_lines) not in map(_without_ids, (lines, *earlier_forms)):
         changes = tuple(line for line in difflib.ndiff(saved_lines, lines) if line.startswith(("+", "-")))
         listing = Listing(tuple(f"# {line}" for line in changes))
         raise Violation(BaselineChanged(saved.name, changes), layout=listing, clauses=[UNCHANGED])
+
+
+def _without_ids(lines: list[str]) -> list[str]:
+    """Mask what looks generated in the messages of exceptions. In any other result, the model has masked it already."""
+    masked = []
+    for line in lines:
+        if error := _ERROR_MESSAGE.match(line):
+            masked.append(line[: error.start(1)] + _ID_OR_TIME.sub("", error[1]) + line[error.end() :])
+        else:
+            masked.append(line)
+    return masked
