@@ -38,7 +38,7 @@ def test_an_object_is_readable_and_still_matches_its_earlier_format(tmp_path):
 
 
 def test_a_generated_id_in_an_error_message_is_no_change_but_a_new_word_is(tmp_path):
-    source = CHECK_FILE.replace('"taken"', 'f"taken by {time.time_ns():x}"')
+    source = CHECK_FILE.replace('"taken"', 'f"taken by 0{os.urandom(8).hex()}"') + "import os\n"
     check = Check("answers", "all")
     run_check(write_check_file(tmp_path, source), check, RunSettings(keep=True))
     assert run_check(write_check_file(tmp_path, source), check).status is Status.PASSED
