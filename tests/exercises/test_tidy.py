@@ -21,6 +21,7 @@ AT_IMPORT = [
     ("os._exit(0)", FAILED, "exits the process"),
     ("import time; time.sleep(1e6)", FAILED, "import worker does not return within 2 s"),
     (START_A_THREAD, WARNING, "import worker leaves a thread running"),
+    ("os.fork()", WARNING, "import worker leaves a child process running"),
     ("f = sqlite3.connect; sqlite3.connect = lambda *a, **k: f(*a, **k)", FAILED, "replaces sqlite3.connect"),
     ("import sys; sys.modules['time'] = sys", FAILED, "replaces the module time"),
     ("import io, sys; sys.stdout = io.StringIO()", FAILED, "replaces sys.stdout"),

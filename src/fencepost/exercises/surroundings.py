@@ -70,6 +70,7 @@ class Surroundings:
 
     def __init__(self, scratch: Path) -> None:
         self._scratch = scratch
+        self._pid = os.getpid()
         os.environ["HOME"] = str(scratch)
         logging.root.addHandler(logging.NullHandler())  # logging is fine, but without a handler it would print
         for descriptor in (STDOUT, STDERR):
@@ -83,6 +84,7 @@ class Surroundings:
 
     def find_change(self) -> Change | None:
         """Return the first difference from the recorded state."""
+        self._hold_stray_fork()
         if replaced := self._find_replaced():
             return Change(f"replaces {replaced}", can_deceive_checks=True)
         deadline = time.monotonic() + SETTLE_S
@@ -92,6 +94,14 @@ class Surroundings:
             gc.collect()  # an unreachable object may still hold a descriptor
             time.sleep(SETTLE_POLL_S)
         return None
+
+    def _hold_stray_fork(self) -> None:
+        """Block in a fork that has returned from the code under test, until the supervisor kills it.
+
+        It would otherwise finish the check and exit, which the original process could take for a proper cleanup.
+        """
+        while os.getpid() != self._pid:
+            signal.pause()
 
     def _find_replaced(self) -> str | None:
         current_hooks = _interpreter_hooks()
