@@ -16,6 +16,7 @@ from tests.cli.helpers import COMMAND, INBOX, environment, gate, run, written
 GATE = [*COMMAND, "gate", "-n1", "--seed", "1"]
 FAILING_CHECK = "racy.py::interleave[short]"
 ESCAPE_SEQUENCE = re.compile(r"\x1b\[[\d;]*[mK]")
+HEADLINE_THEN_REPORT = re.compile(r"so far: two concurrent calls of add\(\) .* press Ctrl-C\n\nerror\[")
 
 
 @pytest.fixture(autouse=True)
@@ -58,7 +59,7 @@ def test_a_terminal_gets_color_and_a_progress_bar_that_leaves_no_trace(tmp_path)
         output = b"".join(pieces).decode()
     assert "\x1b[1;31merror[" in output
     assert "1 of 1 checks" in output
-    assert screen(output).startswith("\nerror[")
+    assert HEADLINE_THEN_REPORT.match(screen(output))
     assert screen(output).rstrip().endswith("\nverdict: invalid")
 
 
@@ -84,7 +85,7 @@ def test_an_interrupted_run_prints_what_it_found(tmp_path, signal_number):
         process.send_signal(signal_number)
         output += b"".join(pieces)
     text = screen(output.decode())
-    assert text.startswith("\nerror[")
+    assert HEADLINE_THEN_REPORT.match(text)
     assert re.search(r"^error: interrupted; \d+ checks? did not finish$", text, re.MULTILINE)
     assert text.rstrip().endswith("\nverdict: invalid")
     assert process.returncode == 1

@@ -12,11 +12,14 @@ from tests.cli.helpers import COMMAND, environment, run
 MESSAGE = "unsupported platform: Fencepost requires Linux or macOS; on Windows, use WSL"
 PYTEST = [sys.executable, "-m", "pytest", "-p", "_fencepost_pytest", "--tb=line"]
 TESTS = """
-import fencepost
+import fencepost, pytest
 
 def test_unrelated(): fencepost.did("job")
 def test_race(): fencepost.race(dict, dict)
 def test_fixture(fencepost_postgres): pass
+
+@pytest.mark.fencepost_replay("test_mine.py::test_unrelated")
+def test_regression(fencepost_replay): pass
 """
 
 
@@ -41,6 +44,6 @@ def test_the_option_of_pytest_names_wsl(on_windows):
 def test_only_the_tests_that_need_the_engine_fail(on_windows, tmp_path):
     (tmp_path / "test_mine.py").write_text(TESTS)
     output = on_windows(*PYTEST).stdout
-    assert "1 failed, 1 passed, 1 error" in output
+    assert "1 failed, 1 passed, 1 skipped, 1 error" in output
     assert f"ConfigError: {MESSAGE}" in output
     assert f"\n{MESSAGE}\n" in output or f"Failed: {MESSAGE}" in output

@@ -37,8 +37,8 @@ def test_another_task_runs_at_the_moment():
     assert events == ["first", "other", "second"]
 
 
-def test_without_watching_threads_proc_is_not_read(monkeypatch):
-    monkeypatch.setattr(idle, "proc_entries", lambda: pytest.fail("/proc was read"))
+def test_without_watching_threads_the_kernel_is_not_asked(monkeypatch):
+    monkeypatch.setattr(idle, "others_are_idle", lambda: pytest.fail("the kernel was asked"))
     events = []
     asyncio.run(cancelled(waiting_twice(events), 3, patience_s=0, watch_threads=False))
     assert events == ["first"]

@@ -84,19 +84,6 @@ def test_listing_the_fixtures_examines_nothing_and_keeps_the_reports(counter):
     assert (outcome.exit_status, outcome.report) == (0, {})
 
 
-def test_another_platform_gets_an_error_for_the_flag_and_skips_regression_tests(counter):
-    (counter.directory / "conftest.py").write_text("import fcntl, sys\ndel fcntl.F_SETSIG\nsys.platform = 'darwin'\n")
-    (counter.directory / "test_regression.py").write_text(
-        "import pytest\n"
-        "@pytest.mark.fencepost_replay('test_counter.py::test_counting')\n"
-        "def test_it(fencepost_replay): ...\n"
-    )
-    process = plain_pytest(counter, "test_regression.py", "--fencepost")
-    assert process.stderr.startswith("ERROR: unsupported platform")
-    process = plain_pytest(counter, "test_regression.py")
-    assert (process.returncode, "1 skipped" in process.stdout) == (0, True)
-
-
 def test_an_invalid_server_stops_the_run_before_any_test(counter, monkeypatch):
     monkeypatch.setenv("FENCEPOST_DATABASE", "nonsense")
     process = plain_pytest(counter, "--fencepost", "-k", "counting")
