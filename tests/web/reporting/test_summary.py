@@ -29,7 +29,7 @@ error[accepted-twice]: POST /buy shows accepted-twice
       UPDATE product  views.py:17
                                        UPDATE product  views.py:17
 
-  note: the same line is also reached from POST /cart
+  note: the same function is also reached from POST /cart
   help: lock the row
   regression test: results/regression_buy_accepted_twice.py
   reproduce: pytest --fencepost test_shop.py::test_buy
@@ -58,6 +58,11 @@ def test_a_helper_that_commits_is_a_cause_for_each_table():
     assert len(find_causes([race(), race(subject="voucher")])) == 2
 
 
+def test_a_write_that_is_flushed_at_different_lines_of_a_function_is_one_cause():
+    findings = [race(line=17), race(line=18, test="test_shop.py::test_buy_without_history")]
+    assert [cause.findings for cause in find_causes(findings)] == [findings]
+
+
 def test_crashes_with_one_remedy_are_folded():
     findings = [crash("a", line=1), crash("b", line=2), crash("long", Symptom.BROKEN, line=3)]
     findings.append(crash("long", line=3, endpoints=["PUT /alias"]))
@@ -65,7 +70,7 @@ def test_crashes_with_one_remedy_are_folded():
     assert "error[broken-from-then-on]: 4 endpoints are not atomic; for example, POST /long shows broken" in text
     assert "\n    POST /a  half-done  shop/views.py:1 in a\n    POST /b  half-done  shop/views.py:2 in b\n" in text
     assert text.count("error[") == text.count("request A") == 2
-    assert "the same line is also reached from PUT /alias" in text
+    assert "the same function is also reached from PUT /alias" in text
     assert "4 new findings (grouped into 2 errors)" in text
 
 

@@ -8,7 +8,7 @@ from fencepost.web.results import Finding, Scenario
 
 @dataclass(frozen=True, eq=False)
 class Cause:
-    """The races, or the crashes, that involve one write of one table, from whichever endpoint."""
+    """The races, or the crashes, in which one function writes one table, from whichever endpoint."""
 
     findings: Sequence[Finding]
     """The worst comes first."""
@@ -68,9 +68,9 @@ def _group_of(finding: Finding) -> Hashable:
 
 
 def _cause_of(finding: Finding) -> Hashable:
-    """The line alone is not enough, since a helper that commits may write any table."""
+    """The table counts, since a helper that commits may write any. The line does not: it varies with an autoflush."""
     location = finding.diagnostic.location
-    place = (location.path, location.line, location.function) if location else finding.endpoints[0]
+    place = (location.path, location.function) if location else finding.endpoints[0]
     return finding.scenario is Scenario.CRASH, place, finding.subject
 
 
