@@ -387,3 +387,30 @@ def test_a_read_skew_within_one_table_names_it_once(clients):
         return [db.value("SELECT balance FROM account WHERE id = 1") for _ in range(2)]
 
     assert "A reads account before B commits, and again afterwards" in str(found(clients, read_twice, increment))
+
+
+@pytest.mark.parametrize(
+    ("column_type", "keys"),
+    [("int", [11, 12]), ("text", ["11", "b"]), ("uuid", [uuid.UUID(int=11), uuid.UUID(int=12)])],
+)
+def test_a_row_that_is_read_by_one_key_and_written_by_another_is_blamed_only_if_shared(clients, column_type, keys):
+    clients.own(f"""
+        CREATE TABLE wallet (id int PRIMARY KEY, owner {column_type} UNIQUE, credits int);
+        INSERT INTO wallet VALUES (1, '{keys[0]}', 5), (2, '{keys[1]}', 5)
+    """)
+
+    def pay(owner, db, _who):
+        [(wallet, balance)] = db(f"SELECT id, credits FROM wallet WHERE owner = '{owner}'")
+        db(f"UPDATE wallet SET credits = {balance - 1} WHERE id = {wallet}")
+
+    def book_last_seat(owner, db, who):
+        db("BEGIN")
+        if db.value("SELECT count(*) FROM member") == 0:
+            pay(owner, db, who)
+            db(f"INSERT INTO member (nick) VALUES ('{who}')")
+        db("COMMIT")
+
+    error = found(clients, *(partial(book_last_seat, key) for key in keys), schedule="AAABBBBBB")
+    assert "wallet" not in error.diagnostic.message
+    assert "member" in error.diagnostic.message
+    assert found(clients, partial(pay, keys[0])).anomaly == "lost update (P4)"

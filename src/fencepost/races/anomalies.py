@@ -9,8 +9,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 from itertools import chain, pairwise, permutations
 
+from fencepost.backends.sql.catalog import Catalog
 from fencepost.backends.sql.effects import Regions
 from fencepost.kinds import Kind
+from fencepost.races.narrowing import narrow_writes
 from fencepost.races.observations import Observation, serial_order
 from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
 from fencepost.races.statements import Statement, statements_of
@@ -78,19 +80,24 @@ class _Miss:
 
     @property
     def is_phantom(self) -> bool:
-        return _common_table(self.read.effects.reads, self.write.effects.writes - self.write.effects.inserts) is None
+        return _common_table(self.read.effects.reads, self.write.effects.updates) is None
 
 
 _Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
 """Takes the statements of the actor that suffers the anomaly, and those of another one."""
 
 
-def conclude(observation: Observation, verdict: Verdict, ignored_tables: Collection[str] = ()) -> Conclusion:
+def conclude(
+    observation: Observation, verdict: Verdict, catalog: Catalog, ignored_tables: Collection[str] = ()
+) -> Conclusion:
     def matters(statement: Statement) -> bool:
         return all(region.name not in ignored_tables for region in statement.effects.regions)
 
     execution = observation.execution
-    by_actor = [list(filter(matters, statements_of(execution, actor))) for actor in observation.results]
+    by_actor = [
+        [narrow_writes(each, observation, catalog) for each in statements_of(execution, actor) if matters(each)]
+        for actor in observation.results
+    ]
     if verdict.problem is Problem.DEADLOCK:
         names = listed([ACTOR_NAMES[actor] for actor in execution.deadlocked])
         aborted = [each for each in chain(*by_actor) if each.ended > each.began and each.response.error]
@@ -155,9 +162,9 @@ def _swallowed(refused: Statement, statements: list[Statement]) -> Refusal | Non
 
 def _overwrite(mine: list[Statement], theirs: list[Statement]) -> Conclusion | None:
     for miss in _misses(mine, theirs):
-        updated = miss.write.effects.writes - miss.write.effects.inserts
+        updated = miss.write.effects.updates
         for later in _writes_after(miss, mine):
-            table = _common_table(later.effects.writes - later.effects.inserts, updated)
+            table = _common_table(later.effects.updates, updated)
             if table != miss.table:
                 continue
             me, other = _names(miss)
@@ -237,7 +244,7 @@ def _sightings(mine: list[Statement], theirs: list[Statement]) -> Iterator[tuple
         effects = statement.effects
         for write in theirs:
             is_read = write.committed < statement.snapshot and _common_table(effects.reads, write.effects.writes)
-            updated = effects.writes - effects.inserts
+            updated = effects.updates
             is_updated = write.committed < statement.ended and _common_table(updated, write.effects.writes)
             if is_read or is_updated:
                 yield statement, write

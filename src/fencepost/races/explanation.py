@@ -1,6 +1,7 @@
 """Explains a failing execution with a diagnostic, like those of the gate."""
 
-from fencepost.backends.sql.dialects import SQLITE, Dialect
+from fencepost.backends.sql.catalog import Catalog
+from fencepost.backends.sql.dialects import SQLITE
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Trigger
 from fencepost.program.call_sites import raising_stack
@@ -49,10 +50,10 @@ _HELP_FOR_SQLITE = {
 }
 
 
-def explain(observation: Observation, oracle: Oracle, dialect: Dialect, *, is_retry: bool = False) -> Failure:
+def explain(observation: Observation, oracle: Oracle, catalog: Catalog, *, is_retry: bool = False) -> Failure:
     execution = observation.execution
     verdict = oracle.verdict(observation)
-    conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict)
+    conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog)
     anomaly = conclusion.anomaly
     timeline = Timeline(observation)
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
@@ -78,7 +79,7 @@ def explain(observation: Observation, oracle: Oracle, dialect: Dialect, *, is_re
         timeline=timeline.entries(evidence),
         difference=difference,
         notes=notes,
-        help=(_HELP | _HELP_FOR_SQLITE if dialect is SQLITE else _HELP)[anomaly],
+        help=(_HELP | _HELP_FOR_SQLITE if catalog.dialect is SQLITE else _HELP)[anomaly],
     )
     text = styles.plain(layout.finding_lines(Finding(diagnostic=diagnostic)))
     return Failure(anomaly=anomaly.value, diagnostic=diagnostic.printable(), schedule=schedule, text=text)

@@ -64,6 +64,18 @@ def literal_index(text: str) -> int | None:
     return None
 
 
+def spell(text: str, comparison: Comparison, unusable: range = range(0)) -> str | None:
+    """Return a value in the one spelling that regions use, or None if it may equal one with another spelling."""
+    match comparison:
+        case Comparison.INTEGER:
+            return text if _INTEGER.fullmatch(text) and int(text) not in unusable else None
+        case Comparison.TEXT:  # varchar(n) cuts off spaces, and a setting can make a backslash an escape
+            return None if text.endswith(" ") or "\\" in text else f"'{text}'"
+        case Comparison.UUID:
+            digits = text.lower().replace("-", "")
+            return digits if _UUID.fullmatch(digits) else None
+
+
 @dataclass(frozen=True, slots=True)
 class Blank:
     """The place of a literal in a region."""
@@ -74,16 +86,7 @@ class Blank:
     """The integers that must not be filled in."""
 
     def fill(self, literals: Sequence[str]) -> str | None:
-        """Return the value in the one spelling that regions use, or None if it may equal one with another spelling."""
-        text = literals[self.index]
-        match self.comparison:
-            case Comparison.INTEGER:
-                return text if _INTEGER.fullmatch(text) and int(text) not in self.unusable else None
-            case Comparison.TEXT:  # varchar(n) cuts off spaces, and a setting can make a backslash an escape
-                return None if text.endswith(" ") or "\\" in text else f"'{text}'"
-            case Comparison.UUID:
-                digits = text.lower().replace("-", "")
-                return digits if _UUID.fullmatch(digits) else None
+        return spell(literals[self.index], self.comparison, self.unusable)
 
 
 class Blanks:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from fencepost.diagnostics import Diagnostic, Difference, Location
 from fencepost.kinds import Kind, Trigger
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
-from fencepost.races.anomalies import Anomaly, conclude
+from fencepost.races.anomalies import Anomaly, Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
@@ -60,10 +60,14 @@ _EFFECT_KINDS = {
 }
 
 
+def conclude_race(run: Run) -> Conclusion:
+    return conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), run.stage.seed.catalog, SESSION_TABLES)
+
+
 def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Recording]) -> Finding:
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
-    conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), SESSION_TABLES)
+    conclusion = conclude_race(run)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     if scenario is Scenario.PAIR:
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]

@@ -8,18 +8,16 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from fencepost.diagnostics import Diagnostic
-from fencepost.races.anomalies import conclude
-from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.pins import parse_schedule
 from fencepost.races.public import RaceFound
 from fencepost.report import styles
 from fencepost.report.layout import Remark, diagnostic_lines
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.examination.actors import CRASHED
+from fencepost.web.examination.explanation import conclude_race
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.records import SESSION_TABLES
 from fencepost.web.regression.actors import RequestActor
 
 
@@ -45,7 +43,7 @@ def _with_timeline(diagnostic: Diagnostic, run: Run) -> Diagnostic:
         actors = ["request", "retry"]
         evidence = crash_evidence(run)
     else:
-        conclusion = conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), SESSION_TABLES)
+        conclusion = conclude_race(run)
         message = conclusion.sentence
         actors = ["request A", "request B"]
         evidence = race_evidence(conclusion)
