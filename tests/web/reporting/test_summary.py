@@ -36,7 +36,7 @@ error[accepted-twice]: POST /buy shows accepted-twice
 
 examined: 2 of 2 endpoints
 explored: 2 races completely (12 schedules); 2 crash points
-settings: those of the tests (--fencepost-setting adds those of production)
+settings: PostgreSQL, otherwise those of the tests (--fencepost-setting adds those of production)
 found:    1 new finding
 report:   results/web.html
 help:     fix the findings, or accept them with --fencepost-accept"""

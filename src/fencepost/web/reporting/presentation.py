@@ -97,7 +97,8 @@ def describe_found(report: Report) -> str:
 
 def describe_settings(report: Report) -> str:
     settings = [f"{name}={value}" for name, value in report.options.settings.items()]
-    return ", ".join(settings) or "those of the tests (--fencepost-setting adds those of production)"
+    others = ", ".join(settings) or "otherwise those of the tests (--fencepost-setting adds those of production)"
+    return f"PostgreSQL, {others}"
 
 
 def describe_entry(entry: Accepted) -> str:
