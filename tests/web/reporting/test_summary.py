@@ -129,7 +129,7 @@ caveat: the copy has no triggers
 
 examined: 2 of 11 endpoints, 1 of them only partly
 explored: 1 race completely and 1 race up to 2 preemptions (46 schedules); 1 crash point
-settings: ATOMIC_REQUESTS=True
+settings: PostgreSQL, ATOMIC_REQUESTS=True
 found:    no new findings
 report:   results/web.html"""
     )
