@@ -119,6 +119,28 @@ def test_a_method_that_needs_a_generated_id_gets_it_from_another_operation(tmp_p
     assert "or name one after the operation whose result it needs" in process.stdout
 
 
+JOBS = """
+import pathlib
+
+class Jobs:
+    def __init__(self, path): self.file = pathlib.Path(path)
+    def _save(self, ids): self.file.write_text(" ".join(map(str, ids)))
+
+    def all(self): return list(map(int, self.file.read_text().split())) if self.file.exists() else []
+    def remove(self, job_id): self._save([id for id in self.all() if id != job_id])
+    def add(self):
+        id = max(self.all(), default=0) + 1
+        self._save([*self.all(), id])
+        return id
+"""
+
+
+def test_a_method_that_only_creates_the_file_with_example_values_gets_an_id(tmp_path):
+    (tmp_path / "jobs.py").write_text(JOBS)
+    assert draft(tmp_path, "jobs:Jobs").returncode == 0
+    assert "def remove(jobs, add):" in (tmp_path / "check_jobs.py").read_text()
+
+
 def test_an_existing_file_is_not_overwritten(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
     (tmp_path / "check_box.py").write_text("mine")

@@ -73,7 +73,8 @@ class Linker:
 def _usefulness(steps: Sequence[LearnedStep]) -> _Usefulness:
     if all(isinstance(step.result, Raised) for step in steps):
         return _Usefulness.ALWAYS_RAISES
-    if any(step.changes_state or _is_something(step.result) for step in steps):
+    # A change to the empty storage does not count: even a call that finds nothing may create the file.
+    if any((step.changes_state and step.before) or _is_something(step.result) for step in steps):
         return _Usefulness.WORKS
     return _Usefulness.FINDS_NOTHING
 
