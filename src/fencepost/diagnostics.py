@@ -66,7 +66,7 @@ class Difference:
     """The words before the actual value, such as ``all() returned``."""
     actual: str
     reference: str
-    """The words before the expected values, such as ``expected`` or ``every sequential order gives``."""
+    """The words before the expected values, such as ``expected`` or ``a sequential order gives``."""
     expected: tuple[str, ...]
     """The values that would have been correct, the one most similar to ``actual`` first."""
 

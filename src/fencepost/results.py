@@ -152,6 +152,8 @@ class Finding:
     """The contents of the storage, by relative path, if they are the evidence."""
     without_fault: bool = False
     """Whether shrinking showed that the violation needs neither a fault nor a second client."""
+    depends_on_timing: bool = False
+    """Whether its check can pass by chance when it is repeated."""
     framework: str | None = None
     """The name of the framework within which the cause lies wholly, if the user's code is not at fault."""
     variants: list[str] = field(default_factory=list)

@@ -73,7 +73,10 @@ def add(con):
         (1, "UPDATE t SET a = 1"),
         (0, "UPDATE t SET a = 1"),
     ]
-    assert str(diagnostic.difference) == "both() returned (1, 0); every sequential order gives (2, 0)"
+    assert (
+        str(diagnostic.difference)
+        == "both() returned (1, 0); every sequential order with the results above gives (2, 0)"
+    )
     assert "BEGIN IMMEDIATE" in diagnostic.help
 
 

@@ -85,7 +85,9 @@ def test_it_runs_once_and_no_fault_reaches_it(tmp_path):
 @pytest.mark.parametrize("source", [RACY_ON_POSTGRES, RACY_ON_REDIS], ids=["postgres", "redis"])
 def test_data_on_a_server_is_current_in_checks_and_reproducers(tmp_path, source):
     result = check_source(tmp_path, source, RACE)
-    assert re.fullmatch(r"left\(\) returned \d; every sequential order gives \d", difference(result))
+    assert re.fullmatch(
+        r"left\(\) returned \d; every sequential order with the results above gives \d", difference(result)
+    )
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 

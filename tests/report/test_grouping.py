@@ -67,6 +67,11 @@ def test_a_confirmed_reproducer_beats_a_short_timeline():
     assert names(unconfirmed, found(name="z[1]")) == [["z[1]", "a[1]"]]
 
 
+def test_a_check_that_always_fails_beats_one_that_depends_on_timing():
+    by_chance = found(replace(LOST_UPDATE, timeline=[]), "a[1]", depends_on_timing=True)
+    assert names(by_chance, found(name="z[1]")) == [["z[1]", "a[1]"]]
+
+
 def test_findings_without_a_location_group_by_their_clauses_or_technique():
     outcomes = [found(NOWHERE, name) for name in ("kill[a]", "kill[b]", "crowd[1]")]
     outcomes += [found(NOWHERE, name, clauses=CLAUSES) for name in ("kill[c]", "server[1]")]

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.kinds import Trigger
-from fencepost.report.presentation import TRIGGER_NAMES, group_lines, group_notes
+from fencepost.kinds import Kind, Trigger
+from fencepost.report.presentation import FIX_SEQUENTIAL_BUG_FIRST, TRIGGER_NAMES, group_lines, group_notes
 from fencepost.report.styles import plain
 from fencepost.results import Reproduction, Result, Status
 from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, found, outcome_of, run_of
@@ -20,6 +20,18 @@ def test_a_note_names_the_other_techniques_and_triggers():
         found(replace(PARTIAL_WRITE, trigger=Trigger.IO_ERROR), "syscalls[a]"),
     )
     assert group_notes(run, *run.groups) == ["also found by `interrupt` (Ctrl-C), `mixed` and `syscalls` (I/O error)"]
+
+
+def test_an_unexplained_race_is_doubted_if_its_file_also_fails_without_any_fault():
+    race = replace(LOST_UPDATE, kind=Kind.RACE_CONDITION, location=None)
+    run = run_of(
+        found(replace(LOST_UPDATE, kind=Kind.WRONG_RESULT, trigger=Trigger.NONE), "replay[1]"),
+        found(race, "crowd[1]"),
+        found(race, "crowd[2]", file="check_other.py"),
+        found(PARTIAL_WRITE, "kill[a]"),
+    )
+    doubted = [group.best.check.name for group in run.groups if FIX_SEQUENTIAL_BUG_FIRST in group_notes(run, group)]
+    assert doubted == ["crowd[1]"]
 
 
 def test_every_trigger_has_a_name():

@@ -27,6 +27,7 @@ from fencepost.problems import (
 )
 
 EXPECTED = "expected"
+EVERY_ORDER = "every sequential order with the results above gives"  # one with other results may give another value
 MAX_CHANGES = 10  # of a saved baseline; the reproducer lists all
 
 
@@ -38,7 +39,7 @@ def difference_of(evidence: Evidence, counterfactuals: Counterfactuals) -> Diffe
             if sequential := sequential_results(evidence, counterfactuals):
                 expected = tuple(sequential)
                 is_unique = len({repr(result) for result in sequential}) == 1
-                reference = "every sequential order gives" if is_unique else "a sequential order gives"
+                reference = EVERY_ORDER if is_unique else "a sequential order gives"
             return _of_result(evidence.printable(operation), _subject(evidence, operation), reference, expected)
         case NotLinearizable():
             return _of_race(evidence, counterfactuals)

@@ -12,7 +12,7 @@ from fencepost.violations import Clause, Force, Violation
 
 
 def result_of_violation(
-    violation: Violation, target: Target, check: Check, *, without_fault: bool = False, notes: Sequence[str] = ()
+    violation: Violation, target: Target, check: Check, *, without_fault: bool = False, depends_on_timing: bool = False
 ) -> Result:
     """Return the result of a check that found this violation.
 
@@ -25,12 +25,15 @@ def result_of_violation(
     is_warning = bool(violation.framework) or (is_only_recommended and not violation.is_mandatory)
     status = Status.WARNING if is_warning else Status.FAILED
     diagnostic = diagnose(violation, target)
+    if depends_on_timing:
+        diagnostic = replace(diagnostic, notes=[*diagnostic.notes, _timing_note(check.technique)])
     finding = Finding(
-        diagnostic=replace(diagnostic, notes=[*diagnostic.notes, *notes]),
+        diagnostic=diagnostic,
         clauses=citations(clauses),
         state=list(violation.state),
         files=dict(violation.files),
         without_fault=without_fault,
+        depends_on_timing=depends_on_timing,
         framework=violation.framework,
         variants=_variants_that_allow(violation, target),
         followed_variant=check.variants[-1] if check.variants else None,
@@ -40,6 +43,13 @@ def result_of_violation(
 
 def citations(clauses: Sequence[Clause]) -> list[Citation]:
     return [Citation(clause.sentence, clause.source) for clause in clauses]
+
+
+def _timing_note(technique: str) -> str:
+    return (
+        f"`{technique}` depends on timing, so it can pass by chance, even with the same seed;"
+        f" to confirm a fix, run `fencepost chaos FILE --technique {technique}`"
+    )
 
 
 def _variants_that_allow(violation: Violation, target: Target) -> list[str]:

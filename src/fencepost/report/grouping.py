@@ -117,6 +117,7 @@ def _preference(outcome: Outcome) -> _SortKey:
         diagnostic.kind is Kind.CHECK_THEN_ACT,  # a lost update says more about the same stale read
         diagnostic.trigger.value,
         _REPRODUCTION_ORDER.index(finding.reproduction),
+        finding.depends_on_timing,
         len(diagnostic.timeline),
         len(outcome.result.reproducer),
         outcome.test_id,

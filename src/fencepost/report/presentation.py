@@ -35,6 +35,7 @@ TRIGGER_NAMES = {
     Trigger.CTRL_C: "Ctrl-C",
     Trigger.POWER_LOSS: "power loss",
 }
+FIX_SEQUENTIAL_BUG_FIRST = "the code also fails without any fault or concurrency; fix that first, as it may cause this"
 
 
 def level_of(status: Status, *, strict: bool) -> Level:
@@ -82,6 +83,8 @@ def group_notes(run: Run, group: Group) -> list[str]:
         )
     if finders := _other_finders(group):
         notes.append(f"also found by {listed(finders)}")
+    if _may_follow_from_sequential_bug(run, group):
+        notes.append(FIX_SEQUENTIAL_BUG_FIRST)
     return notes
 
 
@@ -94,6 +97,15 @@ def reproduction_caveat(finding: Finding) -> str | None:
     else:
         caveat = "Fencepost did not run the reproducer"
     return f"{caveat}: {finding.reproduction_detail}" if finding.reproduction_detail else caveat
+
+
+def _may_follow_from_sequential_bug(run: Run, group: Group) -> bool:
+    """Any technique can run into such a bug. If no rule explains the failure, it is blamed on the technique's fault."""
+    diagnostic = group.finding.diagnostic if group.finding else None
+    if diagnostic is None or not diagnostic.kind.is_general or diagnostic.trigger is Trigger.NONE:
+        return False
+    bugs = [other for other in run.groups if other.status is Status.FAILED and other.best.file == group.best.file]
+    return any(bug.finding and bug.finding.diagnostic.trigger is Trigger.NONE for bug in bugs)
 
 
 def _other_finders(group: Group) -> list[str]:

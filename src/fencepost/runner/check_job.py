@@ -160,20 +160,14 @@ class CheckJob(Job[Report]):
 
     def _report_violation(self, violation: Violation, *, without_fault: bool = False) -> Report:
         target = self.exploration.target
-        notes = [_timing_note(self.check.technique)] if self.profile.depends_on_timing else []
-        result = result_of_violation(violation, target, self.check, without_fault=without_fault, notes=notes)
+        result = result_of_violation(
+            violation, target, self.check, without_fault=without_fault, depends_on_timing=self.profile.depends_on_timing
+        )
         return Report(result, self._draft(violation))
 
     def _draft(self, violation: Violation) -> Draft:
         target = self.exploration.target
         return write_reproducer(as_reported(violation, target), target, is_new_storage=self.check.part == FIRST_OPEN)
-
-
-def _timing_note(technique: str) -> str:
-    return (
-        f"`{technique}` depends on timing, so it can pass by chance, even with the same seed;"
-        f" to confirm a fix, run `fencepost chaos FILE --technique {technique}`"
-    )
 
 
 def _count_uncompared_effects(context: CheckContext) -> None:
