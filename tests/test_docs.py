@@ -15,6 +15,8 @@ import fencepost
 
 ROOT = Path(__file__).parents[1]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/*.md"))]
+FIRST_PAGES = ["README.md", "docs/django.md"]
+"""A new user starts with these, so they are checked even without the slow tests."""
 PAGES_WITHOUT_COMMANDS = ["CHANGELOG.md", "CONTRIBUTING.md", "docs/findings/README.md", "docs/contracts/README.md"]
 
 CODE_BLOCK = re.compile(
@@ -100,7 +102,9 @@ def normalized_lines(page):
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize(
+    "page", [page if page in FIRST_PAGES else pytest.param(page, marks=pytest.mark.slow) for page in PAGES]
+)
 def test_commands_print_what_the_page_shows(page, tmp_path):
     text = (ROOT / page).read_text()
     assert normalized_lines(regenerate(text, tmp_path, effort_if_valid=0.1)) == normalized_lines(text)

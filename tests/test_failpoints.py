@@ -17,6 +17,8 @@ from fencepost.failpoints import (
     reach,
 )
 
+pytestmark = pytest.mark.unit
+
 
 def hook(name):
     return Failpoint(FailpointKind.HOOK, name)

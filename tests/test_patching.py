@@ -6,6 +6,8 @@ import pytest
 
 from fencepost.patching import audit_hook, patched
 
+pytestmark = pytest.mark.unit
+
 
 def test_an_attribute_is_restored_after_an_exception():
     class Owner:

@@ -6,6 +6,8 @@ import pytest
 
 from fencepost.problems import WrongState
 
+pytestmark = pytest.mark.unit
+
 
 class Job(NamedTuple):
     name: str

@@ -8,6 +8,8 @@ import pytest
 from fencepost.model.base import Call, Ticket
 from fencepost.timeline import Cancellation, CancelledCall
 
+pytestmark = pytest.mark.unit
+
 CALL = Call("claim", ("worker",), Ticket(1))
 CANCELLED = CancelledCall(CALL, Cancellation((2, 3), patience_s=0.5))
 

@@ -3,9 +3,13 @@
 import threading
 from contextvars import Context
 
+import pytest
+
 from fencepost.kinds import Trigger
 from fencepost.traces import MAX_EVENTS, CallTrace, InjectedFault, Milestone, Statement
 from fencepost.tracing import Recording, paused, record, record_fault
+
+pytestmark = pytest.mark.unit
 
 SELECT = Statement("SELECT 1")
 

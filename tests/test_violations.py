@@ -2,11 +2,15 @@
 
 import pickle
 
+import pytest
+
 from fencepost.model.base import Call
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.problems import ProcessExited
 from fencepost.timeline import Remark
 from fencepost.violations import OpenOnly, Violation
+
+pytestmark = pytest.mark.unit
 
 
 def test_pickling_keeps_all_fields_and_the_time_of_the_violation():

@@ -1,5 +1,7 @@
 """The format of ``*.answers.txt``, which users have saved with earlier releases."""
 
+import pytest
+
 from fencepost.runner import Check, RunSettings, Status
 from tests.check_files import run_check, write_check_file
 
@@ -37,6 +39,7 @@ def test_an_object_is_readable_and_still_matches_its_earlier_format(tmp_path):
     assert result.output[1] == f"  SimpleNamespace(owner='{'x' * 47}... after lock()"
 
 
+@pytest.mark.slow
 def test_a_generated_id_in_an_error_message_is_no_change_but_a_new_word_is(tmp_path):
     source = CHECK_FILE.replace('"taken"', 'f"taken by 0{os.urandom(8).hex()}"') + "import os\n"
     check = Check("answers", "all")

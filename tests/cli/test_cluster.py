@@ -64,6 +64,7 @@ def dask_workers(tmp_path):
         yield workers
 
 
+@pytest.mark.slow
 def test_a_campaign_survives_the_death_of_a_machine(dask_workers, tmp_path):
     options = ["--technique", "kill", "--minutes", 0.08, "--cluster", f"tcp://127.0.0.1:{PORT}"]
     with start_interruptible(tmp_path, "chaos", ROOT / "worker.py", *options) as campaign:

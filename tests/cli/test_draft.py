@@ -69,6 +69,7 @@ def draft(directory, class_name):
     return run(directory, *PLAIN_COMMAND, "try", class_name)
 
 
+@pytest.mark.slow
 def test_a_draft_has_the_methods_that_work_and_explains_the_others(tmp_path):
     (tmp_path / "box.py").write_text(BOX)
     process = draft(tmp_path, "box:Box")
@@ -104,6 +105,7 @@ class Notes:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("result", "argument"), [("id", "add"), ("types.SimpleNamespace(id=id)", "add.id"), ("{'id': id}", "add['id']")]
 )
@@ -149,6 +151,7 @@ def test_an_existing_file_is_not_overwritten(tmp_path):
     assert (tmp_path / "check_box.py").read_text() == "mine"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "message"),
     [

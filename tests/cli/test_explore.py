@@ -20,6 +20,7 @@ def test_a_model_is_shown_by_its_size_and_its_results(tmp_path):
     assert "raises ValueError    after take('a', 1), take('a', 5)" in process.stdout
 
 
+@pytest.mark.slow
 def test_threads_are_suggested_only_if_the_handle_allows_them(tmp_path):
     shareable = INBOX.read_text().replace("isolation_level=None)", "check_same_thread=False, isolation_level=None)")
     assert "set THREADS = True" in explore(tmp_path, shareable).stdout
@@ -87,12 +88,14 @@ def nack(q, ticket):
 """
 
 
+@pytest.mark.slow
 def test_the_options_of_a_queue_are_inferred_from_its_behavior(tmp_path):
     last_line = explore(tmp_path, QUEUE).stdout.splitlines()[-1]
     options = "lease_s=10, ticket_ends='never', silent=True, jobs=1"
     assert last_line == f"the code under test does not match its MODEL, but matches MODEL = LeaseQueue({options})"
 
 
+@pytest.mark.slow
 def test_faults_are_checked_against_the_variant_that_the_target_follows(tmp_path):
     # The queue differs from its model even without faults. Only its ``ack`` also keeps the lock after a Ctrl-C.
     update = 'q.execute("UPDATE job SET rest = 1000000 WHERE id = ?", (ticket,))'

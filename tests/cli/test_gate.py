@@ -56,6 +56,7 @@ def test_a_correct_target_is_valid(tmp_path):
     assert written(tmp_path)["verdict"] == "valid"
 
 
+@pytest.mark.slow
 def test_a_broken_target_is_invalid_and_its_reproducer_runs_standalone(tmp_path, broken_inbox):
     process = fencepost(tmp_path, "gate", broken_inbox, "-k", "replay")
     assert process.returncode == 1
@@ -103,6 +104,7 @@ def test_keep_saves_the_return_values_next_to_the_file(tmp_path):
     assert "after add(1)" in (tmp_path / "mine.answers.txt").read_text()
 
 
+@pytest.mark.slow
 def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
     broken_inbox.write_text(broken_inbox.read_text().replace("import sqlite3", "import sqlite3, psutil"))
     output = gate(tmp_path, broken_inbox, "-k", "replay", "--issue").stdout
@@ -116,6 +118,7 @@ def test_issue_prints_a_title_a_reproducer_and_versions(tmp_path, broken_inbox):
     assert f"psutil {psutil.__version__}" in versions
 
 
+@pytest.mark.slow
 def test_the_name_and_the_seed_of_a_check_reproduce_its_failure(tmp_path, broken_inbox):
     gate(tmp_path, broken_inbox, "-k", "programs", "--seed", 3)
     first = written(tmp_path)["failures"][0]
@@ -124,6 +127,7 @@ def test_the_name_and_the_seed_of_a_check_reproduce_its_failure(tmp_path, broken
     assert written(tmp_path)["failures"][0]["headline"] == first["headline"]
 
 
+@pytest.mark.slow
 def test_previous_failures_run_first_with_their_seed(tmp_path, broken_inbox):
     gate(tmp_path, broken_inbox, "-k", "programs", "--seed", 3)
     gate(tmp_path, broken_inbox, "-k", "interleave or programs", "-x")
@@ -131,6 +135,7 @@ def test_previous_failures_run_first_with_their_seed(tmp_path, broken_inbox):
     assert (failure["technique"], failure["seed"]) == ("programs", 3)
 
 
+@pytest.mark.slow
 def test_replay_repeats_the_failures_until_they_are_fixed(tmp_path, broken_inbox):
     gate(tmp_path, broken_inbox, "-k", "programs or kill", "--seed", 3, "--effort", 0.1)
     first = written(tmp_path)
@@ -152,6 +157,7 @@ def test_replay_needs_a_report(tmp_path):
     assert fencepost(tmp_path, "replay", "nowhere").returncode == 2
 
 
+@pytest.mark.slow
 def test_x_stops_the_run_at_the_first_failure(tmp_path, broken_inbox):
     process = fencepost(tmp_path, "gate", broken_inbox, "-x")
     assert process.returncode == 1
@@ -160,6 +166,7 @@ def test_x_stops_the_run_at_the_first_failure(tmp_path, broken_inbox):
     assert "!!!" not in process.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),
     [

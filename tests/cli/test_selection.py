@@ -54,6 +54,7 @@ def test_an_unknown_verdict_has_a_reason(keywords, reason, tmp_path):
     assert f"\nerror: {reason}; " in process.stdout
 
 
+@pytest.mark.slow
 def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):
     target = tmp_path / "wrong.py"
     target.write_text(INBOX.read_text() + 'POWER_CUT = "nothing"\n' + TAKE_THAT_IGNORES_A_FAILED_COMMIT)
@@ -72,6 +73,7 @@ def test_a_known_failure_is_accepted_until_it_is_fixed(tmp_path):
     assert process.returncode == 1
 
 
+@pytest.mark.slow
 def test_a_pinned_failure_in_a_subdirectory_is_known_from_anywhere(tmp_path):
     write_files(tmp_path, {"tests/racy.py": RACY, "other/racy.py": RACY, "pyproject.toml": ""})
     output = gate(tmp_path / "tests", "racy.py::interleave[short]", "--seed", 1, "--pin").stdout
@@ -83,11 +85,13 @@ def test_a_pinned_failure_in_a_subdirectory_is_known_from_anywhere(tmp_path):
     assert gate(tmp_path / "other", "racy.py::interleave[short]", "--seed", 1).returncode == 1
 
 
+@pytest.mark.slow
 def test_a_known_failure_in_a_file_that_was_not_run_does_not_count_as_fixed(tmp_path):
     write_files(tmp_path, {"racy.py": RACY, "good.py": INBOX.read_text()})
     assert gate(tmp_path, "good.py", *QUICK, "--known", "racy.py::interleave").returncode == 0
 
 
+@pytest.mark.slow
 def test_files_with_the_same_base_name_are_reported_separately(tmp_path):
     write_files(tmp_path, {"a/check.py": RACY, "b/check.py": RACY})
     process = gate(tmp_path, "a/check.py::interleave[short]", "--seed", 1, "b/check.py::interleave[short]")
@@ -95,6 +99,7 @@ def test_files_with_the_same_base_name_are_reported_separately(tmp_path):
     assert [row["file"] for row in written(tmp_path)["techniques"]] == ["a/check.py", "b/check.py"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("keywords", "techniques"), [("kill and short", ["kill"]), ("answers and my_", ["answers"])])
 def test_a_keyword_matches_a_file_only_if_it_matches_no_check(keywords, techniques, tmp_path):
     write_files(tmp_path, {"my_kill.py": RACY})
@@ -102,6 +107,7 @@ def test_a_keyword_matches_a_file_only_if_it_matches_no_check(keywords, techniqu
     assert [row["technique"] for row in written(tmp_path)["techniques"]] == techniques
 
 
+@pytest.mark.slow
 def test_the_rerun_command_repeats_the_options(tmp_path):
     write_files(tmp_path, {"racy.py": RACY, "racy.answers.txt": "other answers\n"})
     gate(tmp_path, "racy.py", "-k", "answers", "--strict", "--effort", 0.123456789, "--block-network")
@@ -112,6 +118,7 @@ def test_the_rerun_command_repeats_the_options(tmp_path):
     assert written(tmp_path)["failures"][0]["again"] == command
 
 
+@pytest.mark.slow
 def test_the_rerun_command_names_the_exercise(tmp_path):
     # Without --worker, a solution that lacks a function is not recognized as one.
     write_files(tmp_path, {"mine.py": (ROOT / "worker.py").read_text().replace("def finish(", "def _finish(")})

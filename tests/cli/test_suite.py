@@ -19,6 +19,7 @@ assert not {{"psycopg", "time_machine"}} & sys.modules.keys()
 """
 
 
+@pytest.mark.slow
 def test_each_check_becomes_a_test(tmp_path):
     (tmp_path / "inbox.py").write_text(BROKEN_INBOX_SOURCE)
     (tmp_path / "test_mine.py").write_text('import fencepost\ntest_inbox = fencepost.checks("inbox.py", seed=1)\n')

@@ -16,6 +16,7 @@ HOSTILE = "r\xf6d \x1b[31m\n```\n# A heading\n::error::a command ##[error]anothe
 IN_A_NAMESPACE = ["unshare", "--map-root-user", "--mount", "sh", "-c"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [
@@ -36,6 +37,7 @@ def test_text_from_the_code_under_test_stays_text(text, tmp_path):
     assert r"| a\|b.py |" in summary
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("signal_number", [signal.SIGTERM, signal.SIGINT])
 @pytest.mark.parametrize("where", ["{wait}", "def stall(con): {wait}"], ids=["in the import", "in a call"])
 def test_a_signal_writes_the_report_and_cleans_up(where, signal_number, tmp_path):
@@ -57,6 +59,7 @@ def test_a_signal_writes_the_report_and_cleans_up(where, signal_number, tmp_path
     assert os.path.exists(directory) != is_scratch_directory
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mounts", [["/dev/shm"], ["/dev/shm", "/var/tmp"]])  # noqa: S108
 def test_a_noexec_mount_does_not_stop_redis(mounts, tmp_path):
     if run(tmp_path, *IN_A_NAMESPACE, "true").returncode:

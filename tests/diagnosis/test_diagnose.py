@@ -155,6 +155,7 @@ def test_a_file_that_is_overwritten_in_place_is_a_partial_write(technique, part,
     assert "os.replace()" in diagnostic.help
 
 
+@pytest.mark.slow
 @needs_strace
 def test_a_power_loss_is_named_in_the_message_and_points_to_the_pragma(tmp_path):
     source = """
@@ -334,6 +335,7 @@ def add(path):
     assert diagnose(tmp_path, source, "interrupt").kind is Kind.PARTIAL_WRITE
 
 
+@pytest.mark.slow
 def test_a_pipeline_of_psycopg_is_no_transaction(tmp_path):
     source = """
 import psycopg

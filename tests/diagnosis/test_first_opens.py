@@ -14,6 +14,8 @@ from fencepost.techniques.simplify import with_fixed_schedule
 from fencepost.traces import CallTrace, Event, FileAction, FileOperation, Milestone
 from fencepost.violations import FirstOpens, Violation
 
+pytestmark = pytest.mark.unit
+
 STAT = FileOperation(FileAction.STAT, "data")
 READ = FileOperation(FileAction.READ, "data")
 REPLACE = FileOperation(FileAction.RENAME, "new", "data")

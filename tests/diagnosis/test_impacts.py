@@ -7,6 +7,8 @@ from hypothesis import strategies as st
 from fencepost.diagnosis.impacts import SCHEMA, Boundary, Impact, impact_of
 from fencepost.traces import Command, FileAction, FileOperation, Statement
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.parametrize(
     ("sql", "reads", "writes"),

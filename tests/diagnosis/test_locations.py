@@ -5,6 +5,8 @@ import pytest
 from fencepost.diagnosis.locations import Locator
 from fencepost.program.call_sites import CallSite
 
+pytestmark = pytest.mark.unit
+
 CHECK_FILE = CallSite("/project/check_shop.py", 5, "buy")
 VIEW = CallSite("/project/views.py", 20, "checkout")
 MODEL = CallSite("/project/models.py", 30, "Order.save.<locals>.write")

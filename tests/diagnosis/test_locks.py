@@ -1,5 +1,7 @@
 """The rules for a lock cope with any history."""
 
+import pytest
+
 from fencepost.diagnosis.evidence import Evidence
 from fencepost.diagnosis.locks import explain_holders
 from fencepost.model.base import Call
@@ -7,6 +9,8 @@ from fencepost.model.history import Operation
 from fencepost.problems import WrongResult
 from fencepost.traces import CallTrace
 from fencepost.violations import LockHolders, Violation
+
+pytestmark = pytest.mark.unit
 
 
 def test_an_incorrect_result_of_the_very_first_call_is_explained():

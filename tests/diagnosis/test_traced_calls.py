@@ -7,6 +7,8 @@ from fencepost.model.base import Call
 from fencepost.model.history import Operation
 from fencepost.traces import CallTrace, Event, Statement
 
+pytestmark = pytest.mark.unit
+
 
 def traced(*statements):
     events = [Event(Statement(sql), (), time_ns) for time_ns, sql in enumerate(statements)]

@@ -10,6 +10,8 @@ from fencepost.drivers.clock import START
 from fencepost.drivers.running_calls import Peers
 from fencepost.failpoints import on_blocked
 
+pytestmark = pytest.mark.unit
+
 HOUR_S = 3600
 
 

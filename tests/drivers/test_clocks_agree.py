@@ -94,6 +94,7 @@ def assert_passes(check_file, techniques):
     assert {result.status for result in results.values()} == {Status.PASSED}, results
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "modified_at",
     [

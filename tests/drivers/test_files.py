@@ -8,6 +8,8 @@ import pytest
 from fencepost.drivers.clock import START
 from fencepost.failpoints import Failpoint, FailpointKind, on_blocked, on_failpoint
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.usefixtures("instruments")
 @pytest.mark.parametrize(

@@ -3,7 +3,11 @@
 import sqlite3
 from contextlib import closing
 
+import pytest
+
 from fencepost.drivers.pragmas import pinned_pragmas
+
+pytestmark = pytest.mark.unit
 
 SYNCHRONOUS_OFF = 0
 SYNCHRONOUS_EXTRA = 3

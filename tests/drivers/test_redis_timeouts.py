@@ -5,6 +5,8 @@ import pytest
 from fencepost.drivers.redis_timeouts import with_short_timeouts
 from fencepost.program.resp import encode_commands
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.parametrize(
     ("command", "expected"),

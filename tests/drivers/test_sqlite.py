@@ -9,6 +9,8 @@ import pytest
 from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.failpoints import Failpoint, FailpointKind, on_failpoint
 
+pytestmark = pytest.mark.unit
+
 LOCK_TIMEOUT_MS = 7
 
 

@@ -3,6 +3,8 @@
 import os
 import signal
 
+import pytest
+
 from fencepost.engine.activity import Activity, ActivityMonitor
 from fencepost.engine.fork import Fork
 from fencepost.runner import Status
@@ -87,6 +89,7 @@ def test_the_calls_of_a_detached_fork_are_invisible():
         assert monitor.current() == Activity()
 
 
+@pytest.mark.slow
 def test_a_rival_that_hangs_is_found(tmp_path):
     result = check_counter(tmp_path, HANGS_IF_ANOTHER_CALL_IS_RUNNING)
     assert result.status is Status.FAILED

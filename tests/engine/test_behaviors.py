@@ -42,6 +42,7 @@ SHOP = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("functions", [UNRELATED + SHOP, SHOP[::-1] + UNRELATED], ids=["last", "first"])
 def test_a_bug_behind_several_preconditions_is_found_among_many_operations(functions, tmp_path):
     path = write_check_file(tmp_path, OPEN + "\n".join(functions))
@@ -91,6 +92,7 @@ def code(r): return r.get("code")
     assert "send() changes the key 'sent', which" in warning
 
 
+@pytest.mark.slow
 def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path):
     path = write_check_file(tmp_path, OPEN + "\n".join(SHOP))
     with loaded_target(path) as target:

@@ -57,6 +57,7 @@ def take(con):
 KILL = Check("kill", "take", seed=1, effort=0.3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [WAIT + FORGETS_EXPIRY, WAIT + FORGETS_EXPIRY + OBSERVE, MODEL + FORGETS_EXPIRY + OBSERVE, WAIT + LIMITER],

@@ -69,6 +69,7 @@ def test_two_clients_that_take_the_same_job_are_found(tmp_path):
     )
 
 
+@pytest.mark.slow
 def test_a_correct_queue_passes_although_its_results_hold_timestamps(tmp_path):
     checks = [quick(technique, "take") for technique in ("blocked", "interleave", "interrupt", "kill", "syscalls")]
     checks += [quick("crowd", "1"), quick("power_cut", "1")]
@@ -77,6 +78,7 @@ def test_a_correct_queue_passes_although_its_results_hold_timestamps(tmp_path):
     assert all(result.stats for result in results)
 
 
+@pytest.mark.slow
 def test_a_server_may_skip_serial_numbers_after_a_crash(tmp_path):
     results = run_checks(write_check_file(tmp_path, SERIAL_IDS), quick("server", "add"), quick("kill", "add"))
     assert [(result.status, result.message) for result in results] == [(Status.PASSED, ""), (Status.PASSED, "")]
@@ -88,6 +90,7 @@ def test_a_parameter_with_the_name_of_an_operation_receives_its_result(tmp_path)
     assert any(line.startswith("  False ") and "done(t1), done(t1)" in line for line in table)
 
 
+@pytest.mark.slow
 def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
     path = write_check_file(tmp_path, QUEUE)
     run_check(path, ANSWERS, RunSettings(keep=True))
@@ -99,6 +102,7 @@ def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
     assert "# +   (-1, 'a', some float) after add('a'), take()" in result.reproducer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operations", "message"),
     [

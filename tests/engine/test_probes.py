@@ -132,6 +132,7 @@ def test_the_ids_that_racing_calls_return_are_read(tmp_path):
     assert_found(result, ".recv()")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("readers", "status"),
     [

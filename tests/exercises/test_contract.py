@@ -7,6 +7,8 @@ import pytest
 from fencepost.exercises.contract import read_contract
 from fencepost.violations import Clause, Force
 
+pytestmark = pytest.mark.unit
+
 SHOP = """\
 # Shop
 ```python

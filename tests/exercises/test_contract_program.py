@@ -8,6 +8,8 @@ from fencepost.exercises.contract import read_contract
 from fencepost.exercises.contract_program import ContractProgram
 from fencepost.violations import Violation
 
+pytestmark = pytest.mark.unit
+
 HELPERS = """\
 ```python
 import math

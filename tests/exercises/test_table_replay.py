@@ -1,8 +1,12 @@
 """The replay of an exercise writes each state into the tables, instead of running the calls that lead there."""
 
+import pytest
+
 from fencepost.runner import Check, Status
 from tests.check_files import run_check
 from tests.exercises.solutions import WORKER, worker_with_code_in_claim
+
+pytestmark = pytest.mark.slow
 
 HANGS_IF_THERE_IS_A_JOB = """
 if con.execute("SELECT count(*) FROM jobs").fetchall() != [(0,)]:

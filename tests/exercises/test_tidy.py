@@ -105,6 +105,7 @@ def surviving_descendants(runner):
     return survivors
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("code", "status", "message"), AT_IMPORT)
 def test_a_side_effect_of_the_import_is_found(code, status, message, runner, tmp_path):
     result = check_solution(runner, tmp_path, "import", f"{WORKER.read_text()}\n{code}\n")
@@ -113,6 +114,7 @@ def test_a_side_effect_of_the_import_is_found(code, status, message, runner, tmp
     assert surviving_descendants(runner) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("code", "status", "message"), IN_A_CALL)
 def test_a_side_effect_of_a_call_is_found(code, status, message, runner, tmp_path):
     result = check_solution(runner, tmp_path, "claim", worker_with_code_in_claim(code))

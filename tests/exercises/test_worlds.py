@@ -10,6 +10,7 @@ from fencepost.model.lease_queue import LeaseQueue
 
 
 # The sizes are pinned so that no change to a model goes unnoticed.
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("model", "states", "transitions"),
     [

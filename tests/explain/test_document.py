@@ -9,6 +9,8 @@ from fencepost.explain.document import Code, docs_page, explanation_blocks, mark
 from fencepost.explain.highlight import highlighted_lines
 from fencepost.kinds import Kind
 
+pytestmark = pytest.mark.unit
+
 PAGE = Path(__file__).parents[2] / "docs" / "kinds.md"
 
 STORAGE_DEPENDENT_KINDS = [

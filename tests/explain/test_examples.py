@@ -42,6 +42,7 @@ def first_example(kind):
     return load_explanation(kind).sections[0].example
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "example"), EXAMPLES)
 def test_the_wrong_example_fails_with_its_kind(tmp_path, kind, example):
     limits = {"patience_s": CALL_TIMEOUT_FOR_HANG_S} if kind is Kind.HANG else {}
@@ -52,12 +53,14 @@ def test_the_wrong_example_fails_with_its_kind(tmp_path, kind, example):
     assert result.finding.diagnostic.kind is kind, result.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "example"), EXAMPLES)
 def test_the_fixed_example_passes(tmp_path, kind, example):
     result = run_check(tmp_path, example.fixed, example.check)
     assert result.status is Status.PASSED, f"{kind}: {result.message}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Kind.LOST_UPDATE, Kind.CONTRACT_VIOLATION])
 def test_the_printed_command_shows_the_bug_until_it_is_fixed(tmp_path, kind):
     example = first_example(kind)
@@ -65,6 +68,7 @@ def test_the_printed_command_shows_the_bug_until_it_is_fixed(tmp_path, kind):
     assert run_command(tmp_path, example.fixed, example) == (0, [])
 
 
+@pytest.mark.slow
 def test_the_example_of_a_changed_result_differs_from_the_baseline_of_its_fixed_version(tmp_path):
     example = first_example(Kind.CHANGED_RESULT)
     assert run_command(tmp_path, example.fixed, example, "--keep") == (0, [])

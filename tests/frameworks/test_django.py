@@ -49,6 +49,7 @@ def with_view(path, view):
     return path
 
 
+@pytest.mark.slow
 def test_a_correct_view_passes_except_for_the_weakness_of_django(project):
     race, interrupt = run_checks(project / "check_shop.py", RACE, INTERRUPT)
     assert_passed(race)
@@ -57,12 +58,14 @@ def test_a_correct_view_passes_except_for_the_weakness_of_django(project):
     assert interrupt.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 def test_the_reproducer_of_a_race_runs_under_django(project):
     result = run_check(with_view(project / "check_shop.py", "/buy-without-lock/"), RACE)
     assert result.finding.diagnostic.location.function == "buy_without_lock"
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 def test_the_printed_line_accepts_the_weakness_but_no_bug_of_the_user(project):
     path = project / "check_shop_sqlite.py"
     command = (f"{path.name}::{INTERRUPT.name}", "--seed", 1, "--strict")

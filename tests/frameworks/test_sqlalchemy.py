@@ -3,6 +3,8 @@
 import shutil
 from pathlib import Path
 
+import pytest
+
 from fencepost.results import Reproduction
 from fencepost.runner import Check, Status
 from tests.check_files import run_check
@@ -29,6 +31,7 @@ def buy(engine):
 """
 
 
+@pytest.mark.slow
 def test_the_reproducer_of_a_race_runs_under_fastapi(tmp_path):
     path = shutil.copytree(PROJECT, tmp_path / "project") / "check_shop.py"
     path.write_text(replace_once(path.read_text(), "/buy/", "/buy-without-lock/"))

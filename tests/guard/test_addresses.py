@@ -10,6 +10,8 @@ from psycopg.conninfo import conninfo_to_dict
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
 
+pytestmark = pytest.mark.unit
+
 WORDS = st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), min_size=1)
 URLS = st.builds(
     ServerURL,

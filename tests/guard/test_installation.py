@@ -25,6 +25,8 @@ from fencepost.patching import patched
 from fencepost.program.imports import when_imported
 from tests.guard.support import REDIS_DELETE, listener
 
+pytestmark = pytest.mark.unit
+
 PATCHED_OWNERS = (
     socket,
     socket.socket,

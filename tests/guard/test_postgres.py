@@ -124,6 +124,7 @@ def test_commands_without_a_runner_are_guarded(arguments, shop, tmp_path):
     assert "refused a connection" in run.stdout
 
 
+@pytest.mark.slow
 def test_bench_works_in_a_new_database_on_the_server_in_pyproject(shop, tmp_path):
     (tmp_path / "pyproject.toml").write_text(f"[tool.fencepost]\ndatabase = {shop.text!r}")
     (tmp_path / "mine.py").write_text(f"{JOBS}assert os.environ['PGPORT'] == '{shop.port}'\n")
@@ -139,6 +140,7 @@ def test_a_server_can_be_allowed_on_purpose(shop, tmp_path):
     assert f"--allow-host permits PostgreSQL at 127.0.0.1:{shop.port}, but its data is neither reset nor" in run.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "status"), [(JOBS, EXIT_VALID), (TWO_COMMITS, EXIT_INVALID)], ids=["valid", "invalid"]
 )
@@ -212,6 +214,7 @@ def test_sigterm_leaves_no_database_behind(shop, tmp_path):
     assert running.returncode == EXIT_UNKNOWN
 
 
+@pytest.mark.slow
 def test_libpq_variables_do_not_lead_a_kill_to_another_server(shop, tmp_path, monkeypatch):
     variables = {
         "PGHOSTADDR": shop.host,
@@ -236,6 +239,7 @@ def test_our_own_server_has_a_plain_url_and_needs_its_password(server):
         psycopg.connect(host=parts.hostname, port=parts.port, user=parts.username, password="a guess")  # noqa: S106
 
 
+@pytest.mark.slow
 def test_a_locale_that_is_not_installed_does_not_matter(tmp_path, monkeypatch):
     monkeypatch.setenv("LC_ALL", "xx_XX.UTF-8")
     assert check(tmp_path, JOBS, "-k", "answers").returncode == EXIT_VALID
@@ -265,6 +269,7 @@ def left(con): return con.run("SELECT count(*) FROM jobs")[0][0]
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", UNSEEN)
 def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, tmp_path):
     text = UNSEEN[driver]
@@ -274,6 +279,7 @@ def test_a_driver_whose_statements_are_not_seen_gives_unknown(driver, tmp_path):
     assert " passed " not in run.stdout
 
 
+@pytest.mark.slow
 def test_asyncpg_is_seen_if_another_module_imports_it(tmp_path):
     (tmp_path / "library.py").write_text("from asyncpg import connect")
     text = """
@@ -295,6 +301,7 @@ def test_a_url_that_the_import_loads_is_hidden_from_later_subprocesses(shop, tmp
     assert "'postgresql://dev@database-url.fencepost.invalid" in check(tmp_path, text, "-k", "answers").stdout
 
 
+@pytest.mark.slow
 def test_the_processes_of_versions_leave_no_database_behind(shop, tmp_path):
     run = check(tmp_path, JOBS + "VERSIONS = ['', '']\n", "-k", "versions", "--database", shop.text)
     assert run.returncode == EXIT_VALID, run.stdout

@@ -12,6 +12,8 @@ from fencepost.guard.policy import Policy
 from fencepost.program.imports import when_imported
 from tests.guard.support import REDIS_DELETE
 
+pytestmark = pytest.mark.unit
+
 ANY_LOOPBACK_PORT = ("127.0.0.1", 0)
 
 

@@ -119,28 +119,33 @@ def test_the_bugs_of_a_settings_file_are_found(gate, tmp_path):
     assert {failure["technique"] for failure in failures} == {"interleave", "interrupt", "kill"}
 
 
+@pytest.mark.slow
 def test_a_correct_file_is_valid_and_says_what_was_not_tried(gate):
     process = gate(ATOMIC, "-k", "interleave and short or add")
     assert process.returncode == 0
     assert "strace needs Linux" in process.stdout
 
 
+@pytest.mark.slow
 def test_a_correct_file_on_redis_is_valid(gate):
     assert gate(REDIS_LIST, "-k", "interleave and put or server and put").returncode == 0
 
 
+@pytest.mark.slow
 def test_a_whole_worker_is_refused(gate):
     process = gate("WORKER = 'true'")
     assert process.returncode == 2
     assert "a whole worker can be checked only on Linux" in process.stdout
 
 
+@pytest.mark.slow
 def test_race_tells_incorrect_from_correct(tmp_path, macos):
     shutil.copy(HERE / "projects" / "test_races.py", tmp_path)
     process = run(tmp_path, *PYTEST, "test_races.py", **macos)
     assert process.returncode == 0, process.stdout
 
 
+@pytest.mark.slow
 def test_the_web_plugin_finds_a_race_and_says_what_it_cannot_stop(tmp_path, macos):
     project = shutil.copytree(PROJECTS / "sqlalchemy_bank", tmp_path / "bank")
     process = run(project, *PYTEST, "--fencepost", "--fencepost-processes=1", "-k", "test_flask", **macos)
@@ -151,6 +156,7 @@ def test_the_web_plugin_finds_a_race_and_says_what_it_cannot_stop(tmp_path, maco
     assert "caveat: on macOS, a replay is not stopped" in process.stdout
 
 
+@pytest.mark.slow
 def test_a_killed_gate_leaves_neither_its_server_nor_a_daemon(start, tmp_path):
     fifo = tmp_path / "fifo"
     os.mkfifo(fifo)
@@ -163,6 +169,7 @@ def test_a_killed_gate_leaves_neither_its_server_nor_a_daemon(start, tmp_path):
     eventually(lambda: not any(map(is_alive, [daemon, *others])))
 
 
+@pytest.mark.slow
 def test_a_server_ends_with_its_killed_parent_even_if_a_fork_lives_on(start):
     process = start(sys.executable, "-c", SERVER)
     fork = psutil.Process(int(process.stdout.readline()))

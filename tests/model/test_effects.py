@@ -8,6 +8,8 @@ from fencepost.model.effects import Attempt, EffectRules
 from fencepost.program.effect_log import describe_arguments
 from fencepost.traces import EffectCall
 
+pytestmark = pytest.mark.unit
+
 
 def send(text, key=""):
     return EffectCall("send", (("text", repr(text)),), key)

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 MUTANT = "a quantity of 0 is accepted"
 EQUIVALENT_MUTANT = "no index is made"
 
@@ -22,6 +24,7 @@ def test_a_mutant_is_found_by_its_recorded_check():
     assert last_line(run) == "1 passed, 0 failed (1 check run)"
 
 
+@pytest.mark.slow
 def test_a_surviving_mutant_fails_the_run():
     run = run_mutation_tests(MUTANT, "--technique", "blocked", "--effort", "0.01")
     assert run.returncode == 1
@@ -33,6 +36,7 @@ def test_a_correct_implementation_gets_every_check():
     assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed (6 checks run)")
 
 
+@pytest.mark.slow
 def test_quick_works_with_fewer_checks_than_its_sample():
     run = run_mutation_tests(EQUIVALENT_MUTANT, "--technique", "power_cut", "--quick")
     assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed (1 check run)")

@@ -9,6 +9,7 @@ from tests.mutation.corpus import EXERCISES, Expectation, apply_patch, implement
 ALL = [implementation for exercise in EXERCISES for implementation in implementations(exercise)]
 
 
+@pytest.mark.slow
 def test_every_implementation_compiles():
     for implementation in ALL:
         compile(implementation.source, implementation.name, "exec")

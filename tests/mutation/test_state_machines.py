@@ -41,12 +41,14 @@ def test_a_late_finish_is_found_shrunk_and_reproducible():
     assert "@reproduce_failure(" in report
 
 
+@pytest.mark.slow
 def test_a_wrong_total_is_found_and_shrunk():
     report = failure_report("client", "a total forgets what it was")
     assert report.startswith("rows.checkpoint[0].total is 0, expected 7")
     assert calls_in(report) == ["state.apply_event(delta=7, seq=0)", "state.apply_event(delta=0, seq=1)"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("exercise", "mutant_name", "message"),
     [
@@ -62,6 +64,7 @@ def test_a_mutant_of_each_other_operation_is_found(exercise, mutant_name, messag
     assert message in failure_report(exercise, mutant_name)
 
 
+@pytest.mark.slow
 def test_the_option_worker_selects_another_implementation(tmp_path):
     path = tmp_path / "my_worker.py"
     path.write_text(find_implementation("worker", "a new job has the token 1").source)

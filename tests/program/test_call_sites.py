@@ -4,7 +4,11 @@ import gc
 import sys
 import weakref
 
+import pytest
+
 from fencepost.program.call_sites import current_frames
+
+pytestmark = pytest.mark.unit
 
 
 def test_the_garbage_collector_is_off_only_while_the_frames_are_read(monkeypatch):

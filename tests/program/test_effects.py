@@ -3,7 +3,11 @@
 import asyncio
 import functools
 
+import pytest
+
 from fencepost.program.effects import stub_effects
+
+pytestmark = pytest.mark.unit
 
 
 def test_closures_methods_and_coroutines_are_stubbed():

@@ -6,6 +6,8 @@ import pytest
 
 from fencepost.program import inside
 
+pytestmark = pytest.mark.unit
+
 
 @dataclass
 class Task:

@@ -2,8 +2,12 @@
 
 import socket
 
+import pytest
+
 from fencepost.program.resp import encode_commands
 from fencepost.program.socket_patch import intercept_packets
+
+pytestmark = pytest.mark.unit
 
 
 def test_the_patch_leaves_the_class_as_it_was():

@@ -7,6 +7,8 @@ import pytest
 from fencepost.program import idle
 from fencepost.program.tasks import cancelled, meanwhile
 
+pytestmark = pytest.mark.unit
+
 
 def waiting_twice(events):
     async def call():

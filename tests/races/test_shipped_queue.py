@@ -3,10 +3,13 @@
 from contextlib import ExitStack, closing
 from functools import partial
 
+import pytest
+
 import fencepost
 from fencepost import worker_postgres
 
 
+@pytest.mark.slow
 def test_exactly_one_of_three_concurrent_claims_gets_the_job():
     with fencepost.postgres() as url, ExitStack() as stack:
         connections = [stack.enter_context(closing(worker_postgres.open_queue(url))) for _ in range(3)]

@@ -9,6 +9,8 @@ import pytest
 
 from fencepost.races.values import Leaf, leaves_of
 
+pytestmark = pytest.mark.unit
+
 
 @dataclass(slots=True)
 class Receipt:

@@ -1,4 +1,8 @@
+import pytest
+
 from fencepost.races.volatility import Mask, Place, Sample, Volatility
+
+pytestmark = pytest.mark.unit
 
 
 def test_a_clock_that_ticks_within_an_execution_is_still_a_time():

@@ -14,6 +14,8 @@ from fencepost.report.terminal import report, table_lines
 from fencepost.results import Check, Result, Status
 from tests.report.samples import found, outcome_of, run_of
 
+pytestmark = pytest.mark.unit
+
 COLOR = re.compile(r"\x1b\[[\d;]*m")
 HALFWAY = Progress("1 of 2 checks", 0.5, "1 bug")
 

@@ -2,9 +2,13 @@
 
 import json
 
+import pytest
+
 from fencepost.explored import ExploredRace, by_lineup
 from fencepost.report.explored import describe_explored
 from fencepost.results import Result, Status
+
+pytestmark = pytest.mark.unit
 
 
 def race(*actors, scenario="one", **coverage):

@@ -15,6 +15,8 @@ from fencepost.results import Result, Status
 from fencepost.workers.events import TOGETHER, Event
 from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
 
+pytestmark = pytest.mark.unit
+
 
 def reproducers_in(directory):
     return {path.name: path.read_text().splitlines()[-1] for path in directory.glob("*.py")}

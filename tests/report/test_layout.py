@@ -17,6 +17,8 @@ from fencepost.report.styles import plain
 from fencepost.results import Citation, Finding
 from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, PROJECT, READ, WRITE, crowded
 
+pytestmark = pytest.mark.unit
+
 BARE = Diagnostic(kind=Kind.HANG, trigger=Trigger.NONE, message="get() does not return")
 
 

@@ -10,6 +10,8 @@ from fencepost.report.styles import plain
 from fencepost.results import Reproduction, Result, Status
 from tests.report.samples import LOST_UPDATE, PARTIAL_WRITE, found, outcome_of, run_of
 
+pytestmark = pytest.mark.unit
+
 
 def test_a_note_names_the_other_techniques_and_triggers():
     run = run_of(

@@ -9,6 +9,8 @@ from fencepost.report.verdict import decide
 from fencepost.results import Check, Result, Status, Verdict
 from fencepost.stats import SCENARIOS, TOTAL, Stat, Stats
 
+pytestmark = pytest.mark.unit
+
 KILLS = Stat("kills")
 INTERRUPTS = Stat("interrupts")
 FORKS = Stat("forks", plural="forked processes", singular="forked process")

@@ -198,6 +198,7 @@ def assert_reproduces(tmp_path_factory):
         yield check
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("driver", "is_async"),
     [("sqlite", True), ("psycopg", True), ("asyncpg", True), ("redis", True), ("psycopg", False)],
@@ -217,6 +218,7 @@ def test_a_race_that_a_crowd_finds_at_random_is_reproduced_deterministically(run
         assert_reproduces(runner.run(Check("crowd", "1", seed=1, effort=5)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("technique", "driver"),
     [("interleave", "sqlite"), ("blocked", "sqlite"), ("kill", "sqlite"), ("server", "asyncpg")],
@@ -232,6 +234,7 @@ def test_a_bug_that_needs_a_cancellation_and_another_fault_is_reproduced(
         assert_reproduces(runner.run(Check(technique, "tasks cancelled", seed=1)))
 
 
+@pytest.mark.slow
 def test_a_bug_that_needs_two_cancellations_and_a_kill_is_reproduced(runner_for, assert_reproduces):
     with runner_for(MODEL + DRIVERS["sqlite"] + CLEANS_UP_IF_CANCELLED_TWICE) as runner:
         result = runner.run(Check("kill", "tasks cancelled", seed=1))
@@ -239,6 +242,7 @@ def test_a_bug_that_needs_two_cancellations_and_a_kill_is_reproduced(runner_for,
     assert "await cancelled(cancelled_add, 2, 3)" in map(str.strip, result.reproducer)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("technique", "part", "cancellation"),
     [("syscalls", "short", "await cancelled(cancelled_add, 2"), ("power_cut", "1", "which is cancelled")],
@@ -251,6 +255,7 @@ def test_the_reproducer_of_a_disk_fault_includes_the_cancellation(technique, par
     assert any(cancellation in line for line in result.reproducer)
 
 
+@pytest.mark.slow
 def test_a_bug_that_needs_many_cancellations_on_one_handle_is_reproduced(runner_for, assert_reproduces):
     large_model = MODEL.replace("state < 8", "state < 200")
     with runner_for(large_model + DRIVERS["sqlite"] + LEAKS_SLOTS) as runner:
@@ -258,6 +263,7 @@ def test_a_bug_that_needs_many_cancellations_on_one_handle_is_reproduced(runner_
         assert_reproduces(runner.run(Check("crowd", "tasks cancelled", seed=1, effort=0.6)))
 
 
+@pytest.mark.slow
 def test_a_race_with_two_preemptions_is_reproduced(runner_for, assert_reproduces):
     with runner_for(without_await(MODEL + DRIVERS["redis"]) + SLEEPS_WHEN_BUSY) as runner:
         result = runner.run(Check("interleave", "short", seed=1))
@@ -265,6 +271,7 @@ def test_a_race_with_two_preemptions_is_reproduced(runner_for, assert_reproduces
     assert len([line for line in result.reproducer if line.strip().startswith("(process_")]) == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("transaction", ["with q.transaction()", "if True"])
 def test_a_race_that_needs_a_lock_wait_in_the_server_is_reproduced(transaction, runner_for, assert_reproduces):
     source = without_await(MODEL + DRIVERS["psycopg"]) + READS_IN_A_SUBQUERY.format(transaction=transaction)

@@ -4,6 +4,8 @@ import pytest
 
 from fencepost.reproducer.expectation import ACTUAL, UNCAUGHT, Ending, Expectation, Printed, Thrown
 
+pytestmark = pytest.mark.unit
+
 RIVAL = Printed("B: add() returned")
 WRONG = Printed(ACTUAL, "1")
 LOCKED = Thrown(UNCAUGHT, ("OperationalError", "database is locked"), "locked")

@@ -14,6 +14,8 @@ from fencepost.reproducer.turns import Turn
 from fencepost.storage.base import Dialect
 from fencepost.timeline import FaultEvent
 
+pytestmark = pytest.mark.unit
+
 CHECK_FILE = """
 def open(path):
     return [1, 2]

@@ -2,9 +2,13 @@
 
 import ast
 
+import pytest
+
 from fencepost.reproducer.draft import Draft
 from fencepost.reproducer.formatting import LINE_LENGTH, docstring, formatted
 from fencepost.reproducer.imports import sorted_imports
+
+pytestmark = pytest.mark.unit
 
 
 def test_imports_are_merged_and_sorted_in_blocks():

@@ -3,6 +3,8 @@ import pytest
 from fencepost.reproducer.turns import Turn, turns_of
 from fencepost.schedules.executions import Action, Execution, Request, Step, Wait
 
+pytestmark = pytest.mark.unit
+
 
 def action(actor, text, *marks, wait=None):
     return Action(actor, Request(text), wait=wait, marks=list(marks))

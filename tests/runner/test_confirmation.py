@@ -54,6 +54,7 @@ def test_a_lost_update_is_confirmed(tmp_path):
     assert verdict_of(check_source(tmp_path, RACY, INTERLEAVE)) == (Reproduction.CONFIRMED, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fix", "detail"),
     [
@@ -76,6 +77,7 @@ def test_a_lost_update_is_not_shown_by_fixed_code(fix, detail, tmp_path):
     assert verdict_of(result) == (Reproduction.NOT_SHOWN, detail)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "detail"),
     [
@@ -111,12 +113,14 @@ def add(file, text=("a", "b")):
 """
 
 
+@pytest.mark.slow
 def test_a_generated_id_is_no_difference(tmp_path):
     result = check_source(tmp_path, NOTES + "def _stored(text): return text\n", INTERLEAVE)
     assert verdict_of(result) == (Reproduction.CONFIRMED, "")
     assert result.finding.diagnostic.difference.actual == "[Note(text='a', id=some str)]"
 
 
+@pytest.mark.slow
 def test_the_value_next_to_a_generated_id_is_compared(tmp_path):
     source = NOTES + "def _stored(text): return text.upper() if _in_reproducer() else text\n"
     reproduction, detail = verdict_of(check_source(tmp_path, source, INTERLEAVE))
@@ -217,6 +221,7 @@ def add(client): client.set("n", total(client) + 1)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "variables"),
     [
@@ -239,6 +244,7 @@ def test_a_reproducer_replaces_the_variables_that_the_guard_replaced(source, var
     assert set(values.split()).isdisjoint(variables.values())
 
 
+@pytest.mark.slow
 def test_a_borrowed_postgresql_server_is_left_as_it_was(tmp_path):
     with Resources() as resources:
         server = OwnPostgresServer(resources)
@@ -251,6 +257,7 @@ def test_a_borrowed_postgresql_server_is_left_as_it_was(tmp_path):
     assert databases == [("postgres",)]
 
 
+@pytest.mark.slow
 def test_a_reproducer_does_not_wait_forever_for_a_lock_of_postgresql(tmp_path):
     source = """
 import psycopg
@@ -267,6 +274,7 @@ def add(con):
     assert verdict_of(result) == (Reproduction.CONFIRMED, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flushes", [False, True])
 def test_a_reproducer_is_confined_to_a_borrowed_redis_database(flushes, tmp_path):
     source = REDIS_COUNTER
@@ -283,6 +291,7 @@ def test_a_reproducer_is_confined_to_a_borrowed_redis_database(flushes, tmp_path
     assert ("refused FLUSHALL" in detail) == flushes
 
 
+@pytest.mark.slow
 def test_ctrl_c_during_a_reproducer_leaves_nothing_behind(tmp_path):
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)

@@ -9,6 +9,8 @@ from fencepost.storage.resources import Resources
 from tests.check_files import RACY, REDIS_LIST, write_check_file
 from tests.cli.helpers import COMMAND, ROOT, run
 
+pytestmark = pytest.mark.slow
+
 POSTGRES_TABLE = """
 import psycopg
 

@@ -10,6 +10,8 @@ from fencepost.settings import RunSettings
 from fencepost.stats import SCENARIOS, Stat, Stats
 from tests.report.samples import LOST_UPDATE
 
+pytestmark = pytest.mark.unit
+
 FINDING = Finding(
     diagnostic=replace(LOST_UPDATE, notes=["the file is not locked"]),
     reproduction=Reproduction.NOT_SHOWN,

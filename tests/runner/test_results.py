@@ -14,6 +14,7 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
 """The check file shares its process with the runner, so it can break a function of Fencepost."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "function", "status"),
     [
@@ -36,6 +37,7 @@ def test_an_internal_error_is_never_a_pass_and_is_logged(module, function, statu
     assert "'NoneType' object is not callable" in log
 
 
+@pytest.mark.slow
 def test_a_check_that_runs_out_of_time_says_how_far_it_got(tmp_path):
     slow = INBOX.read_text().replace("    row =", "    __import__('threading').Event().wait(0.2)\n    row =")
     write_check_file(tmp_path, slow)
@@ -92,6 +94,7 @@ SQL = "INSERT INTO t SELECT WHERE NOT EXISTS (TABLE t); COMMIT"
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "technique"),
     [(WITHOUT_FAILPOINTS, "interleave"), (WRITES_IN_A_SUBPROCESS, "kill")],

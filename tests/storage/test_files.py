@@ -13,6 +13,8 @@ from fencepost.storage.files import FileStorage
 from fencepost.storage.resources import Resources
 from fencepost.storage.sqlite_files import IntegrityChecker
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.fixture
 def storage():

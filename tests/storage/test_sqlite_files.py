@@ -7,6 +7,8 @@ import pytest
 
 from fencepost.storage.sqlite_files import IntegrityChecker, fingerprint
 
+pytestmark = pytest.mark.unit
+
 JOURNAL_MAGIC = b"\xd9"  # the first byte of a journal that SQLite would roll back
 
 

@@ -142,6 +142,7 @@ def assert_lost_update_is_reproduced(directory, file_name, import_path="."):
     assert output.split()[-1] == "1.0", reproducer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS_OF_ADD)
 def test_a_bug_is_found_and_reproduced_however_its_function_is_written(form, tmp_path):
     (tmp_path / "library.py").write_text(LIBRARY)
@@ -149,6 +150,7 @@ def test_a_bug_is_found_and_reproduced_however_its_function_is_written(form, tmp
     assert_lost_update_is_reproduced(tmp_path, "mine.py")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file_name", "content"),
     [
@@ -162,6 +164,7 @@ def test_a_file_is_read_as_python_reads_it(file_name, content, tmp_path):
     assert_lost_update_is_reproduced(tmp_path, file_name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file_name", "import_line"),
     [
@@ -284,6 +287,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_a_mistake_is_reported_with_its_location_and_its_fix(mistake, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)  # locations are relative to the current directory

@@ -15,6 +15,7 @@ reset = functools.partial(total, con=1)
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "message"),
     [

@@ -6,6 +6,8 @@ from fencepost.storage.registry import FILES, POSTGRES, REDIS
 from fencepost.target.source import Source
 from tests.check_files import write_check_file
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.parametrize(
     ("text", "storage"),

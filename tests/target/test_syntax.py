@@ -4,6 +4,8 @@ import pytest
 
 from fencepost.target.syntax import is_type_checking
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.parametrize(
     ("condition", "expected"),

@@ -7,9 +7,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[2]
 
 
+@pytest.mark.slow
 def test_the_documented_technique_runs_and_is_reported(tmp_path):
     package = tmp_path / "src" / "fencepost"
     shutil.copytree(ROOT / "src" / "fencepost", package)

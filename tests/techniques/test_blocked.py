@@ -38,6 +38,7 @@ async def move(con):
 """
 
 
+@pytest.mark.slow
 def test_a_write_lock_is_taken_in_the_middle_of_a_call(tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + IGNORES_A_LOCK_AT_ITS_SECOND_WRITE), "blocked")
     assert difference(result) == "afterwards, taken[0][1] is 0; expected 1"
@@ -49,6 +50,7 @@ def test_a_target_that_sets_a_long_lock_timeout_does_not_hang(tmp_path):
     assert_technique_passes(check_file, "blocked")
 
 
+@pytest.mark.slow
 def test_the_lock_timeout_of_a_cancelled_call_does_not_outlast_the_reader(tmp_path):
     source = TRANSFER + SETS_A_LOCK_TIMEOUT_AND_IGNORES_A_FAILED_COMMIT
     result = check_source(tmp_path, source, Check("blocked", "tasks cancelled", seed=1))
@@ -73,6 +75,7 @@ def take(con, name, quantity):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("technique", ["blocked", "interleave"])
 def test_a_call_that_retries_its_transaction_without_sleeping_does_not_hang(technique, tmp_path):
     check = Check(technique, "short", seed=1, effort=0.2, patience_s=5)

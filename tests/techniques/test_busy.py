@@ -77,6 +77,7 @@ def notes(result):
     return "\n".join(result.finding.diagnostic.notes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", REFUSALS)
 def test_a_refusal_is_a_finding_that_names_the_declaration_that_excuses_it(tmp_path, case):
     source, technique, function, result = REFUSALS[case]
@@ -87,10 +88,12 @@ def test_a_refusal_is_a_finding_that_names_the_declaration_that_excuses_it(tmp_p
     assert_technique_passes(write_check_file(tmp_path, declared(source, function, decorator)), technique, effort=0.2)
 
 
+@pytest.mark.slow
 def test_a_declared_exception_includes_its_subclasses(tmp_path):
     assert_technique_passes(write_check_file(tmp_path, declared(RAISING_LIMITER, "allow", "@busy(Busy)")), "blocked")
 
 
+@pytest.mark.slow
 def test_a_busy_call_must_change_nothing_and_its_reproducer_needs_no_declaration(tmp_path):
     second_statement = ".rowcount == 1 and bool(con.execute('UPDATE t SET text = 1'))"
     source = declared(replace_once(LIMITER, ".rowcount == 1", second_statement), "allow", "@busy(False)")
@@ -100,6 +103,7 @@ def test_a_busy_call_must_change_nothing_and_its_reproducer_needs_no_declaration
     assert run_reproducer(tmp_path, result).stdout == "allow() returned False\nexpected: []\nactual:   [(1, '')]\n"
 
 
+@pytest.mark.slow
 def test_housekeeping_without_arguments_may_skip_its_turn(tmp_path):
     source = (
         TABLE
@@ -115,6 +119,7 @@ def purge(con):
     assert_technique_passes(write_check_file(tmp_path, source), "blocked")
 
 
+@pytest.mark.slow
 def test_a_lost_update_does_not_suggest_a_declaration(tmp_path):
     assert "busy" not in notes(first_failure(write_check_file(tmp_path, RACY), "interleave"))
 
@@ -129,6 +134,7 @@ MODEL = Limit()
 """
 
 
+@pytest.mark.slow
 def test_with_a_model_the_finding_names_its_method(tmp_path):
     assert "method excused()" in notes(first_failure(write_check_file(tmp_path, LIMITER + MODEL), "blocked"))
 
@@ -144,6 +150,7 @@ def test_the_decorator_needs_results(arguments):
         fencepost.busy(*arguments)
 
 
+@pytest.mark.slow
 def test_an_error_that_only_names_a_lock_file_does_not_suggest_a_declaration(tmp_path):
     source = replace_once(LIMITER, "    return False", "    raise FileNotFoundError(2, 'No such file', 'data.lock')")
     assert "busy" not in notes(first_failure(write_check_file(tmp_path, source), "blocked"))

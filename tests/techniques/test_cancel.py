@@ -81,6 +81,7 @@ async def rows(pool):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("broken_move", "symptom"),
     [
@@ -111,16 +112,19 @@ def test_a_task_that_every_call_leaves_is_not_blamed_on_the_cancellation(tmp_pat
     assert_passed(check_source(tmp_path, TRANSFER + move(prologue=START_ENDLESS_TASK), CANCEL))
 
 
+@pytest.mark.slow
 def test_a_task_that_the_garbage_collector_could_take_is_a_leak(tmp_path):
     result = check_source(tmp_path, TRANSFER + ABANDONS_A_TASK + move(cleanup=f"{ROLLBACK}; abandon_a_task()"), CANCEL)
     assert result.message == "move() leaks a task if its task is cancelled"
 
 
+@pytest.mark.slow
 def test_a_session_that_is_left_on_the_server_is_a_leak(tmp_path):
     result = check_source(tmp_path, CONNECTION_POOL.format(caught="Exception"), CANCEL)
     assert result.message == "add() leaks a server session if its task is cancelled"
 
 
+@pytest.mark.slow
 def test_a_pool_that_closes_the_connection_of_a_cancelled_task_passes(tmp_path):
     assert_passed(check_source(tmp_path, CONNECTION_POOL.format(caught="BaseException"), CANCEL))
 
@@ -135,6 +139,7 @@ def test_a_cancellation_that_propagates_is_not_counted_as_swallowed(tmp_path):
     assert check_source(tmp_path, TRANSFER + move(), CANCEL).stats[SWALLOWED] == 0
 
 
+@pytest.mark.slow
 def test_with_anyio_an_unshielded_cleanup_is_cancelled_too(tmp_path):
     result = check_source(tmp_path, TRANSFER + ROLLBACK_WITH_ANYIO + move(cleanup="await roll_back(con)"), CANCEL)
     assert "database is locked" in run_reproducer(tmp_path, result).stderr
@@ -145,6 +150,7 @@ def test_with_anyio_a_shielded_cleanup_passes(tmp_path):
     assert_passed(check_source(tmp_path, TRANSFER + ROLLBACK_WITH_ANYIO + shielded, CANCEL))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("caught", "status"), [("BaseException", Status.PASSED), ("Exception", Status.FAILED)])
 def test_no_model_is_needed(caught, status, tmp_path):
     assert check_source(tmp_path, ACCOUNTS + BALANCES + move(caught=caught), CANCEL).status is status

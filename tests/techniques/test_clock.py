@@ -228,6 +228,7 @@ def check(part):
     return Check("clock", part, effort=0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("source", "part", "message"), BUGS.values(), ids=BUGS)
 def test_a_bug_is_a_warning_with_a_reproducer_that_shows_it(tmp_path, source, part, message):
     result = check_source(tmp_path, source, check(part))
@@ -236,6 +237,7 @@ def test_a_bug_is_a_warning_with_a_reproducer_that_shows_it(tmp_path, source, pa
     assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("source", "part"), CORRECT.values(), ids=CORRECT)
 def test_code_that_merely_follows_the_clock_passes(tmp_path, source, part):
     result = check_source(tmp_path, DATABASE + source, check(part))
@@ -243,6 +245,7 @@ def test_code_that_merely_follows_the_clock_passes(tmp_path, source, part):
     assert result.stats.tried_anything
 
 
+@pytest.mark.slow
 def test_a_hidden_row_is_traced_to_the_line_that_reads_the_clock(tmp_path):
     result = check_source(tmp_path, DATABASE + LOG.format(order="at"), check(STEP_BACK))
     assert "time.time()" in result.finding.diagnostic.location.source

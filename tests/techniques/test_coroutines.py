@@ -45,6 +45,7 @@ async def open(path):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("technique", "part"),
     [("cancel", "short"), ("interleave", "short"), ("blocked", "short"), ("kill", "short"), ("crowd", "1")],
@@ -55,11 +56,13 @@ def test_a_correct_target_passes(technique, part, tmp_path):
     assert result.stats.tried_anything
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("technique", ["interleave", "interrupt", "kill"])
 def test_a_plain_function_may_run_an_event_loop_of_its_own(technique, tmp_path):
     assert_technique_passes(write_check_file(tmp_path, INBOX + TAKE_IN_ITS_OWN_EVENT_LOOP), technique)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "explanation"),
     [

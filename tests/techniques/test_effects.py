@@ -72,6 +72,7 @@ def assert_found(result, kind):
     assert result.finding.reproduction is Reproduction.CONFIRMED, result.finding.reproduction_detail
 
 
+@pytest.mark.slow
 def test_sending_after_the_commit_passes_whatever_the_arguments(tmp_path):
     source = """
 def join(con, name=("ann", "bob")):
@@ -82,6 +83,7 @@ def join(con, name=("ann", "bob")):
         assert_passed(result)
 
 
+@pytest.mark.slow
 def test_a_mail_before_a_commit_that_fails_is_found_with_a_model(tmp_path):
     path = write_check_file(tmp_path, MEMBERS + IN_TRANSACTION + MODEL)
     blocked, interrupted = run_checks(path, Check("blocked", "join"), Check("interrupt", "join"))
@@ -93,6 +95,7 @@ def test_a_mail_before_a_commit_that_fails_is_found_with_a_model(tmp_path):
     assert any("fencepost.at_least_once(_send)" in note for note in diagnostic.notes)
 
 
+@pytest.mark.slow
 def test_a_retry_loop_repeats_its_mail(tmp_path):
     source = """
 def join(con, name="ann"):
@@ -105,6 +108,7 @@ def join(con, name="ann"):
     assert_found(check_source(tmp_path, MEMBERS + source, Check("interleave", "join")), Kind.DUPLICATE_EFFECT)
 
 
+@pytest.mark.slow
 def test_a_compensation_must_be_declared_and_the_finding_says_how(tmp_path):
     declaration = "fencepost.compensated(_send, by=_undo)"
     result = check_source(tmp_path, f"{MEMBERS}{COMPENSATING}EFFECTS = [_send, _undo]", Check("blocked", "join"))

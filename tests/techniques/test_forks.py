@@ -203,6 +203,7 @@ def test_a_fork_that_releases_the_lock_of_its_parent_is_found(lock, cleanup, end
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lock", [FLOCK, LOCKF, DIRECTORY], ids=["flock", "lockf", "directory"])
 def test_a_fork_that_waits_for_its_turn_and_releases_only_its_own_lock_passes(lock, tmp_path):
     source = locked_counter(lock, CLOSE_RELEASES + EXIT_RELEASES)

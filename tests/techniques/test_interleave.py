@@ -1,5 +1,7 @@
 """``interleave`` explores the schedules of calls on several handles, and of two tasks on one handle."""
 
+import pytest
+
 from fencepost.diagnosis.diagnose import SHARED_HANDLE_NOTE
 from fencepost.explored import is_pair
 from fencepost.kinds import Kind
@@ -231,6 +233,7 @@ def test_a_lock_in_memory_does_not_hide_a_race_between_processes(tmp_path):
     assert result.finding.diagnostic.kind is Kind.LOST_UPDATE
 
 
+@pytest.mark.slow
 def test_a_failure_that_only_threads_have_is_no_finding(tmp_path):
     result = check_source(tmp_path, COUNTER + ADD_WITH_A_PROCESS_WIDE_FLAG, Check("interleave", "short", effort=0.1))
     assert_passed(result)
@@ -272,6 +275,7 @@ def test_a_call_that_hangs_after_the_other_has_ended_is_found(tmp_path):
     assert result.finding.diagnostic.location.function == "add"
 
 
+@pytest.mark.slow
 def test_a_lease_can_expire_while_its_holder_is_paused(tmp_path):
     failure = first_failure(write_check_file(tmp_path, LEASE + BUY_AFTER_A_LOOK_AT_THE_LEASE), "interleave")
     assert "buy()" in failure.message
@@ -293,6 +297,7 @@ def test_a_race_that_needs_both_calls_half_done_is_found(tmp_path):
     assert not process.stderr
 
 
+@pytest.mark.slow
 def test_an_index_that_the_first_call_creates_is_missing_in_each_trial(tmp_path):
     source = (ROOT / "worker.py").read_text() + CLAIM_THAT_CREATES_AN_INDEX
     with Runner(write_worker_solution(tmp_path, source)) as runner:
@@ -357,6 +362,7 @@ MODEL = Blog()
     assert not any("busy" in note for note in result.finding.diagnostic.notes)
 
 
+@pytest.mark.slow
 def test_a_coroutine_may_await_a_thread_that_takes_a_lock_of_the_process(tmp_path):
     source = """
 import asyncio, contextlib, sqlite3, threading

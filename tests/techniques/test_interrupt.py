@@ -111,6 +111,7 @@ def test_a_handler_that_raises_in_the_middle_of_a_call_is_found(tmp_path):
     assert any("signal.SIGTERM)" in line for line in failure.reproducer)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])
 def test_the_reproducer_leaves_the_database_locked(form, tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT), "interrupt")

@@ -104,6 +104,7 @@ def worker_that_commits_on_the_wrong_side_of(hook):
     return replace_once(source, reach, f'con.execute("COMMIT"); {reach}; con.execute("BEGIN")')
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("operation", "hook"), HOOKS)
 def test_a_commit_on_the_wrong_side_of_a_hook_is_found(operation, hook, tmp_path):
     with Runner(write_worker_solution(tmp_path, worker_that_commits_on_the_wrong_side_of(hook))) as runner:

@@ -111,6 +111,7 @@ def test_a_hidden_effect_of_a_read_is_found(tmp_path):
     assert difference(failure) == "afterwards, the state is 0; expected 1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wait", ["", WAIT_THAT_AGES_THE_ROWS], ids=["virtual clock", "own wait"])
 def test_sql_reads_the_same_time_as_python(wait, tmp_path):
     assert_passed(check_source(tmp_path, QUEUE_ON_THE_CLOCK_OF_SQL + wait, Check("replay", "1-of-1", effort=0.3)))

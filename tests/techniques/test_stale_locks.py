@@ -80,6 +80,7 @@ def add(path):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source", [BY_PERF_COUNTER, BY_LOOP_TIME, BY_PERF_COUNTER + IN_OPEN], ids=["perf_counter", "loop time", "open"]
 )
@@ -93,6 +94,7 @@ def test_the_lock_of_a_paused_call_is_not_broken(tmp_path):
         assert_passed(runner.run(Check("threads", "add", effort=0.05)))
 
 
+@pytest.mark.slow
 def test_a_lock_that_never_expires_is_named_without_waiting_for_the_time_limit(tmp_path):
     result = check_source(tmp_path, COUNTER + FOREVER, Check("kill", "add", effort=0.1, patience_s=3600))
     assert result.finding.diagnostic.kind is Kind.LOCK_NOT_RELEASED

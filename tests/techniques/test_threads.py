@@ -36,6 +36,7 @@ def test_a_lost_update_is_found_at_full_speed(tmp_path):
     assert check_threads(tmp_path, counter(lock=NO_LOCK), "full speed").status is Status.FAILED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["short", "add", "full speed"])
 def test_a_handle_with_a_lock_passes(part, tmp_path):
     result = check_threads(tmp_path, counter(), part)

@@ -73,6 +73,7 @@ def check_versions(directory, *, default_state="'ready'", taken_state="'ready'")
         return check_source(directory, IMPORTS + CHECK_FILE, Check("versions", "1", seed=1, effort=0.3))
 
 
+@pytest.mark.slow
 def test_jobs_of_the_old_version_that_the_new_one_does_not_see_are_found(tmp_path):
     result = check_versions(tmp_path, default_state="NULL")
     assert difference(result) == "take() returned None; expected 'b'"
@@ -85,6 +86,7 @@ def test_jobs_of_the_old_version_that_the_new_one_does_not_see_are_found(tmp_pat
     assert process.stdout.splitlines()[-1].split() == ["actual:", "None"]
 
 
+@pytest.mark.slow
 def test_compatible_versions_pass(tmp_path):
     result = check_versions(tmp_path)
     assert_passed(result)

@@ -64,6 +64,7 @@ async def move(con):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("technique", ["interleave", "blocked", "crowd"])
 @pytest.mark.parametrize(
     "take", [TAKE_IN_A_TRANSACTION + TAKE_UNDER_A_FILE_LOCK, TAKE_WITH_RETRIES], ids=["flock", "retries"]

@@ -9,6 +9,7 @@ from tests.techniques.support import check_source
 from tests.techniques.transfers import TRANSFER, move
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "technique",
     [

@@ -14,6 +14,8 @@ from fencepost.web.frameworks import flask as flask_requests
 from fencepost.web.frameworks import starlette as starlette_requests
 from fencepost.web.frameworks.base import Production
 
+pytestmark = pytest.mark.unit
+
 
 @contextlib.contextmanager
 def recorded_by(framework, module):

@@ -7,6 +7,8 @@ from fencepost.errors import ConfigError
 from fencepost.web.records import OrmName
 from fencepost.web.settings import ineffective_settings, parse_settings, shown_value
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.parametrize(
     ("text", "value"),

@@ -8,6 +8,8 @@ import pytest
 from fencepost.backends.sql.queries.parameters import parameter_columns
 from fencepost.web.translation import Translator
 
+pytestmark = pytest.mark.unit
+
 ADA, TWIN = UUID(int=1), UUID(int=2)
 TRANSLATION = {
     "users.id": {"1": "2"},

@@ -68,6 +68,7 @@ def test_a_driver_that_is_imported_only_by_the_running_worker_is_intercepted(tmp
         assert "DELETE FROM jobs WHERE #1" in {check.part for check in runner.checks}
 
 
+@pytest.mark.slow
 def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_path):
     creates_table = 'connect().execute("CREATE TABLE created_by_the_import (id)")\n'
     with runner_for(tmp_path, SQLITE_QUEUE + creates_table + MARKING_WORKER) as runner:
@@ -86,6 +87,7 @@ def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path
         assert "did a #1" in {check.part for check in runner.checks}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "message"),
     [

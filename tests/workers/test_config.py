@@ -19,6 +19,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("message", MISTAKES)
 def test_a_mistake_in_the_file_is_reported_in_one_line(message, tmp_path):
     with pytest.raises(ConfigError) as error, runner_for(tmp_path, MISTAKES[message]):

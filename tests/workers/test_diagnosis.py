@@ -19,6 +19,8 @@ from fencepost.workers.history import History
 from fencepost.workers.pending import StoredWord
 from fencepost.workers.records import Disconnected, Exited, Raised, Signaled, Started, Step
 
+pytestmark = pytest.mark.unit
+
 PRODUCER = 0
 FIRST = 1
 SECOND = 2

@@ -107,6 +107,7 @@ def result_of(directory, check, job, *, lease_s=60, promise="exactly once"):
         return runner.run(check)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "job",
     [
@@ -129,6 +130,7 @@ def test_a_job_that_has_not_reached_the_lease_is_no_pass(tmp_path):
     assert "without a duplicate, but the lease is 86,400 s" in result.message
 
 
+@pytest.mark.slow
 def test_a_slow_job_without_a_heartbeat_runs_twice(tmp_path):
     result = result_of(tmp_path, SLOW, NO_HEARTBEAT, lease_s=2)
     diagnostic = result.finding.diagnostic
@@ -153,6 +155,7 @@ def test_a_file_can_accept_that_a_slow_job_runs_again(tmp_path):
         assert "slow" not in {check.technique for check in runner.checks}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("job_s", "status"), [(50, Status.PASSED), (70, Status.FAILED)])
 def test_a_job_that_sleeps_after_its_effect_is_waited_for(job_s, status, tmp_path):
     result = result_of(tmp_path, TOGETHER, f"def run(job): did(job); time.sleep({job_s})")
@@ -173,6 +176,7 @@ def run(job):
     assert result_of(tmp_path, TOGETHER, in_threads, lease_s=25).finding.diagnostic.kind is Kind.JOB_DUPLICATED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("promise", "status"), [({"stopped": "exactly once"}, Status.FAILED), ("at least once", Status.WARNING)]
 )

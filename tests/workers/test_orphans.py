@@ -1,8 +1,12 @@
 """The children of a stopped worker die with its main process."""
 
+import pytest
+
 from fencepost.results import Reproduction
 from fencepost.runner import Check, Status
 from tests.workers.check_files import runner_for
+
+pytestmark = pytest.mark.slow
 
 SPOOL = """
 import os, pathlib, signal, time

@@ -38,6 +38,7 @@ def worker():
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["psycopg2", "pg8000.dbapi"])
 def test_a_worker_and_its_forks_have_failpoints(driver, tmp_path):
     with runner_for(tmp_path, FORKING_WORKER.format(driver=driver)) as runner:

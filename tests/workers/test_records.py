@@ -1,5 +1,7 @@
 """How the processes of a run record its history."""
 
+import pytest
+
 from fencepost.program.worker_protocol import Board, WorkerFailpointKind
 from fencepost.workers.records import MAX_STATEMENTS_BETWEEN_JOBS, Exited, HistoryFile, Started, StepRecorder
 
@@ -13,6 +15,7 @@ def test_a_record_that_is_still_being_written_is_ignored(tmp_path):
     assert history.read() == [Started(1, 0)]
 
 
+@pytest.mark.slow
 def test_all_statements_before_the_fault_are_recorded(tmp_path):
     history = HistoryFile(tmp_path)
     recorder = StepRecorder(history, Board(reports_statements=True), worker=1)
@@ -21,6 +24,7 @@ def test_all_statements_before_the_fault_are_recorded(tmp_path):
     assert len(history.read()) == 2 * MAX_STATEMENTS_BETWEEN_JOBS
 
 
+@pytest.mark.slow
 def test_endless_polling_leaves_a_marked_gap(tmp_path):
     history = HistoryFile(tmp_path)
     recorder = StepRecorder(history, Board(), worker=1)

@@ -27,6 +27,7 @@ def test_a_worker_cannot_connect_to_another_redis(other_redis, tmp_path):
     assert other_redis.admin.execute("LLEN", "jobs") == 1
 
 
+@pytest.mark.slow
 def test_a_redis_that_the_user_provides_is_left_empty(other_redis, tmp_path):
     worker = POPPING_WORKER.replace("did(job[1])", "did(job[1]); queue.incr('done')")
     url = f"redis://127.0.0.1:{other_redis.url.port}"
@@ -35,6 +36,7 @@ def test_a_redis_that_the_user_provides_is_left_empty(other_redis, tmp_path):
     assert other_redis.admin.execute("INFO", "keyspace") == b"# Keyspace\r\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_no_worker_outlives_the_gate(number, tmp_path):
     started = tmp_path / "started"

@@ -45,6 +45,7 @@ def run_script(directory, finding, *arguments, **variables):
     return subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)  # noqa: S603
 
 
+@pytest.mark.slow
 def test_a_reproducer_needs_no_fencepost_and_ignores_the_database_in_the_environment(tmp_path):
     path = "__import__('os').environ.get('DATABASE_URL', 'queue.db').removeprefix('sqlite:///')"
     finding = finding_of(tmp_path, SQLITE_QUEUE.replace('"queue.db"', path) + PEEKING_WORKER, KILL_AFTER_JOB)
@@ -55,6 +56,7 @@ def test_a_reproducer_needs_no_fencepost_and_ignores_the_database_in_the_environ
     assert not (tmp_path / "real.db").exists()
 
 
+@pytest.mark.slow
 def test_a_reproducer_uses_only_an_empty_database_that_is_given_to_it(other_redis, tmp_path):
     finding = finding_of(tmp_path, REDIS_QUEUE + POPPING_WORKER, Check("killed", "the start of job a #1"))
     url = f"redis://127.0.0.1:{other_redis.url.port}/0"
@@ -66,6 +68,7 @@ def test_a_reproducer_uses_only_an_empty_database_that_is_given_to_it(other_redi
     assert other_redis.admin.execute("LRANGE", "jobs", 0, -1) == [b"real"]
 
 
+@pytest.mark.slow
 def test_the_guard_is_active_while_a_reproducer_is_confirmed(other_redis, tmp_path):
     only_in_reproducer = (
         "if did.__module__ == 'sitecustomize':\n"
@@ -77,6 +80,7 @@ def test_the_guard_is_active_while_a_reproducer_is_confirmed(other_redis, tmp_pa
     assert other_redis.admin.execute("DBSIZE") == 0
 
 
+@pytest.mark.slow
 def test_a_reproducer_that_needs_the_clock_of_the_database_does_not_show_the_bug(tmp_path):
     finding = finding_of(tmp_path, SQLITE_QUEUE + LEASING_WORKER, KILL_AFTER_JOB)
     assert finding.reproduction is Reproduction.NOT_SHOWN
@@ -85,6 +89,7 @@ def test_a_reproducer_that_needs_the_clock_of_the_database_does_not_show_the_bug
     )
 
 
+@pytest.mark.slow
 def test_a_missing_job_does_not_confirm_a_reproducer_that_advances_the_clock(tmp_path):
     finding = finding_of(tmp_path, SQLITE_QUEUE + MARKING_WORKER, Check("killed", "the start of job a #1"))
     assert (finding.diagnostic.kind, finding.reproduction) == (Kind.JOB_LOST, Reproduction.NOT_RUN)
@@ -93,12 +98,14 @@ def test_a_missing_job_does_not_confirm_a_reproducer_that_advances_the_clock(tmp
     )
 
 
+@pytest.mark.slow
 def test_a_reproducer_is_confirmed_on_a_server(tmp_path):
     worker = POPPING_WORKER.replace("queue = connect()", "queue = connect(); open('only one worker', 'x')")
     finding = finding_of(tmp_path, REDIS_QUEUE + worker, Check("together", "1"))
     assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("worker", "check"),
     [
@@ -112,6 +119,7 @@ def test_a_reproducer_is_confirmed(worker, check, tmp_path):
     assert (finding.reproduction, finding.reproduction_detail) == (Reproduction.CONFIRMED, "")
 
 
+@pytest.mark.slow
 def test_only_the_first_of_similar_reproducers_is_run(tmp_path):
     with runner_for(tmp_path, SQLITE_QUEUE + PEEKING_WORKER) as runner:
         runner.run(KILL_AFTER_JOB)
@@ -142,6 +150,7 @@ def test_only_the_outcome_of_the_finding_confirms_a_reproducer(symptom, completi
     assert symptom.is_shown_by(completions) is is_shown
 
 
+@pytest.mark.slow
 def test_a_reproducer_that_did_not_show_the_bug_is_not_hidden_by_a_similar_one(tmp_path):
     only_in_reproducer = "if did.__module__ == 'sitecustomize':\n    put = lambda job: sys.exit('no queue')\n"
     with runner_for(tmp_path, SQLITE_QUEUE + PEEKING_WORKER + only_in_reproducer) as runner:
@@ -153,6 +162,7 @@ def test_a_reproducer_that_did_not_show_the_bug_is_not_hidden_by_a_similar_one(t
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failure", ["1 / 0", "__import__('os')._exit(1)"], ids=["exception", "exit"])
 def test_a_finding_is_kept_if_its_reproducer_cannot_be_written(failure, tmp_path):
     break_writer = (
@@ -189,6 +199,7 @@ if __name__ == "__main__":
     assert not alive
 
 
+@pytest.mark.slow
 def test_a_connection_that_only_the_reproducer_opens_is_reported(tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()

@@ -59,6 +59,7 @@ def worker():
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keeps_fetching", "backoff_s"),
     [pytest.param("True", 300, id="long back-off"), pytest.param("queue.llen('jobs')", 0, id="stops by design")],
@@ -70,6 +71,7 @@ def test_a_worker_is_not_blamed_for_a_pause(keeps_fetching, backoff_s, tmp_path)
     assert result.status is Status.PASSED, result.message
 
 
+@pytest.mark.slow
 def test_a_worker_that_does_not_listen_again_has_stalled(tmp_path):
     with runner_for(tmp_path, LISTENING_WORKER.format(new_listener="connect")) as runner:
         assert ("unanswered", "LISTEN jobs #1") in {(check.technique, check.part) for check in runner.checks}

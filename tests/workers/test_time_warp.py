@@ -127,6 +127,7 @@ def time_a_wait(tmp_path):
         yield time_a_wait
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wait", WARPED_WAITS)
 def test_a_wait_is_skipped_but_does_not_end_early(wait, time_a_wait):
     timing = time_a_wait(wait, 3)
@@ -134,6 +135,7 @@ def test_a_wait_is_skipped_but_does_not_end_early(wait, time_a_wait):
     assert 0 < timing.skipped_s < 3.2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wait", OTHER_WAITS)
 def test_no_time_is_skipped_during_other_waits(wait, time_a_wait):
     timing = time_a_wait(wait, 0.3)
@@ -179,6 +181,7 @@ def test_the_patches_are_undone_at_the_end_of_the_context(tmp_path):
     assert patchable() == originals
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("pause", "status"),
     [

@@ -20,6 +20,8 @@ from tests.workers.check_files import (
     runner_for,
 )
 
+pytestmark = pytest.mark.slow
+
 SHIPPED_LOOP = Path(__file__).parents[2] / "examples" / "worker_loop.py"
 
 SPAWNING_WORKER = """

@@ -99,6 +99,7 @@ def random_program(files, topic, seed):
     return [partial(act, number, [operation() for _ in range(length)]) for number, length in enumerate(lengths)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("topic", TOPICS)
 def test_the_reduction_loses_no_outcome(files, topic):
     host = ProcessHost if topic == "lockf" else None

@@ -66,6 +66,7 @@ def random_program(keys, topic, seed):
     return [partial(send_packets, keys.url, [packet() for _ in range(length)]) for length in lengths]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("topic", TOPICS)
 def test_the_reduction_loses_no_outcome(keys, topic):
     for seed in range(6):

@@ -11,6 +11,8 @@ from fencepost.backends.sql.dialects import SQLITE
 from fencepost.backends.sql.effects import Verb
 from tests.backends.sql.shop import CATALOG, integer, shop_analyzer, show, text
 
+pytestmark = pytest.mark.unit
+
 UUID = "0123456789abcdef0123456789abcdef"
 
 

@@ -86,6 +86,7 @@ NEEDS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("space", "programs"), NEEDS.values(), ids=NEEDS)
 def test_the_comparison_catches_a_relation_that_overlooks(lab, space, programs):
     expected = lab.explore(programs, Independence(reduces=False)).outcomes
@@ -129,6 +130,7 @@ def checkout(customer, level):
     return Program(tuple(statements), level)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", [None, "read committed"])
 def test_the_number_of_schedules_follows_the_conflicts_and_not_the_length(lab, level):
     assert lab.explore([checkout(1, level), checkout(2, level)], Independence()).schedules <= 8

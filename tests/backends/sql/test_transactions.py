@@ -6,6 +6,8 @@ from fencepost.schedules.footprints import OPAQUE, Space
 from fencepost.schedules.independence import Independence
 from tests.backends.sql.shop import shop_analyzer, show
 
+pytestmark = pytest.mark.unit
+
 ANALYZER = shop_analyzer()
 UPDATE = "UPDATE item SET stock = 0 WHERE id = 1"
 

@@ -18,6 +18,8 @@ from fencepost.schedules.strategies import replay
 from fencepost.schedules.threads import ThreadHost
 from tests.backends.sqlite.helpers import SCHEMA, results, script, timeline
 
+pytestmark = pytest.mark.unit
+
 READ = "SELECT val FROM item WHERE id = 1"
 WRITE = "UPDATE item SET val = val + 1 WHERE id = 1"
 INSERT = "INSERT INTO item VALUES (?, 0)"

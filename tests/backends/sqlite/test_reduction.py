@@ -35,6 +35,7 @@ def program(*statements, has_timeout=True):
     return Program(statements, has_timeout)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mode", "by_rows", "seeds"), [("DELETE", True, range(8)), ("WAL", True, range(8)), ("DELETE", False, range(8, 12))]
 )
@@ -44,6 +45,7 @@ def test_random_programs_have_the_outcomes_of_brute_force(mode, by_rows, seeds):
             assert_loses_nothing(lab, random_programs(seed))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", MODES)
 def test_random_programs_on_two_files_have_the_outcomes_of_brute_force(mode):
     with laboratory_with_attached(mode) as lab:
@@ -77,6 +79,7 @@ NEEDS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "overlooked", "programs"), NEEDS.values(), ids=NEEDS)
 def test_the_comparison_catches_a_relation_that_overlooks(mode, overlooked, programs):
     broken = BrokenIndependence(overlooked) if isinstance(overlooked, Space) else Overlooking(overlooked)

@@ -6,6 +6,8 @@ import pytest
 
 from fencepost.backends.sqlite.statements import Kind, classify, with_literals
 
+pytestmark = pytest.mark.unit
+
 
 @pytest.mark.parametrize(
     ("sql", "kind"),

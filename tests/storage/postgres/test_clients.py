@@ -65,6 +65,7 @@ def confirmed_diagnostic(result):
     return result.finding.diagnostic
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("client", CHECK_FILES)
 def test_the_correct_call_passes_and_the_incorrect_ones_fail(client, server, tmp_path):
     source = CHECK_FILES[client]

@@ -70,6 +70,7 @@ def shipped():
         yield runner
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("technique", ["blocked", "crowd", "interleave", "interrupt", "kill", "programs", "server"])
 def test_the_shipped_queue_passes(technique, shipped):
     results = list(run_technique(shipped, technique, effort=0.1))
@@ -77,6 +78,7 @@ def test_the_shipped_queue_passes(technique, shipped):
     assert sum(result.stats.total() for result in results) > 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("technique", FAULTS)
 def test_a_fault_is_found(technique, tmp_path):
     source = SHIPPED.read_text()

@@ -228,6 +228,7 @@ def run_check(directory, source, technique, part, seed=1):
         return runner.run(Check(technique, part, seed=seed))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not find_spec("libfaketime"), reason="libfaketime exists only for Linux on x86-64")
 @pytest.mark.parametrize(
     ("old", "new", "status"),
@@ -266,6 +267,7 @@ def test_schemas_types_functions_and_views_are_restored(tmp_path):
     assert result.stats.by_key()["of"] == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "status"), [("", Status.PASSED), ("-csynchronous_commit=off", Status.FAILED)])
 def test_each_call_may_open_a_connection(options, status, tmp_path):
     source = COUNTER.replace('OPTIONS = ""', f"OPTIONS = {options!r}")
@@ -277,6 +279,7 @@ def test_a_call_may_listen_with_a_timeout(tmp_path):
     assert result.status is Status.PASSED, result.message
 
 
+@pytest.mark.slow
 def test_a_worker_may_create_tables_before_and_after_it_starts(tmp_path):
     """The second check then begins with another schema, and must not use the connection of the first."""
     with runner_for(tmp_path, WORKER) as runner:
@@ -297,6 +300,7 @@ def test_a_fork_that_reconnects_passes(tmp_path):
         assert runner.run(Check("forks", "at the same time", seed=1, effort=0.2)).status is Status.PASSED
 
 
+@pytest.mark.slow
 def test_the_timeline_of_a_double_claim_shows_the_wait_and_the_automatic_commit(tmp_path):
     timeline = run_check(tmp_path, QUEUE, "interleave", "claim").finding.diagnostic.timeline
     assert [(entry.actor, entry.text.partition(" jobs")[0]) for entry in timeline[-7:-2]] == [

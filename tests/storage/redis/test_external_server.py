@@ -89,6 +89,7 @@ def run_redis_cli(server, command_line):
             server.admin.pipeline(["SELECT", 0], command)
 
 
+@pytest.mark.slow
 def test_a_database_that_a_killed_run_has_left_is_flushed_only_by_the_user(server, tmp_path):
     kill_a_run(server, tmp_path)
     database, *_ = server.admin.execute("HKEYS", LOANS_KEY)
@@ -103,6 +104,7 @@ def test_a_database_that_a_killed_run_has_left_is_flushed_only_by_the_user(serve
     assert check(tmp_path, REDIS_LIST, "-k", "answers", "--database", server.url.text).returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("url", ["valkey://:s3cret@127.0.0.1:{}/0", "redis://default:s3cret@[::1]:{}"])
 def test_a_password_is_used_and_never_shown(url, server, tmp_path):
     server.admin.execute("CONFIG", "SET", "requirepass", "s3cret")
@@ -124,6 +126,7 @@ def test_another_host_or_database_is_refused(elsewhere, server, tmp_path):
     assert times_executed(server, "rpush") == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_external", [False, True], ids=["own", "external"])
 @pytest.mark.parametrize(("source", "exit_status"), [(REDIS_LIST, 0), (TWO_COMMANDS, 1)], ids=["correct", "faulty"])
 def test_the_url_from_the_import_leads_to_the_storage(source, exit_status, is_external, server, tmp_path, monkeypatch):
@@ -163,6 +166,7 @@ def forwarded_port(target_port):
             proxy.shutdown()
 
 
+@pytest.mark.slow
 def test_the_server_closes_a_connection_even_behind_a_forwarded_port(server, tmp_path):
     """As many commands must reach the server as without the forwarding: none after the connection was closed."""
 
@@ -175,6 +179,7 @@ def test_the_server_closes_a_connection_even_behind_a_forwarded_port(server, tmp
         assert faults_and_commands(server.url.port) == faults_and_commands(port)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [["explore"], ["bench", "--seconds", 0.1], ["chaos", "--minutes", 0.01, "--technique", "kill"]],
@@ -195,6 +200,7 @@ def test_hypothesis_may_use_a_server_that_the_check_file_may_not(server, tmp_pat
     assert times_executed(server, "smembers") > 0
 
 
+@pytest.mark.slow
 def test_the_processes_of_versions_cannot_flush_the_server(server, tmp_path):
     flushes_in_another_version = """
 import sys
@@ -209,6 +215,7 @@ def put(q, text: str):
     assert "refused FLUSHALL" in run.stdout
 
 
+@pytest.mark.slow
 def test_a_version_that_is_slow_to_import_leaves_no_database_behind(server, tmp_path):
     """The first random call sequence uses only the first version, so it can end before the second has started."""
     second_version_is_slow = """
@@ -225,6 +232,7 @@ if _is_second_version():
     assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE
 
 
+@pytest.mark.slow
 def test_the_processes_of_versions_work_in_the_borrowed_database(server, tmp_path):
     run = check(tmp_path, REDIS_LIST + "VERSIONS = ['', '']\n", "-k", "versions", "--database", server.url.text)
     assert run.returncode == 0, run.stdout

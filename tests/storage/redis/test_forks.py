@@ -70,17 +70,20 @@ def test_forks_that_share_a_connection_are_found(tmp_path):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", [TAKES_TURNS, RECONNECTS, USES_POOL], ids=["lock", "forked", "pool"])
 def test_forks_that_take_turns_or_reconnect_pass(source, tmp_path):
     assert_passed(check_source(tmp_path, source, AT_THE_SAME_TIME))
 
 
+@pytest.mark.slow
 def test_a_fork_that_waits_in_a_blocking_command_passes(tmp_path):
     with Runner(write_check_file(tmp_path, LOCKS_WITH_A_LIST)) as runner:
         for part in ("at the same time", "in the middle", "exit in the middle"):
             assert_passed(runner.run(Check("forks", part, seed=1, effort=0.2)))
 
 
+@pytest.mark.slow
 def test_a_fork_that_releases_the_lock_of_its_parent_is_found(tmp_path):
     source = replace_once(LOCKS_WITH_A_LIST, "self.owner == os.getpid()", "self.owner")
     result = check_source(tmp_path, source, Check("forks", "exit in the middle", seed=1, effort=0.2))

@@ -93,6 +93,7 @@ def assert_reproduces(result, server):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 def test_a_job_that_is_lost_between_two_commands_is_found(tmp_path, server):
     checks = [(technique, "give_back") for technique in [*TECHNIQUES, "interleave"]]
     for result in run_checks(tmp_path, NON_ATOMIC_LIST, checks):
@@ -100,6 +101,7 @@ def test_a_job_that_is_lost_between_two_commands_is_found(tmp_path, server):
         assert_reproduces(result, server)
 
 
+@pytest.mark.slow
 def test_a_script_is_atomic(tmp_path):
     checks = [(technique, "give_back") for technique in TECHNIQUES]
     checks += [("interleave", "take"), ("crowd", "1")]
@@ -108,6 +110,7 @@ def test_a_script_is_atomic(tmp_path):
         assert result.stats
 
 
+@pytest.mark.slow
 def test_a_late_result_of_a_cancelled_task_that_the_next_call_receives_is_found(tmp_path, server):
     (result,) = run_checks(tmp_path, DROPS_BUFFERED_RESULTS, [("cancel", "short")])
     assert any("await cancelled_unanswered(call_" in line for line in result.reproducer), result
@@ -136,6 +139,7 @@ def test_an_operation_without_a_command_does_not_make_the_client_look_unseen(tmp
     assert "Python's sockets" not in result.message
 
 
+@pytest.mark.slow
 def test_the_users_server_is_left_empty(tmp_path, server):
     checks = [("kill", "give_back"), ("kill", "take")]
     faulty, correct = run_checks(tmp_path, NON_ATOMIC_LIST, checks, database=server.url.text)

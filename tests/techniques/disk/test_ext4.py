@@ -9,6 +9,8 @@ from fencepost.storage.directory import Entry
 from fencepost.techniques.disk.events import ROOT_DIRECTORY, AllSynced, FileChanged, FileSynced, Name, NamesChanged
 from fencepost.techniques.disk.ext4 import BLOCK_BYTES, Ext4Disk, ext4_crash_states
 
+pytestmark = pytest.mark.unit
+
 OLD = 2
 NEW = 3
 BLOCK = b"x" * BLOCK_BYTES

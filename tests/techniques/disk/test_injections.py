@@ -6,6 +6,8 @@ import pytest
 
 from fencepost.techniques.disk.injections import possible_injections
 
+pytestmark = pytest.mark.unit
+
 
 def injections_in(trace):
     return list(possible_injections(trace, Path("/data")))

@@ -137,6 +137,7 @@ def diagnostic_of(result):
     return result.finding.diagnostic
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "culprit"),
     [
@@ -243,6 +244,7 @@ def status(file):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source",
     [

@@ -11,6 +11,7 @@ from pathlib import Path
 from threading import Thread
 from typing import NamedTuple
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -335,6 +336,7 @@ def test_restoring_a_snapshot_gives_the_same_directory(program):
     assert times(restored) == times(snapshot)
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(PROGRAMS, st.randoms(use_true_random=False))
 def test_a_power_loss_keeps_what_was_synced_and_invents_nothing(program, random):

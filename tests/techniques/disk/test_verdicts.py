@@ -152,6 +152,7 @@ def run_check(directory, write, technique="syscalls", part="write", seeds=6):
         return [runner.run(replace(check, seed=seed)) for seed in range(seeds)]
 
 
+@pytest.mark.slow
 @needs_strace
 def test_a_file_that_is_replaced_passes(tmp_path):
     results = run_check(tmp_path, REPLACED)
@@ -166,6 +167,7 @@ def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tm
     assert {result.finding.diagnostic.trigger for result in results} == {Trigger.KILL, Trigger.IO_ERROR}
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     "write", [IGNORES_ERRORS, IGNORES_RENAME_ERRORS.format(""), IGNORES_RENAME_ERRORS.format(", src_dir_fd=0")]
@@ -174,6 +176,7 @@ def test_ignoring_a_disk_error_fails(write, tmp_path):
     assert {result.status for result in run_check(tmp_path, write)} == {Status.FAILED}
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     ("write", "guarantee", "status", "lost"),
@@ -192,6 +195,7 @@ def test_a_power_loss_leaves_what_was_synced(write, guarantee, status, lost, tmp
         assert bool(result.stats.by_key().get("of them broken")) == (write in (REPLACED, IN_PLACE))
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     ("write", "guarantee", "status"),
@@ -251,6 +255,7 @@ def put(path, value=(1, 2)):
 """
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(
     ("write", "status"),

@@ -14,6 +14,7 @@ def check(name):
     return Check(technique, part, seed=1, effort=0.2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "names"),
     [
@@ -32,6 +33,7 @@ def test_a_correct_lock_passes(system, names, tmp_path):
     assert all(result.stats.tried_anything for result in results)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "name", "message"),
     [
@@ -53,6 +55,7 @@ def test_an_incorrect_lock_is_found_and_reproduced(system, name, message, tmp_pa
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 def test_the_other_operations_of_a_file_with_a_lock_are_checked(tmp_path):
     path = write_check_file(tmp_path, systems.FLOCK + systems.RACY_COUNTER)
     result = run_check(path, check("interleave increment"))

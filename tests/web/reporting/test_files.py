@@ -3,11 +3,15 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.files import write_results
 from fencepost.web.results import Results, Symptom
 from tests.web.reporting.samples import accepting, blocked, crash, race, report_of, results_of, text_of
+
+pytestmark = pytest.mark.unit
 
 DIRECTORY = Path("results")
 GITHUB = {"GITHUB_ACTIONS": "true"}

@@ -11,6 +11,8 @@ from fencepost.web.reporting.causes import find_causes
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario, Skip, Symptom
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
 
+pytestmark = pytest.mark.unit
+
 MYSQL = UnsupportedStack("uses MySQL, which is not supported")
 
 
