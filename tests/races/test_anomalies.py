@@ -414,3 +414,12 @@ def test_a_row_that_is_read_by_one_key_and_written_by_another_is_blamed_only_if_
     assert "wallet" not in error.diagnostic.message
     assert "member" in error.diagnostic.message
     assert found(clients, partial(pay, keys[0])).anomaly == "lost update (P4)"
+
+
+@pytest.mark.parametrize("value", ["balance - 100", 'COALESCE("account"."balance", 0) - 100'])
+def test_a_relative_update_overwrites_nothing(clients, value):
+    def withdraw(db, _who):
+        if db.value("SELECT balance FROM account WHERE id = 1") >= 100:
+            db(f"UPDATE account SET balance = ({value}) WHERE id = 1")
+
+    assert found(clients, withdraw).anomaly == "check-then-act"

@@ -12,7 +12,7 @@ from fencepost.web.records import Response
 
 def test_harm_is_told_from_noise(project):
     # Every request also creates the row of a settings singleton, which must not taint it.
-    outcome = project("django_triage").run()
+    outcome = project("django_triage").run("test_club.py")
     assert outcome.symptoms() == {
         "POST /harmful/admit": {"accepted-twice"},
         "POST /harmful/book": {"lost-update"},
@@ -37,6 +37,17 @@ def test_harm_is_told_from_noise(project):
     assert stuck["key"]["subject"] == "club_export"
     assert "expire" in stuck["help"]
     assert "alert" in outcome.obstacles("POST /harmful/pay_and_alert")[0]
+
+
+def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
+    findings = project("django_triage").run("test_tab.py::test_settling").report["findings"]
+    assert [each["symptom"] for each in findings if len(each["endpoints"]) == 2] == ["not-serializable"]
+
+
+def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
+    (finding,) = project("django_triage").run("test_tab.py::test_printing").report["findings"]
+    assert "an update of club_member is lost" in finding["message"]
+    assert "reads club_member" in finding["notes"][0]
 
 
 @pytest.mark.parametrize(

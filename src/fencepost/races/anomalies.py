@@ -4,7 +4,7 @@ The abbreviations are those of Berenson et al. and of Adya, as Kleppmann's Hermi
 """
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import chain, pairwise, permutations
@@ -19,7 +19,8 @@ from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import ACTOR_NAMES, Refusal
 from fencepost.text import listed
 
-_RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=[\s(]*("?\w+"?\.)?"?\1\b', re.IGNORECASE | re.DOTALL)
+_RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=(?:\s|\w*\()*("?\w+"?\.)?"?\1\b', re.IGNORECASE | re.DOTALL)
+"""Such as ``SET n = n + 1`` or ``SET "n" = (COALESCE("t"."n", 0) + 1)``."""
 _UPDATE = re.compile(r"\bUPDATE\b.*\bSET\b", re.IGNORECASE | re.DOTALL)
 
 
@@ -88,11 +89,8 @@ _Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
 
 
 def conclude(
-    observation: Observation, verdict: Verdict, catalog: Catalog, ignored_tables: Collection[str] = ()
+    observation: Observation, verdict: Verdict, catalog: Catalog, matters: Callable[[Statement], bool] = lambda _: True
 ) -> Conclusion:
-    def matters(statement: Statement) -> bool:
-        return all(region.name not in ignored_tables for region in statement.effects.regions)
-
     execution = observation.execution
     by_actor = [
         [narrow_writes(each, observation, catalog) for each in statements_of(execution, actor) if matters(each)]

@@ -7,6 +7,7 @@ from fencepost.kinds import Kind, Trigger
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
 from fencepost.races.anomalies import Anomaly, Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
+from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.text import counted
@@ -60,14 +61,20 @@ _EFFECT_KINDS = {
 }
 
 
-def conclude_race(run: Run) -> Conclusion:
-    return conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), run.stage.seed.catalog, SESSION_TABLES)
+def conclude_race(run: Run, table: str | None = None) -> Conclusion:
+    """A request may race on many tables. With ``table``, explain only what has happened to that one."""
+
+    def matters(statement: Statement) -> bool:
+        tables = statement.effects.tables
+        return table in tables if table else tables.isdisjoint(SESSION_TABLES)
+
+    return conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), run.stage.seed.catalog, matters)
 
 
 def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Recording]) -> Finding:
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
-    conclusion = conclude_race(run)
+    conclusion = conclude_race(run, harm.subject if harm.symptom is Symptom.LOST_UPDATE else None)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     if scenario is Scenario.PAIR:
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
@@ -81,7 +88,9 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         location=_locate(harm, [*race.baseline.alone, run]),
         actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
-        difference=_difference(harm, run, race.baseline.nearest(run.changes), "a run without the race"),
+        difference=_difference(
+            harm, run, race.reference or race.baseline.nearest(run.changes), "a run without the race"
+        ),
         notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
         help=remedy_for(harm, conclusion.anomaly, recordings[0].orm),
     )

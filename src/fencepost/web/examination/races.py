@@ -22,6 +22,8 @@ class HarmfulRace:
     run: Run
     """If the endpoint is broken, its third actor makes the request once more."""
     baseline: Baseline
+    reference: Run | None = None
+    """If the endpoint is broken, the same three requests without a race."""
 
 
 class RequestRace:
@@ -116,12 +118,21 @@ class RequestRace:
             and self._is_guarded_by_session(race.baseline)
         ):
             return None
-        if harm.extra or harm.missing:
-            parts = [*self._parts, self._parts[0]]
-            afterwards = stage.run(*parts, schedule=schedule)
-            if is_broken(afterwards, race.baseline.serial) and is_broken(afterwards, [stage.run(*parts)]):
-                return replace(race, harm=as_broken(harm, race.run), run=afterwards)
-        return replace(race, harm=harm)
+        race = replace(race, harm=harm)
+        return self._with_later_request(race) if harm.extra or harm.missing else race
+
+    def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
+        """Make the first request once more. The endpoint is broken if no serial order explains its response."""
+        first, second = self._parts
+        afterwards = self._stage.run(first, second, first, schedule=race.run.execution.schedule)
+        if not is_broken(afterwards, race.baseline.serial):
+            return race
+        references = [self._stage.run(first, second, first)]
+        if not self._is_symmetric:
+            references.append(self._stage.run(second, first, first))
+        if not is_broken(afterwards, references):
+            return race
+        return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
 
     def _is_guarded_by_session(self, baseline: Baseline) -> bool:
         """Return whether a serial repeat is refused only because the first request has changed the session.
