@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from fencepost.web.project import PROJECT_DIRECTORY
 from fencepost.web.schemas.base import THE_COPY, Schema, SqliteSchema
 
 NOT_MIGRATED = f"{THE_COPY} lacks any constraint that only a migration creates, because the tests do not run Alembic"
@@ -14,11 +15,9 @@ _MAX_DEPTH = 5
 _NOT_SOURCE = ("node_modules", "site-packages", "__pycache__")
 _DEPENDS_ON_DIALECT = re.compile(r"\b(dialect|engine)\.name\b|\bpostgresql_(where|nulls_not_distinct)\b")
 _CONSTRAINT = re.compile(r"unique(?!=False)|constraint|trigger", re.IGNORECASE)
-_PROJECT = os.path.abspath(os.curdir)
-"""Where pytest has started. A test may change the working directory."""
 
 
-def alembic_caveats(schema: Schema, project: str = _PROJECT) -> list[str]:
+def alembic_caveats(schema: Schema, project: str = PROJECT_DIRECTORY) -> list[str]:
     migrations = sorted(_migrations(project))
     if not migrations:
         return []

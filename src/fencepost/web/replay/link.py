@@ -2,12 +2,13 @@
 
 import threading
 from collections.abc import Sequence
-from posix import _exit, closerange, getcwd  # tests may replace those of `os`
+from posix import _exit, closerange  # tests may replace those of `os`
 from typing import Any, NoReturn
 
 from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Blocked, NotExamined
+from fencepost.web.project import PROJECT_DIRECTORY
 from fencepost.web.replay.messages import Crash
 from fencepost.web.replay.tripwires import Tripwire
 from fencepost.web.stacks import request_stack
@@ -22,7 +23,6 @@ class Link:
         self._channel: Channel | None = None
         self._tripwires: Sequence[Tripwire] = ()
         self._lock = threading.RLock()
-        self._project = f"{getcwd()}/"
 
     def connect(self, channel: Channel, tripwires: Sequence[Tripwire] = ()) -> None:
         self._channel = channel
@@ -49,7 +49,7 @@ class Link:
         """End the replay. The application could catch an exception, and try another way."""
         sites = sorted(request_stack(), key=lambda site: INSTALLED_PACKAGES in site.path)
         if sites:
-            path = sites[0].path.rpartition(INSTALLED_PACKAGES)[2].removeprefix(self._project)
+            path = sites[0].path.rpartition(INSTALLED_PACKAGES)[2].removeprefix(f"{PROJECT_DIRECTORY}/")
             reason = f"{reason} ({path}:{sites[0].line})"
         if self._channel is None:
             raise kind(reason)

@@ -54,7 +54,8 @@ def test_with_overlapping_requests() -> None:
         assert list(threads.map(lambda _: Client().get("/meet").status_code, range(2))) == [200, 200]
 
 
-def test_that_writes_a_file(client: Client) -> None:
+def test_that_writes_a_file(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir("visits")
     client.post("/export")
 
 
