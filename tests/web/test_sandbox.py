@@ -19,6 +19,7 @@ from pathlib import Path
 import psycopg2
 import pytest
 
+from fencepost.report.paths import relative_path
 from fencepost.web.orms.base import Address
 from fencepost.web.replay import kernel
 from fencepost.web.replay.descriptors import detach_descriptors, file_positions
@@ -99,9 +100,10 @@ WRITES = {
 
 @pytest.mark.parametrize("write", WRITES.values(), ids=WRITES)
 def test_a_write_is_stopped_and_names_its_file_and_line(sandboxed, precious, scratch, monkeypatch, write):
+    this_file = relative_path(__file__)
     monkeypatch.chdir(scratch)
     obstacle = sandboxed(lambda: write(precious)).obstacle
-    assert f"the file {precious} ({__file__}:" in obstacle
+    assert f"the file {precious} ({this_file}:" in obstacle
 
 
 def test_temporary_files_and_reads_are_allowed(sandboxed, precious):
