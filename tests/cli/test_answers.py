@@ -30,6 +30,7 @@ def test_the_format_of_a_saved_baseline_does_not_change(tmp_path):
     assert (tmp_path / "mine.answers.txt").read_text() == SAVED
 
 
+@pytest.mark.slow
 def test_an_object_is_readable_and_still_matches_its_earlier_format(tmp_path):
     source = CHECK_FILE.replace('{"at": time.time()}', 'types.SimpleNamespace(owner="x" * 60)') + "import types\n"
     earlier = SAVED.replace("{'at': some float}  ", "('SimpleNamespace', {'owner': '" + "x" * 39)

@@ -50,6 +50,7 @@ def test_durable_pins_the_pragmas_unless_the_file_guarantees_durability(
     assert bench(tmp_path, "mine.py").returncode == status_without_option
 
 
+@pytest.mark.slow
 def test_a_file_that_violates_its_model_is_not_measured(tmp_path):
     (tmp_path / "wrong.py").write_text(INBOX.read_text().replace("return row is not None", "return 7"))
     process = bench(tmp_path, "wrong.py")
@@ -57,6 +58,7 @@ def test_a_file_that_violates_its_model_is_not_measured(tmp_path):
     assert re.fullmatch(f"{problem}; run `fencepost gate` on the file for details", error_message(process))
 
 
+@pytest.mark.slow
 def test_a_file_that_takes_longer_to_import_than_a_turn_is_measured(tmp_path):
     (tmp_path / "slow.py").write_text(f"{INBOX.read_text()}\n__import__('time').sleep({TURN_S})\n")
     assert re.search(r"^take \(n=", bench(tmp_path, "slow.py").stdout, re.MULTILINE)

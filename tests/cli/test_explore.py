@@ -13,6 +13,7 @@ def explore(directory, source):
     return fencepost(directory, "explore", "mine.py")
 
 
+@pytest.mark.slow
 def test_a_model_is_shown_by_its_size_and_its_results(tmp_path):
     process = explore(tmp_path, INBOX.read_text())
     assert (process.returncode, process.stderr) == (0, "")

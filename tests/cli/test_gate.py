@@ -75,6 +75,7 @@ def test_v_prints_the_reproducer_and_keeps_the_verdict_last(tmp_path, broken_inb
     assert output.rstrip().endswith("verdict: invalid")
 
 
+@pytest.mark.slow
 def test_junit_xml_has_the_diagnostic(tmp_path, broken_inbox):
     output = gate(tmp_path, f"{broken_inbox}::replay[2-of-12]").stdout
     (failure,) = ET.fromstring(result_file(tmp_path, "junit.xml")).iter("failure")  # noqa: S314 - our own file
@@ -84,6 +85,7 @@ def test_junit_xml_has_the_diagnostic(tmp_path, broken_inbox):
     assert set(lines) <= set(output.splitlines())
 
 
+@pytest.mark.slow
 def test_the_return_values_of_a_file_without_a_model_are_shown(tmp_path):
     (tmp_path / "mine.py").write_text(WITHOUT_MODEL)
     process = gate(tmp_path, "mine.py", "-k", "answers")
@@ -198,6 +200,7 @@ def test_a_file_that_cannot_be_checked_is_unknown_with_a_reason(tmp_path, source
     assert "Traceback" not in process.stdout + process.stderr
 
 
+@pytest.mark.slow
 def test_the_modules_and_the_pytest_setup_of_the_project_have_no_effect(tmp_path):
     for name in ("model", "chaos", "stateful_tests", "worker", "conftest"):
         (tmp_path / f"{name}.py").write_text("raise RuntimeError")
@@ -205,12 +208,14 @@ def test_the_modules_and_the_pytest_setup_of_the_project_have_no_effect(tmp_path
     assert gate(tmp_path, INBOX, "-k", "replay").returncode == 0
 
 
+@pytest.mark.slow
 def test_the_pytest_plugins_of_the_user_are_not_loaded(tmp_path):
     (tmp_path / "fewer.py").write_text("def pytest_collection_modifyitems(items): del items[1:]\n")
     variables = {"PYTEST_PLUGINS": "fewer", "PYTHONPATH": f"{ROOT}/src:{tmp_path}"}
     assert "36 of 36 model transitions" in run(tmp_path, *COMMAND, "gate", INBOX, "-k", "replay", **variables).stdout
 
 
+@pytest.mark.slow
 def test_a_file_may_import_its_neighbors_but_they_do_not_shadow_the_standard_library(tmp_path):
     (tmp_path / "tests").mkdir()
     (tmp_path / "library.py").touch()
@@ -221,6 +226,7 @@ def test_a_file_may_import_its_neighbors_but_they_do_not_shadow_the_standard_lib
     assert "verdict: valid" in gate(tmp_path, "tests/check.py", "-k", "replay").stdout
 
 
+@pytest.mark.slow
 def test_an_interrupt_leaves_no_process(tmp_path):
     with start_interruptible(tmp_path, "gate", ROOT / "worker.py") as process:
         descendants = []
@@ -234,6 +240,7 @@ def test_an_interrupt_leaves_no_process(tmp_path):
     assert not alive
 
 
+@pytest.mark.slow
 def test_with_one_job_each_selected_file_is_imported_once(tmp_path):
     for name in ("one", "two", "test_not_selected"):
         (tmp_path / f"{name}.py").write_text(f"import os\nos.write(2, b'<{name}>')\ndef open(path): pass\n")

@@ -103,6 +103,7 @@ def test_a_counterexample_shows_the_times_and_the_outcome_of_each_call(tmp_path)
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("history", "options", "message"),
     [

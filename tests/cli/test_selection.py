@@ -43,6 +43,7 @@ def test_an_unknown_check_is_reported_with_those_of_its_technique(tmp_path):
     assert f"error: inbox.py: unknown check `kill[taken]` (available: {available})" in process.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keywords", "reason"),
     [("nothing", "no check matches the selection"), ("syscalls and short", "the selected checks tested nothing")],

@@ -146,6 +146,7 @@ def move(con):
     assert diagnose(tmp_path, ACCOUNTS + source, "kill").location.function == "move"
 
 
+@pytest.mark.slow
 @needs_strace
 @pytest.mark.parametrize(("technique", "part"), [("power_cut", "1"), ("syscalls", "set")])
 def test_a_file_that_is_overwritten_in_place_is_a_partial_write(technique, part, tmp_path):
@@ -175,6 +176,7 @@ def count(con): return con.execute("SELECT count(*) FROM t").fetchone()[0]
     assert diagnostic.message == "add() returns, but its write is lost if the machine loses power"
 
 
+@pytest.mark.slow
 def test_an_open_transaction_points_to_its_begin(tmp_path):
     source = """
 def move(con):
@@ -208,6 +210,7 @@ def add(con):
     )
 
 
+@pytest.mark.slow
 def test_a_hang_on_a_lock_file_points_to_the_call_that_left_it(tmp_path):
     source = """
 import os
@@ -296,6 +299,7 @@ def set_long(file): _set(file, [1, 2])
     assert diagnostic.message == "concurrent calls of set_short() and set_long() each write a part of the same file"
 
 
+@pytest.mark.slow
 def test_a_lock_that_an_early_return_keeps_needs_no_fault_and_no_race(tmp_path):
     source = """
 import builtins, fcntl, os

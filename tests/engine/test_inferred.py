@@ -60,6 +60,7 @@ def quick(technique, part):
 ANSWERS = quick("answers", "all")
 
 
+@pytest.mark.slow
 def test_two_clients_that_take_the_same_job_are_found(tmp_path):
     result = run_check(write_check_file(tmp_path, OPEN + ADD + RACY_TAKE), quick("interleave", "take"))
     assert result.status is Status.FAILED

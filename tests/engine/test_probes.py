@@ -127,6 +127,7 @@ def test_racing_calls_may_get_their_random_ids_in_either_order(tmp_path):
     assert run_check(path, quick("interleave", "short")).status is Status.PASSED
 
 
+@pytest.mark.slow
 def test_the_ids_that_racing_calls_return_are_read(tmp_path):
     result = run_check(write_check_file(tmp_path, UPLOADS.format(key=ID_FROM_TIME)), quick("interleave", "short"))
     assert_found(result, ".recv()")

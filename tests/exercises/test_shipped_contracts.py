@@ -68,6 +68,7 @@ def test_the_table_names_every_clause(contract, names_in_table):
     assert set(map(name_in_table, contract.clauses)) - names_in_table == set()
 
 
+@pytest.mark.slow
 def test_the_table_names_only_clauses_and_techniques(contract, names_in_table, techniques):
     known = set(map(name_in_table, contract.clauses)) | {f"`{technique}`" for technique in techniques}
     assert names_in_table - known == set()

@@ -86,6 +86,7 @@ def test_the_printed_line_accepts_the_weakness_but_no_bug_of_the_user(project):
     assert process.returncode == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["check_shop.py", "check_shop_sqlite.py"])
 def test_a_connection_that_stays_open_is_explained(project, name):
     path = project / name
@@ -100,6 +101,7 @@ def test_the_manual_shows_the_check_files_that_are_tested():
         assert path.read_text() in manual
 
 
+@pytest.mark.slow
 def test_a_partial_write_within_django_is_a_bug_of_the_user(project):
     path = with_view(project / "check_shop_sqlite.py", "/buy-in-two-transactions/")
     result = run_check(path, INTERRUPT)

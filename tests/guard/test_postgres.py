@@ -105,6 +105,7 @@ def wipe(con): psycopg.connect(con.info.dsn, dbname="shop", autocommit=True).exe
     assert f"refused a connection to database shop of PostgreSQL at 127.0.0.1:{shop.port}" in run.stdout
 
 
+@pytest.mark.slow
 def test_collecting_tests_leaves_the_database_alone(shop, tmp_path):
     (tmp_path / "mine.py").write_text(WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\n" + JOBS)
     (tmp_path / "test_mine.py").write_text("import fencepost\ntest_mine = fencepost.checks('mine.py')\n")
@@ -114,6 +115,7 @@ def test_collecting_tests_leaves_the_database_alone(shop, tmp_path):
     assert "refused a connection" in run.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", [["explore"], ["bench", "--seconds", "0.1"]], ids=["explore", "bench"])
 def test_commands_without_a_runner_are_guarded(arguments, shop, tmp_path):
     text = WIPE.format(shop=shop, delete=DELETES["psycopg"]) + "_wipe()\nSTORAGE = 'files'\n" + NOTES
@@ -157,6 +159,7 @@ def open(_url): return psycopg.connect(URL, autocommit=True)
     assert "kill point" in run.stdout
 
 
+@pytest.mark.slow
 def test_a_connection_that_the_import_leaves_open_is_explained(tmp_path):
     run = check(tmp_path, JOBS + "KEPT = psycopg.connect()\n")
     assert run.returncode == EXIT_UNKNOWN
@@ -189,6 +192,7 @@ def test_the_database_in_the_url_is_not_used(shop, tmp_path):
     assert "--database 'postgresql+psycopg://dev:***@127.0.0.1" in run.stdout
 
 
+@pytest.mark.slow
 def test_a_wrong_password_is_reported(shop, tmp_path):
     run = check(tmp_path, JOBS, "--database", replace(shop, password=f"{PASSWORD}!").text)
     assert run.returncode == EXIT_UNKNOWN
@@ -203,6 +207,7 @@ def test_an_error_that_quotes_the_url_shows_no_password(shop, tmp_path):
     assert f"dev:***@127.0.0.1:{shop.port}/fencepost_" in run.stdout
 
 
+@pytest.mark.slow
 def test_sigterm_leaves_no_database_behind(shop, tmp_path):
     (tmp_path / "mine.py").write_text(JOBS)
     command = [*COMMAND, "gate", "mine.py", "--database", shop.text]

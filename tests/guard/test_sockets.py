@@ -116,6 +116,7 @@ def test_a_worker_is_guarded_too(tmp_path):
     assert "mine.py:4: refused" in run.stdout
 
 
+@pytest.mark.slow
 def test_an_outgoing_connection_is_reported_once(tmp_path):
     with listener() as (port, received):
         run = check(tmp_path, SHOP.format(port=port).replace("charge(", "_charge("), "-k", "answers", "-n2")

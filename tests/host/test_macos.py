@@ -113,6 +113,7 @@ for module in pkgutil.walk_packages(fencepost.__path__, "fencepost."):
     assert run(tmp_path, sys.executable, "-c", code, **macos).stderr == ""
 
 
+@pytest.mark.slow
 def test_the_bugs_of_a_settings_file_are_found(gate, tmp_path):
     assert gate(SETTINGS, "-k", "interleave and short or (interrupt or kill) and set_both").returncode == 1
     failures = written(tmp_path)["failures"]

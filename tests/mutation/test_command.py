@@ -31,6 +31,7 @@ def test_a_surviving_mutant_fails_the_run():
     assert "expected a failure, got no finding" in run.stdout
 
 
+@pytest.mark.slow
 def test_a_correct_implementation_gets_every_check():
     run = run_mutation_tests(EQUIVALENT_MUTANT, "--technique", "blocked", "--effort", "0.01")
     assert (run.returncode, last_line(run)) == (0, "1 passed, 0 failed (6 checks run)")

@@ -58,6 +58,7 @@ def assert_passes(databases, selection, **variables):
     assert process.returncode == 0, process.stdout + process.stderr
 
 
+@pytest.mark.slow
 def test_psycopg2_and_the_refusals(postgres):
     databases = {"default": postgres, "other": postgres | {"NAME": "other"}}
     assert_passes(databases, "test_", SHOP_WITHOUT_PSYCOPG="1")
@@ -79,6 +80,7 @@ def test_sqlite(tmp_path):
     assert not (tmp_path / "real.db").exists()
 
 
+@pytest.mark.slow
 def test_outside_of_a_test_even_a_name_with_the_prefix_is_refused(postgres):
     process = run_python({"default": postgres | {"NAME": "test_shop"}}, "-c", RACE_WITHOUT_A_TEST)
     assert "Inconclusive: refusing to change the database test_shop" in process.stderr

@@ -281,6 +281,7 @@ def test_a_race_that_needs_a_lock_wait_in_the_server_is_reproduced(transaction, 
     assert any(line.endswith("# it has to wait for a lock before that") for line in result.reproducer)
 
 
+@pytest.mark.slow
 def test_a_task_on_redis_may_wait_for_a_thread(runner_for):
     with runner_for(MODEL + DRIVERS["redis"] + WAITS_FOR_A_THREAD) as runner:
         result = runner.run(Check("kill", "short", seed=1, patience_s=5))

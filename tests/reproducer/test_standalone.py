@@ -21,6 +21,7 @@ def test_imports_of_anything_but_tools_are_kept(name):
     assert standalone([f"from fencepost import {name}"]) == [f"from fencepost import {name}"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", TOOL_NAMES)
 def test_each_public_tool_can_be_pasted(name):
     source = "\n".join(standalone([f"from fencepost import {name}"]))

@@ -174,6 +174,7 @@ def test_the_handle_is_named_as_in_the_check_file_unless_that_name_is_taken(sour
     assert output_of(draft.lines)[-1] == "actual: 2"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["print", "repr", "os", "killed", "main", "path", "itertools", "in_a_copy"])
 def test_an_operation_may_have_a_name_that_the_reproducer_or_its_runtime_uses(name, write, output_of):
     source = LIST + f"def {name}(shop):\n    size = len(shop)\n    return size\n"

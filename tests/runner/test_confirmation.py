@@ -50,6 +50,7 @@ def verdict_of(result):
     return result.finding.reproduction, result.finding.reproduction_detail
 
 
+@pytest.mark.slow
 def test_a_lost_update_is_confirmed(tmp_path):
     assert verdict_of(check_source(tmp_path, RACY, INTERLEAVE)) == (Reproduction.CONFIRMED, "")
 

@@ -59,6 +59,7 @@ def take(con, name, quantity):
 """
 
 
+@pytest.mark.slow
 def test_a_timeout_is_shown_in_the_table_and_next_to_the_verdict(tmp_path):
     write_check_file(tmp_path, INBOX.read_text() + TIME_OUT_AT_CALL.format(30))
     process = gate(tmp_path, "mine.py::blocked[take]", "--seed", 1)
@@ -115,6 +116,7 @@ def test_killing_only_after_the_call_is_reported_as_a_caveat(tmp_path):
     assert process.stdout.rstrip().endswith("verdict: valid (not all was tried: kill)")
 
 
+@pytest.mark.slow
 def test_what_does_not_apply_is_no_caveat(tmp_path):
     write_check_file(tmp_path, WITHOUT_FAILPOINTS)
     checks = [Check("blocked", "make"), Check("interleave", "made"), Check("interleave", "make")]

@@ -76,6 +76,7 @@ def random_program(memory, seed):
     return [partial(execute, [operation() for _ in range(length)]) for length in lengths]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first_seed", range(0, 100, 50))
 def test_no_search_loses_an_outcome_of_brute_force(memory, first_seed):
     for seed in range(first_seed, first_seed + 50):

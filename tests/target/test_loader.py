@@ -178,6 +178,7 @@ def test_a_project_need_not_be_installed(file_name, import_line, tmp_path):
     assert_lost_update_is_reproduced(tmp_path, file_name, import_path="src")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "message"),
     [

@@ -104,6 +104,7 @@ def test_what_a_cancelled_task_leaves_behind_is_found(broken_move, symptom, tmp_
     assert symptom in process.stdout + process.stderr
 
 
+@pytest.mark.slow
 def test_a_task_that_ends_by_itself_is_no_leak(tmp_path):
     assert_passed(check_source(tmp_path, TRANSFER + move(cleanup=f"{ROLLBACK}; {START_BRIEF_TASK}"), CANCEL))
 
@@ -135,6 +136,7 @@ def test_a_swallowed_cancellation_is_counted(tmp_path):
     assert result.stats[SWALLOWED] >= 2
 
 
+@pytest.mark.slow
 def test_a_cancellation_that_propagates_is_not_counted_as_swallowed(tmp_path):
     assert check_source(tmp_path, TRANSFER + move(), CANCEL).stats[SWALLOWED] == 0
 

@@ -80,6 +80,7 @@ def test_a_mistake_in_the_check_file_is_explained(mistake, explanation, tmp_path
     assert explanation in message
 
 
+@pytest.mark.slow
 def test_an_open_that_fails_on_an_existing_storage_is_a_violation(tmp_path):
     result = check_source(tmp_path, TRANSFER + OPEN_THAT_WORKS_ONLY_ONCE + move(), Check("cancel", "short", seed=1))
     assert result.status is Status.FAILED

@@ -125,6 +125,7 @@ def test_a_compensation_that_would_really_run_is_refused(tmp_path):
         run_checks(path)
 
 
+@pytest.mark.slow
 def test_a_standalone_reproducer_shows_the_effects_without_the_declarations(tmp_path):
     source = f"{MEMBERS}{IN_TRANSACTION}EFFECTS = [_send, fencepost.unchecked(_undo)]"
     result = check_source(tmp_path, source, Check("kill", "join"))
@@ -138,6 +139,7 @@ def test_a_standalone_reproducer_shows_the_effects_without_the_declarations(tmp_
     ]
 
 
+@pytest.mark.slow
 def test_tasks_switch_and_are_cancelled_at_a_coroutine(tmp_path):
     source = """
 async def join(con, name="ann"):
@@ -205,6 +207,7 @@ EFFECTS = [fencepost.compensated(_send, by=_undo), _undo]
     assert_passed(check_source(tmp_path, MEMBERS + COMPENSATING + source, Check("interleave", "join", effort=0.2)))
 
 
+@pytest.mark.slow
 def test_trials_with_too_many_orders_are_counted(tmp_path):
     source = """
 def join(con, name=("ann", "bob")):

@@ -152,6 +152,7 @@ def test_a_finalizer_that_closes_the_session_of_the_parent_is_found(tmp_path):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["add", "all", "at the same time"])
 def test_a_handle_that_knows_its_process_passes(part, tmp_path):
     result = check_notes(tmp_path, "ForkSafeNotes", part)
@@ -159,6 +160,7 @@ def test_a_handle_that_knows_its_process_passes(part, tmp_path):
     assert result.stats[FORKS] > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("forked", "status"), [("", Status.FAILED), (FORKED_TAKES_OWNERSHIP, Status.PASSED)], ids=["without", "with"]
 )

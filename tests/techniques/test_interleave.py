@@ -247,6 +247,7 @@ def test_a_finding_has_the_fewest_calls_that_show_it(tmp_path):
     assert calls == ["B: add() returned", "B: add() returned", "A: add() returned"]
 
 
+@pytest.mark.slow
 def test_code_that_does_not_repeat_itself_is_sampled(tmp_path):
     result = check_source(tmp_path, COUNTER + ADD_WITH_RANDOM_READS, Check("interleave", "short", effort=0.1))
     assert_passed(result)

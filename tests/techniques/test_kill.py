@@ -142,6 +142,7 @@ def test_the_temporary_file_of_a_killed_process_is_gone_in_the_next_trial(tmp_pa
     assert_passed(check_source(tmp_path, MOVES_FILES_TO_THE_TEMPORARY_DIRECTORY, Check("kill", "take")))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])
 def test_the_reproducer_leaves_half_of_the_change(form, tmp_path):
     result = first_result(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS), "kill")

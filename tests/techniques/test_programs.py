@@ -3,6 +3,7 @@
 from itertools import combinations
 
 import hypothesis
+import pytest
 
 from fencepost.runner import Check, Runner, RunSettings, Status
 from fencepost.target.source import module_at
@@ -81,6 +82,7 @@ def test_a_failure_counts_if_it_happens_only_once(tmp_path):
     assert check_source(tmp_path, source, Check("programs", "1")).status is Status.FAILED
 
 
+@pytest.mark.slow
 def test_a_program_that_has_failed_is_tried_first_next_time(tmp_path):
     rare_bug = TAKE_THAT_IS_WRONG_IF.format(condition="results[-5:] == [True, False, False, False, True]")
     settings = RunSettings(examples=str(tmp_path / "examples"))

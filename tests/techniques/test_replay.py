@@ -122,6 +122,7 @@ def test_the_threads_of_a_call_may_share_its_connection(tmp_path):
     assert_technique_passes(check_file, "replay")
 
 
+@pytest.mark.slow
 def test_the_reproducer_for_a_solution_of_an_exercise_runs(tmp_path):
     ignores_expiry = (ROOT / "worker.py").read_text().replace("AND :now_ms < lease_until", "")
     failure = first_failure(write_worker_solution(tmp_path, ignores_expiry), "replay")

@@ -22,6 +22,7 @@ def check_threads(directory, source, part):
     return check_source(directory, source + THREADS, Check("threads", part, seed=1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", ["short", "add"])
 def test_a_lost_update_is_found_and_reproduced(part, tmp_path):
     result = check_threads(tmp_path, counter(lock=NO_LOCK), part)

@@ -16,6 +16,7 @@ from tests.web.conftest import PROJECTS
 ACCOUNT = "POST /v1/accounts/{number}"
 
 
+@pytest.mark.slow
 def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(project):
     outcome = project("sqlalchemy_setups").run("--fencepost-budget=1")
     assert "10 passed" in outcome.output
@@ -43,6 +44,7 @@ def test_each_kind_of_fixture_leads_to_the_copy_and_to_the_line_of_the_view(proj
     }
 
 
+@pytest.mark.slow
 def test_tests_that_run_on_postgres_with_a_production_isolation_level(project, monkeypatch):
     server = choose_server(None)
     name = f"{server.run_name}_setups"

@@ -1,5 +1,7 @@
 """Projects whose tests have one user, and plenty of everything."""
 
+import pytest
+
 from fencepost.web.examination.rivals.agenda import ALREADY_FOUND, NO_LIMIT, SAME_FOR_ALL
 
 
@@ -16,6 +18,7 @@ def scenarios(outcome, endpoint):
     return {exploration["scenario"] for exploration in outcome.report["endpoints"][endpoint]["explorations"]}
 
 
+@pytest.mark.slow
 def test_django_users_compete_whichever_way_they_log_in(project):
     outcome = project("django_market").run()
     assert contests(outcome) == [
@@ -49,6 +52,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
     assert "13 passed" in outcome.output
 
 
+@pytest.mark.slow
 def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     outcome = project("sqlalchemy_tickets").run()
     assert contests(outcome) == [

@@ -57,6 +57,7 @@ def test_a_row_that_comes_and_goes_at_startup_is_not_a_leftover(tmp_path):
     assert "stored as unfinished" not in outcome.output
 
 
+@pytest.mark.slow
 def test_a_driver_that_is_not_intercepted_is_reported_as_skipped(tmp_path):
     queue = SQLITE_QUEUE.replace("sqlite3.connect", "__import__('_sqlite3').connect")
     outcome = run_fencepost(tmp_path, queue + LEASING_WORKER, "gate", "mine.py", "-k", "storage")
@@ -77,6 +78,7 @@ def test_a_file_that_can_be_imported_only_on_an_empty_storage_is_checked(tmp_pat
     assert "runs job 'b'" in [entry.text for entry in result.finding.diagnostic.timeline]
 
 
+@pytest.mark.slow
 def test_a_python_process_that_the_import_starts_does_not_go_on_standby(tmp_path):
     setup = (
         "import subprocess\n"

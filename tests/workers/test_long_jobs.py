@@ -143,6 +143,7 @@ def test_a_slow_job_without_a_heartbeat_runs_twice(tmp_path):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 def test_a_job_that_blocks_its_heartbeat_task_is_a_warning_if_duplicates_are_permitted(tmp_path):
     result = result_of(tmp_path, SLOW, HEARTBEAT_TASK.format(body="send(job)"), promise="at least once")
     assert result.status is Status.WARNING

@@ -128,6 +128,7 @@ def test_only_the_first_of_similar_reproducers_is_run(tmp_path):
     assert finding.reproduction_detail == "the similar reproducer of killed[did a #1] was run instead"
 
 
+@pytest.mark.slow
 def test_the_reproducer_of_a_leftover_is_not_run(tmp_path):
     finding = finding_of(tmp_path, SQLITE_QUEUE + MARKING_WORKER, KILL_AFTER_JOB)
     assert finding.reproduction is Reproduction.NOT_RUN

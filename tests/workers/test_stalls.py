@@ -83,6 +83,7 @@ def test_a_worker_that_does_not_listen_again_has_stalled(tmp_path):
     assert result.finding.reproduction is Reproduction.CONFIRMED
 
 
+@pytest.mark.slow
 def test_a_worker_that_listens_again_passes(tmp_path):
     with runner_for(tmp_path, LISTENING_WORKER.format(new_listener="listen")) as runner:
         result = runner.run(Check("unanswered", "DELETE FROM jobs WHERE #1"))

@@ -140,6 +140,7 @@ def lock_range(command, descriptor):
     fcntl.fcntl(descriptor, command, struct.pack("hhqqi", fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lock", "host"),
     [

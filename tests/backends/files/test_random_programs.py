@@ -112,6 +112,7 @@ def has_part(part, access):
     return access.space is Space.DATA and dict(access.region.where).get("part") == part
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("topic", "is_overlooked"),
     [

@@ -64,6 +64,7 @@ each_dbapi_driver = pytest.mark.parametrize(
 )
 
 
+@pytest.mark.slow
 @each_dbapi_driver
 def test_a_new_connection_for_each_call(url, connect):
     def redeem(lock, who):

@@ -88,6 +88,7 @@ def test_the_comparison_catches_a_relation_that_overlooks(mode, overlooked, prog
         assert lab.explore(programs, broken).outcomes < expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("programs", "schedules"),
     [

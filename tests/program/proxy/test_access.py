@@ -115,6 +115,7 @@ def demand(server, admin):
     reload(server, admin)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["password", "md5", "scram-sha-256"])
 def test_logins(method, demand, proxy):
     url = url_with_address(demand(method), proxy.address)

@@ -24,6 +24,7 @@ def count(con): return con.execute("SELECT count(*) FROM adds").fetchone()[0]
 """
 
 
+@pytest.mark.slow
 def test_the_users_server_is_never_crashed(server, url, tmp_path):
     (tmp_path / "mine.py").write_text(COUNTER)
     settings = RunSettings(database=server.url.text)

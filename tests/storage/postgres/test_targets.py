@@ -312,5 +312,6 @@ def test_the_timeline_of_a_double_claim_shows_the_wait_and_the_automatic_commit(
     ]
 
 
+@pytest.mark.slow
 def test_a_race_that_needs_a_different_rival_for_each_statement_is_found(tmp_path):
     assert run_check(tmp_path, READS_TWO_TABLES, "interleave", "read").status is Status.FAILED

@@ -194,6 +194,7 @@ def test_other_commands_use_the_database_in_pyproject(arguments, server, tmp_pat
     assert server.admin.execute("INFO", "keyspace") == EMPTY_KEYSPACE
 
 
+@pytest.mark.slow
 def test_hypothesis_may_use_a_server_that_the_check_file_may_not(server, tmp_path):
     run = gate(tmp_path, f"{INBOX}::programs[1]", "--effort", 0.1, "--examples", f"valkey://{server.url.endpoint}")
     assert run.returncode == 0

@@ -64,6 +64,7 @@ def count(counter): return int(counter.ask("GET", "n"))
 """
 
 
+@pytest.mark.slow
 def test_forks_that_share_a_connection_are_found(tmp_path):
     result = check_source(tmp_path, CONNECTS_WHEN_FIRST_USED, AT_THE_SAME_TIME)
     assert result.message.endswith("because forks share one connection")

@@ -312,6 +312,7 @@ class History:
                 assert any(value.startswith(sector) for value in self.sectors[file, offset]), loss
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(PROGRAMS)
 def test_replaying_a_recording_gives_the_real_files(program):
@@ -323,6 +324,7 @@ def test_replaying_a_recording_gives_the_real_files(program):
     assert without_times(disk.after_power_loss({})) == without_times(real)
 
 
+@pytest.mark.slow
 @settings(max_examples=30, deadline=None)
 @given(PROGRAMS)
 def test_restoring_a_snapshot_gives_the_same_directory(program):

@@ -160,6 +160,7 @@ def test_a_file_that_is_replaced_passes(tmp_path):
     assert all(result.stats.by_key()["system calls cut"] > 5 for result in results)
 
 
+@pytest.mark.slow
 @needs_strace
 def test_a_file_that_is_written_in_place_is_lost_by_a_kill_and_on_a_full_disk(tmp_path):
     results = run_check(tmp_path, IN_PLACE)

@@ -75,11 +75,13 @@ def test_the_report_shows_what_a_death_does_and_what_was_not_tried(tmp_path):
     )
 
 
+@pytest.mark.slow
 def test_a_lock_that_waits_is_refused_with_a_remedy(tmp_path):
     with pytest.raises(ConfigError, match=r"enter\(\) waits while another handle holds the lock; .*blocking=False"):
         run_checks(write_check_file(tmp_path, systems.BLOCKING_FLOCK))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("system", "name"), [("STALE_CACHE", "interleave add"), ("FORGOTTEN_COMMIT", "kill add")])
 def test_other_state_in_a_handle_is_still_a_bug(system, name, tmp_path):
     result = run_check(write_check_file(tmp_path, getattr(systems, system)), check(name))
