@@ -35,7 +35,10 @@ def _with_other_keys(region: Region, observation: Observation, catalog: Catalog)
 
 
 def _key_columns(table: Table) -> set[str]:
-    """Any other column, such as a status, is likely to have had values in between that nobody has recorded."""
+    """Return the columns of the table's unique and foreign keys.
+
+    Only the first and the last version of a row are known. Keys rarely change in between, but a status often does.
+    """
     unique = {column for key in table.unique_keys for column in key.columns}
     return unique | {column for key in table.foreign_keys for column in key.columns}
 

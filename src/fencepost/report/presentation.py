@@ -100,7 +100,10 @@ def reproduction_caveat(finding: Finding) -> str | None:
 
 
 def _may_follow_from_sequential_bug(run: Run, group: Group) -> bool:
-    """Any technique can run into such a bug. If no rule explains the failure, it is blamed on the technique's fault."""
+    """Return whether this finding has only a general kind, and its file also has a bug that needs no fault.
+
+    Any technique can run into such a bug, and the diagnosis then blames the fault that the technique has injected.
+    """
     diagnostic = group.finding.diagnostic if group.finding else None
     if diagnostic is None or not diagnostic.kind.is_general or diagnostic.trigger is Trigger.NONE:
         return False

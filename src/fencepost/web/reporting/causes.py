@@ -68,7 +68,11 @@ def _group_of(finding: Finding) -> Hashable:
 
 
 def _cause_of(finding: Finding) -> Hashable:
-    """The table counts, since a helper that commits may write any. The line does not: it varies with an autoflush."""
+    """Return a key that is equal for findings with the same cause.
+
+    It includes the table, because a helper that commits may write any table. It leaves out the line, because SQLAlchemy
+    may flush the same write at different lines of a function.
+    """
     location = finding.diagnostic.location
     place = (location.path, location.function) if location else finding.endpoints[0]
     return finding.scenario is Scenario.CRASH, place, finding.subject
