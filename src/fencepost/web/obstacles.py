@@ -9,6 +9,10 @@ class NotExamined(Exception):
     """A request cannot be examined. The message continues the sentence "This endpoint ..."."""
 
 
+class Unsuitable(NotExamined):
+    """There is nothing to replay, or no need to. Unlike any other obstacle, this is no failure of a replay."""
+
+
 class Blocked(NotExamined):
     """The sandbox has stopped a replay from reaching something other than the copy."""
 

@@ -118,7 +118,7 @@ class EndpointResult:
     writes_sessions: bool = False
     """Whether a request has written sessions and nothing else. That does not count as writing."""
     test_to_accept: str = ""
-    """A test in which it has met an obstacle that needs acceptance."""
+    """A test in which it has met an obstacle."""
 
     @property
     def is_examined(self) -> bool:
@@ -171,7 +171,7 @@ class Results:
     def attribute_to(self, test: str) -> None:
         """Take note that these are the results of one test."""
         for endpoint in self.endpoints.values():
-            if endpoint.needs_acceptance:
+            if endpoint.obstacles:
                 endpoint.test_to_accept = test
 
     def add(self, other: "Results") -> None:

@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable
 
 from fencepost.web.jobs import Claim, Done, Job, JobCounts
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.obstacles import Unsuitable
 from fencepost.web.results import Results
 
 MAX_ATTEMPTS = 3
@@ -68,5 +68,5 @@ class Ledger:
             never_examined = self._failures.keys() - self._examined
             for name, features in self._passed_over.items():
                 if features & never_examined and not results.endpoint(name).obstacles:
-                    results.endpoint(name).add_obstacle(NotExamined(PASSED_OVER))
+                    results.endpoint(name).add_obstacle(Unsuitable(PASSED_OVER))
             return results

@@ -14,7 +14,7 @@ from fencepost.races.values import error_text
 from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import flask, starlette
 from fencepost.web.frameworks.base import IncomingRequest
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable
 from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
@@ -140,7 +140,7 @@ class Recorder:
             if sum(kept.features == candidate.features for kept in self._candidates) == self._max_alike:
                 return False
             if len(self._candidates) == MAX_KEPT * self._max_alike:
-                raise NotExamined(f"is not among the first {MAX_KEPT} writing requests of its test")  # noqa: TRY301
+                raise Unsuitable(f"is not among the first {MAX_KEPT} writing requests of its test")
             candidate.checkpoint.wait_until_detached()
         except NotExamined as obstacle:
             result.add_obstacle(obstacle)
@@ -153,7 +153,7 @@ class Recorder:
             raise trace.obstacle
         assert trace.orm and trace.snapshot and checkpoint  # noqa: S101, PT018 - or there would be an obstacle
         if request.status is None or request.status >= 500:
-            raise NotExamined("fails with a server error in its test")
+            raise Unsuitable("fails with a server error in its test")
         recording = Recording(
             endpoint=request.endpoint,
             test=self.test,
