@@ -61,6 +61,43 @@ def test_only_the_regression_tests_of_earlier_runs_are_deleted():
     assert {(DIRECTORY / name).read_text() for name in others} == {"not ours"}
 
 
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("web.html", b"<!doctype html><title>Fencepost: how we use it</title>"),
+        ("web.html", b"\xff\xfe<\x00"),
+        ("web.json", b'{"status": "passed", "endpoints": {}}'),
+        ("web.json", b"[]"),
+        ("web.json", b"// not even JSON"),
+    ],
+)
+def test_a_file_of_the_user_is_not_replaced_by_a_report(name, content):
+    write_results(report_of(results_of()))
+    (DIRECTORY / name).write_bytes(content)
+    report = write_results(report_of(results_of()))
+    assert (DIRECTORY / name).read_bytes() == content
+    assert report.status.exit_status == 2
+    error = f"results/{name} is not a report of Fencepost"
+    assert error in text_of(report)
+    (other,) = (path for path in DIRECTORY.glob("web.*") if path.name != name)
+    assert error in other.read_text()
+
+
+def test_the_reports_of_release_0_6_are_replaced():
+    DIRECTORY.mkdir()
+    (DIRECTORY / "web.html").write_text(
+        '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n'
+        '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
+        """<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">\n"""
+        "<title>Fencepost: failed</title>\n<style>"
+    )
+    keys = "status complete errors strict settings requests findings stale endpoints not_examined partly_examined"
+    (DIRECTORY / "web.json").write_text(json.dumps(dict.fromkeys([*keys.split(), "skipped", "caveats"])))
+    assert write_results(report_of(results_of())).errors == ()
+    assert json.loads((DIRECTORY / "web.json").read_text())["status"] == "passed"
+    assert "<title>Fencepost: passed" in (DIRECTORY / "web.html").read_text()
+
+
 def test_reports_that_cannot_be_written_are_an_error():
     (DIRECTORY / "web.json").mkdir(parents=True)
     report = write_results(report_of(results_of()))

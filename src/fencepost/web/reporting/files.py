@@ -1,6 +1,9 @@
 """Writes the results directory, and updates the file of accepted findings."""
 
+import os
+from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 
 from fencepost.errors import ConfigError
 from fencepost.report.paths import relative_path
@@ -9,19 +12,28 @@ from fencepost.web.reporting import json_report, page, regression_files
 from fencepost.web.reporting.accepted_file import identity, read_accepted, write_accepted
 from fencepost.web.reporting.report import Report
 
+_NOT_OURS = "is not a report of Fencepost; move that file, or give another directory with --fencepost-results"
+
 
 def write_results(report: Report) -> Report:
     """Return the report, with an error if its files cannot be written. None has the name of a file of the gate."""
     directory = report.options.directory
+    formats = []
+    for module in (json_report, page):
+        path = directory / module.FILE_NAME
+        if _may_replace(path, module.is_report):
+            formats.append(module)
+        else:
+            report = _with_error(report, f"cannot write the reports: {relative_path(path)} {_NOT_OURS}")
     try:
         if not directory.exists():  # otherwise it may be one of the user's own, with files that Git must not ignore
             directory.mkdir(parents=True)
             (directory / ".gitignore").write_text("*\n")
         replace_reproducers(directory, report.regression_files.values(), regression_files.PREFIX)
-        for module in (json_report, page):
+        for module in formats:
             (directory / module.FILE_NAME).write_text(module.render(report), encoding="utf-8")
     except OSError as error:
-        return replace(report, errors=[*report.errors, f"cannot write the reports: {error}"])
+        return _with_error(report, f"cannot write the reports: {error}")
     return report
 
 
@@ -39,7 +51,7 @@ def accept_findings(report: Report) -> Report:
             return replace(report, update=f"{name} is unchanged" if old else "nothing")
         write_accepted(path, new.values())
     except (ConfigError, OSError) as error:
-        return replace(report, errors=[*report.errors, f"cannot update {name}: {error}"])
+        return _with_error(report, f"cannot update {name}: {error}")
     changes = {
         "added": len(new.keys() - old.keys()),
         "updated": sum(new[key] != old[key] for key in new.keys() & old.keys()),
@@ -48,3 +60,17 @@ def accept_findings(report: Report) -> Report:
     summary = ", ".join(f"{verb} {count:,}" for verb, count in changes.items() if count)
     update = f"{summary} in {name}" + ("; give each entry a reason, and commit the file" if changes["added"] else "")
     return replace(report, entries=list(new.values()), update=update)
+
+
+def _may_replace(path: Path, is_report: Callable[[str], bool]) -> bool:
+    """A report is known by its content, since those of release 0.6 have no mark. A full disk leaves an empty file."""
+    if not os.path.lexists(path):
+        return True
+    try:
+        return path.is_file() and (not path.stat().st_size or is_report(path.read_text(encoding="utf-8")))
+    except (OSError, UnicodeDecodeError):
+        return False
+
+
+def _with_error(report: Report, error: str) -> Report:
+    return replace(report, errors=[*report.errors, error])

@@ -15,6 +15,8 @@ from fencepost.web.results import Competition, EndpointResult, Exploration, Find
 
 FILE_NAME = "web.json"
 
+_KEYS_OF_EVERY_RELEASE = frozenset({"status", "complete", "findings", "endpoints", "not_examined", "partly_examined"})
+
 
 def render(report: Report) -> str:
     results = report.results
@@ -38,6 +40,15 @@ def render(report: Report) -> str:
         "caveats": sorted(map(one_line, results.caveats)),
     }
     return json.dumps(document, indent=1) + "\n"
+
+
+def is_report(text: str) -> bool:
+    """Return whether any release has rendered this text."""
+    try:
+        document = json.loads(text)
+    except ValueError:
+        return False
+    return isinstance(document, dict) and document.keys() >= _KEYS_OF_EVERY_RELEASE
 
 
 def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:

@@ -1,5 +1,6 @@
 """Renders ``web.html`` from the template of that name."""
 
+import re
 from pathlib import Path
 
 from fencepost.report.page import load_template
@@ -23,6 +24,11 @@ from fencepost.web.reporting.report import Report
 
 FILE_NAME = "web.html"
 
+_HEAD_OF_EVERY_RELEASE = re.compile(
+    r"<!doctype html>\s*<html lang=\"en\">\s*<head>\s*(<meta [^>]*>\s*)+"
+    r"<title>Fencepost: (passed|failed|unknown)</title>"
+)
+
 _TEMPLATE_FUNCTIONS = (
     advice_on_obstacles,
     describe_entry,
@@ -44,3 +50,8 @@ _TEMPLATE_FUNCTIONS = (
 def render(report: Report) -> str:
     """Return the page, which needs no other file."""
     return load_template(Path(__file__).with_name(FILE_NAME), _TEMPLATE_FUNCTIONS).render(report=report)
+
+
+def is_report(text: str) -> bool:
+    """Return whether any release has rendered this text."""
+    return bool(_HEAD_OF_EVERY_RELEASE.match(text))
