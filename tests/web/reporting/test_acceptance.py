@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.errors import ConfigError
-from fencepost.web.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Blocked, NotExamined, UnsupportedStack
 from fencepost.web.reporting.accepted_file import AcceptedEndpoint, parse, read_accepted, render, write_accepted
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of, portable_path
@@ -176,6 +176,15 @@ def test_an_unsupported_endpoint_can_be_accepted_until_it_is_examined():
     assert read_accepted(FILE) == [AcceptedEndpoint(endpoint="PUT /report", test=TEST)]
     accept(supported)
     assert read_accepted(FILE) == []
+
+
+def test_if_most_replays_fail_their_endpoints_can_be_accepted():
+    failing = {name: blocked(Blocked("writes a file")) for name in ("PUT /a", "PUT /b")}
+    assert accept(results_of(endpoints={"PUT /a": failing["PUT /a"]})).entries == []
+    report = accept(results_of(endpoints=failing))
+    assert [entry.endpoint for entry in report.entries] == ["PUT /a", "PUT /b"]
+    assert report.status.exit_status == 0
+    assert report_of(Results(2, failing), report.entries).status.exit_status == 2
 
 
 def test_a_stack_that_is_wholly_unsupported_cannot_be_accepted():

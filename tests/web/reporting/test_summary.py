@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario, Skip, Symptom
@@ -160,8 +160,7 @@ def test_the_summary_counts_the_races_that_were_skipped_and_says_why_on_request(
     [
         (Results(), "nothing was examined: no test made a request to Django, Flask"),
         (Results(4, {"POST /a": EndpointResult()}), "nothing was examined: the tests made 4 requests, but none wrote"),
-        (Results(4, {"POST /a": blocked(NotExamined("forks"))}), "nothing was examined: no writing request could be"),
-        (Results(4, {"POST /a": blocked(MYSQL)}), "nothing was examined: POST /a uses MySQL, which is not supported"),
+        (Results(4, {"POST /a": blocked(Unsuitable("idles"))}), "nothing was examined: no writing request could be"),
         (results_of(endpoints={"PUT /a": blocked(MYSQL), "PUT /b": examined(MYSQL)}), "each of PUT /a and PUT /b uses"),
         (results_of(endpoints={"PUT /a": examined(InternalFailure("has hit a bug"))}), "PUT /a has hit a bug; please"),
         (results_of(endpoints={"PUT /a": examined(Aborted("hangs"))}), "PUT /a hangs; if the machine is overloaded"),

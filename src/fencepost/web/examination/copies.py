@@ -20,7 +20,7 @@ from fencepost.races.servers import Server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.templates import complete_schema
-from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import InternalFailure, Mismatch, NotExamined, UnsupportedStack
 from fencepost.web.orms.base import Address
 from fencepost.web.records import Snapshot, TableRows
 from fencepost.web.schemas.base import (
@@ -169,7 +169,7 @@ class Copy:
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""
         if unknown := sorted(name for name, table in tables.items() if table.rows and name not in self._columns):
-            raise NotExamined(f"is tested with the table {unknown[0]}, which cannot be created in PostgreSQL")
+            raise Mismatch(f"is tested with the table {unknown[0]}, which cannot be created in PostgreSQL")
         wanted = {name: tables.get(name, TableRows((), [])) for name in self._columns}
         changed = {name: table for name, table in wanted.items() if table != self._loaded.get(name)}
         statements = [statement for name, table in changed.items() for statement in self._switch_checks(name, table)]
@@ -177,7 +177,7 @@ class Copy:
         try:
             self._client.query("; ".join([DISABLE_TRIGGERS, *statements]))
         except QueryFailed as error:
-            raise NotExamined(f"is tested with rows that PostgreSQL does not accept ({error})") from None
+            raise Mismatch(f"is tested with rows that PostgreSQL does not accept ({error})") from None
         self._loaded |= changed
 
     def query(self, sql: str) -> list[tuple[Any, ...]]:

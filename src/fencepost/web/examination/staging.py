@@ -8,7 +8,7 @@ from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable
 from fencepost.web.records import TableRows
 from fencepost.web.replay.messages import EffectKind
 
@@ -48,15 +48,15 @@ def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
     response = alone.results[0].response
     status = part.replayer.recording.status
     if response is not None and response.error:
-        return NotExamined(f"fails when it is replayed on PostgreSQL ({response.error})")
+        return Mismatch(f"fails when it is replayed on PostgreSQL ({response.error})")
     if response is not None and response.status != status:
-        return NotExamined(f"responds {status} in its test, but {response.status} when it is replayed on PostgreSQL")
-    if not alone.observation.changed_tables:
-        return NotExamined("changes no rows when it is replayed on PostgreSQL")
+        return Mismatch(f"responds {status} in its test, but {response.status} when it is replayed on PostgreSQL")
     # A refusal may have the same status, and still write a session or a log.
     tables = part.replayer.recording.written_tables
     if tables and tables.isdisjoint(_written_tables(alone)):
         return _unwritten(tables)
+    if not alone.observation.changed_tables:  # it has executed the writes of its test, as to save a row unchanged
+        return Unsuitable("changes no rows when it is replayed on PostgreSQL")
     return None
 
 
@@ -80,4 +80,4 @@ def _written_tables(run: Run) -> set[str]:
 
 
 def _unwritten(tables: Collection[str]) -> NotExamined:
-    return NotExamined(f"writes {listed(sorted(tables))} in its test, but not when it is replayed on PostgreSQL")
+    return Mismatch(f"writes {listed(sorted(tables))} in its test, but not when it is replayed on PostgreSQL")

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, literal
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.obstacles import Mismatch
 from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName
 from fencepost.web.schemas.sqlite_to_postgres import translate
 
@@ -49,7 +49,7 @@ GROUP BY attrelid"""
 
 
 def complete_schema(client: Client, schema: Schema, declarations: Declarations) -> list[str]:
-    """Return the caveats for the summary. Raise ``NotExamined`` if a table or a column is still missing."""
+    """Return the caveats for the summary. Raise ``Mismatch`` if a table or a column is still missing."""
     client.query(_DEFINE)
     if isinstance(schema, SqliteSchema):
         failures = list(_define(client, translate(schema, declarations, _columns(client))))
@@ -89,4 +89,4 @@ def _require_columns(client: Client, schema: Schema) -> None:
     for table, columns in schema.columns.items():
         for column in columns:
             if column not in created.get(table, ()):
-                raise NotExamined(f"is tested with the column {table.name}.{column}, which PostgreSQL does not accept")
+                raise Mismatch(f"is tested with the column {table.name}.{column}, which PostgreSQL does not accept")

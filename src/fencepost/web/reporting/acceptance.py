@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from fencepost.text import one_line
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint, AcceptedFinding, identity
+from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import Key, key_of
 from fencepost.web.reporting.scope import Scope
@@ -46,12 +47,18 @@ class Acceptance:
         for key, finding in self._worst.items():
             if (finding.is_harmful or with_notes) and not self._is_up_to_date(finding, stale):
                 entries[key] = self._entry_for(finding, stale)
-        if any(endpoint.is_examined for endpoint in self._results.endpoints.values()):  # or the run fails in any case
-            for name, endpoint in self._results.endpoints.items():
-                if endpoint.needs_acceptance:
-                    entry = AcceptedEndpoint(endpoint=one_line(name), test=one_line(endpoint.test_to_accept))
-                    entries.setdefault(entry.endpoint, entry)
+        for name in self._endpoints_to_accept():
+            test = self._results.endpoints[name].test_to_accept
+            entries.setdefault(one_line(name), AcceptedEndpoint(endpoint=one_line(name), test=one_line(test)))
         return list(entries.values())
+
+    def _endpoints_to_accept(self) -> list[str]:
+        endpoints = self._results.endpoints
+        if not any(endpoint.is_examined for endpoint in endpoints.values()):
+            return []  # the run fails in any case
+        names = [name for name, endpoint in endpoints.items() if endpoint.needs_acceptance]
+        breakdown = find_breakdown(endpoints, {*names, *filter(self.accepts_endpoint, endpoints)})
+        return names + breakdown.endpoints if breakdown else names
 
     def _is_stale(self, entry: Accepted) -> bool:
         if isinstance(entry, AcceptedFinding):

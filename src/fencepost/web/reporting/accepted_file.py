@@ -52,7 +52,7 @@ class AcceptedFinding:
 
 @dataclass(frozen=True, kw_only=True)
 class AcceptedEndpoint:
-    """An endpoint whose stack is not supported, or whose replays time out or get killed."""
+    """An endpoint whose stack is not supported, or whose replays time out, get killed, or fail along with most."""
 
     endpoint: str
     test: str

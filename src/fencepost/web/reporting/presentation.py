@@ -68,10 +68,7 @@ def member_label(group: Group, cause: Cause, *, verbose: bool) -> tuple[str, str
 def advice_on_obstacles(report: Report) -> str:
     if not by_obstacle(report.results.endpoints, Blocked):
         return ""
-    return (
-        "a replay is stopped before it writes a file, uses the network or starts a program; "
-        "mock that call in the test, or list its function in the ini option fencepost_effects"
-    )
+    return f"a replay is stopped before it writes a file, uses the network or starts a program; {Blocked.remedy}"
 
 
 def skipped_heading(competition: Competition) -> str:

@@ -46,7 +46,9 @@ def amended_last_line(reporter: Any, report: Report) -> AbstractContextManager[N
         parts, main_color = build()
         if report.status is Status.PASSED:
             return parts, main_color
-        text = counted(len(report.failing), "fencepost finding") if report.failing else "fencepost inconclusive"
-        return [*parts, (text, {"red": True, "bold": True})], "red"
+        texts = [counted(len(report.failing), "fencepost finding")] if report.failing else []
+        if report.status is Status.UNKNOWN:
+            texts.append("fencepost inconclusive")
+        return [*parts, *((text, {"red": True, "bold": True}) for text in texts)], "red"
 
     return patched(reporter, "build_summary_stats_line", build_amended)

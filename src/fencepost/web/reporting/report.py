@@ -10,9 +10,10 @@ from pathlib import Path
 from fencepost.report.paths import relative_path
 from fencepost.report.reproducers import ReproducerFile
 from fencepost.text import counted, listed
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.accepted_file import Accepted
+from fencepost.web.reporting.breakdown import Breakdown, count_replayed, find_breakdown
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.regression_files import regression_files
@@ -21,9 +22,7 @@ from fencepost.web.results import Finding, Results
 
 MAX_NAMES = 3
 
-_ADVICE_AFTER_ABORT = (
-    "if the machine is overloaded, lower --fencepost-processes; if this happens every time, use --fencepost-accept"
-)
+_ADVICE_AFTER_ABORT = f"{Aborted.remedy}; if this happens every time, use --fencepost-accept"
 
 
 class Status(StrEnum):
@@ -104,18 +103,29 @@ class Report:
 
     @property
     def status(self) -> Status:
-        if self.failing:
+        if self.failing and not self.breakdown:
             return Status.FAILED
         return Status.UNKNOWN if self.problems else Status.PASSED
 
     @cached_property
+    def breakdown(self) -> Breakdown | None:
+        if not self.scope.is_finished or self.results.unfinished:
+            return None  # it is not known how the other replays would have gone
+        endpoints = self.results.endpoints
+        accepted = set(filter(self.acceptance.accepts_endpoint, endpoints)) if self.coverage.examined else set()
+        return find_breakdown(endpoints, accepted)
+
+    @cached_property
     def problems(self) -> list[str]:
-        """Why the run cannot pass, even without a finding."""
-        problems = [*self.results.failures, *self.errors]
+        """Why the run cannot pass, even without a finding. The cause of a breakdown comes first."""
+        problems = [*self.results.failures]
+        if self.breakdown:
+            problems.append(self._describe(self.breakdown))  # a failure, such as a lost server, is the deeper cause
+        problems += self.errors
         if not self.scope.is_finished or self.results.unfinished:
             problems.append(self._incomplete())
-        for obstacle, names in by_obstacle(self.results.endpoints, InternalFailure).items():
-            problems.append(f"{_subject(names)} {obstacle}; please report this")
+        for obstacle, names in self._further_obstacles(InternalFailure).items():
+            problems.append(f"{_subject(names)} {obstacle}; {InternalFailure.remedy}")
         problems += self._unaccepted(UnsupportedStack, "to let the run pass without it, use --fencepost-accept")
         problems += self._unaccepted(Aborted, _ADVICE_AFTER_ABORT)
         if not self.coverage.examined and not problems:
@@ -142,9 +152,28 @@ class Report:
             message += f"; the requests of {counted(self.results.unfinished, 'test')} were still being examined"
         return message
 
+    def _describe(self, breakdown: Breakdown) -> str:
+        if breakdown.kind is WrongTypes:
+            extent = "the copy of the database cannot be built with the right types"
+        elif self.coverage.examined:
+            total = count_replayed(self.results.endpoints)
+            extent = f"{len(breakdown.endpoints):,} of {total:,} writing endpoints cannot be replayed"
+        else:
+            extent = "nothing was examined"
+        link = ":" if breakdown.examples == breakdown.endpoints else "; for example,"
+        cause = f"{extent}{link} {_subject(breakdown.examples)} {breakdown.obstacle}"
+        return f"{cause}; {breakdown.kind.remedy}" if breakdown.kind.remedy else cause
+
+    def _further_obstacles(self, kind: type[NotExamined]) -> dict[str, list[str]]:
+        """Leave out the one that the breakdown names."""
+        obstacles = by_obstacle(self.results.endpoints, kind)
+        if self.breakdown:
+            obstacles.pop(self.breakdown.obstacle, None)
+        return obstacles
+
     def _unaccepted(self, kind: type[NotExamined], advice: str) -> list[str]:
         problems = []
-        for obstacle, names in by_obstacle(self.results.endpoints, kind).items():
+        for obstacle, names in self._further_obstacles(kind).items():
             if not self.coverage.examined:
                 problems.append(f"nothing was examined: {_subject(names)} {obstacle}")
             elif new := [name for name in names if not self.acceptance.accepts_endpoint(name)]:

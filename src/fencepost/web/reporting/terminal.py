@@ -42,6 +42,9 @@ def summary_lines(report: Report, width: int | None = None) -> list[Text]:
 def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
     verbose = report.options.verbose
     coverage = report.coverage
+    problems = [error_lines(problem, width) for problem in report.problems]
+    if report.breakdown:  # it qualifies all that follows
+        yield problems.pop(0)
     for group in report.groups:
         yield _group_lines(report, group, Level.ERROR, width)
     if verbose:
@@ -61,7 +64,7 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
     yield _stale_lines(report, width)
     yield _labeled(Text("caveat: ", styles.CAUTION), sorted(report.results.caveats), width)
     yield _closing_lines(report, width)
-    yield [line for problem in report.problems for line in error_lines(problem, width)]
+    yield [line for lines in problems for line in lines]
 
 
 def _group_lines(report: Report, group: Group, level: Level, width: int | None) -> list[Text]:
@@ -144,6 +147,8 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
         lines.append(Text("report:".ljust(LABEL_WIDTH) + relative_path(options.directory / page.FILE_NAME)))
     if report.update:
         lines += row("accepted", report.update)
+    elif report.breakdown and coverage.examined:
+        lines += row("help", "fix the error at the top, or accept the endpoints concerned with --fencepost-accept")
     elif report.failing and report.is_complete and not options.accept:
         lines += row("help", "fix the findings, or accept them with --fencepost-accept")
     return lines
