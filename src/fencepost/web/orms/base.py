@@ -47,11 +47,22 @@ class Address:
         return f"{self.host}/.s.PGSQL.{self.port}"
 
 
+BeforeStatement = Callable[[CallStack], None]
+"""Takes the lines that lead to the next statement."""
+
+
 class Redirection(Protocol):
     """An ORM that was pointed at the copy, in a fork of the test process.
 
     The connections of the test must be neither used nor closed there, since the test still needs them.
     """
+
+    def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
+        """``settings`` are those of production."""
+
+    @staticmethod
+    def load_drivers() -> None:
+        """Called before the sandbox is in force: without its binary package, psycopg starts a program to find libpq."""
 
     def create_tables(self, snapshot: Snapshot) -> Declarations:
         """Create those tables of the snapshot that the ORM knows better than the test's database does."""
@@ -61,10 +72,3 @@ class Redirection(Protocol):
 
     def require_copy(self) -> None:
         """Raise ``NotExamined`` if the replay has tried to bypass the copy."""
-
-
-BeforeStatement = Callable[[CallStack], None]
-"""Takes the lines that lead to the next statement."""
-
-Redirect = Callable[[Address, Mapping[str, object], BeforeStatement], Redirection]
-"""Also takes the production settings."""

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import importlib.util
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -54,8 +53,6 @@ class DjangoRedirection:
     """Implements ``Redirection``."""
 
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
-        if not any(map(importlib.util.find_spec, ("psycopg", "psycopg2"))):
-            raise UnsupportedStack("needs a PostgreSQL driver for Django; run pip install psycopg2-binary")
         self._address = address
         self._before_statement = before_statement
         self._has_missed_copy = False
@@ -63,7 +60,6 @@ class DjangoRedirection:
         # A connection that is garbage-collected would be closed.
         self._inherited = connections._connections  # noqa: SLF001 - no public method forgets those of all threads
         connections._connections = type(connections)()._connections  # noqa: SLF001 - as above
-        django_module("db.utils").load_backend("django.db.backends.postgresql")  # so that no replay has to
         databases = dict(connections.settings)
         for alias in databases:
             connections.settings[alias] = _redirected(alias, databases, address, settings)
@@ -78,6 +74,14 @@ class DjangoRedirection:
         _call_before(cursors, "_execute_with_wrappers", lambda cursor: self._announce(cursor.db))
         _call_before(wrappers, "_commit", self._announce)
         _call_before(wrappers, "_rollback", self._announce)
+
+    @staticmethod
+    def load_drivers() -> None:
+        try:
+            django_module("db.backends.postgresql.base")
+        except django_module("core.exceptions").ImproperlyConfigured as error:
+            reason = f"needs a PostgreSQL driver for Django ({error}); run pip install psycopg2-binary"
+            raise UnsupportedStack(reason) from None
 
     def create_tables(self, snapshot: Snapshot) -> Declarations:
         return create_tables(django_module("db").connections[ALIAS], snapshot)

@@ -10,7 +10,7 @@ from fencepost.program.call_sites import CallStack
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.sqlalchemy_changes import ChangeSites
-from fencepost.web.orms.sqlalchemy_engines import StandIns
+from fencepost.web.orms.sqlalchemy_engines import StandIns, load_drivers
 from fencepost.web.orms.sqlalchemy_sessions import InheritedSessions, is_flushing_set_up
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
 from fencepost.web.records import OrmName, Snapshot
@@ -74,6 +74,10 @@ class SqlAlchemyRedirection:
         sqlalchemy.event.listen(sqlalchemy.engine.Engine, "before_cursor_execute", self._announce_statement)
         for event in ("commit", "rollback"):
             sqlalchemy.event.listen(sqlalchemy.engine.Engine, event, self._announce_end)
+
+    @staticmethod
+    def load_drivers() -> None:
+        load_drivers()
 
     def create_tables(self, snapshot: Snapshot) -> Declarations:
         """Create none: the metadata may differ from the tables that migrations have made."""

@@ -1,8 +1,9 @@
 """Gives each engine of the test a stand-in that connects to the copy, and is otherwise configured alike."""
 
 import contextlib
+import functools
 import importlib
-import importlib.util
+import sys
 from datetime import datetime
 from typing import Any, NamedTuple
 
@@ -167,6 +168,15 @@ class StandIns:
         )
 
 
+def load_drivers() -> None:
+    """Import those that take the place of SQLite's. The tests have imported any other that a stand-in uses."""
+    with contextlib.suppress(UnsupportedStack):  # the request may not need it
+        _driver("", is_async=False)
+    if "sqlalchemy.ext.asyncio" in sys.modules:
+        with contextlib.suppress(UnsupportedStack):  # as above
+            _driver("", is_async=True)
+
+
 async def call(function: Any, *, is_async: bool) -> None:
     """Call a synchronous method of SQLAlchemy. With an asynchronous driver, that needs a greenlet."""
     if is_async:
@@ -192,10 +202,20 @@ def _driver(preferred: str, *, is_async: bool) -> str:
         return preferred
     dialects = importlib.import_module("sqlalchemy.dialects.postgresql")
     for driver in drivers:
-        if hasattr(dialects, driver) and importlib.util.find_spec(driver):
+        if hasattr(dialects, driver) and _can_import(driver):
             return driver
     package = "asyncpg" if is_async else "psycopg2-binary"
     raise UnsupportedStack(f"needs a PostgreSQL driver for SQLAlchemy; run pip install {package}")
+
+
+@functools.cache
+def _can_import(driver: str) -> bool:
+    """Psycopg can be installed without the libpq that it needs."""
+    try:
+        importlib.import_module(driver)
+    except ImportError:
+        return False
+    return True
 
 
 def _connect_once(engine: Any) -> None:

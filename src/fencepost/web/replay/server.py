@@ -21,7 +21,7 @@ from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
 from fencepost.web.frameworks.base import IncomingRequest, Production, server_error
 from fencepost.web.obstacles import InternalFailure, NotExamined
-from fencepost.web.orms.base import BeforeStatement, Redirect, Redirection
+from fencepost.web.orms.base import BeforeStatement, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
@@ -49,7 +49,10 @@ from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
 
-_REDIRECTS: dict[OrmName, Redirect] = {OrmName.DJANGO: DjangoRedirection, OrmName.SQLALCHEMY: SqlAlchemyRedirection}
+_REDIRECTIONS: dict[OrmName, type[Redirection]] = {
+    OrmName.DJANGO: DjangoRedirection,
+    OrmName.SQLALCHEMY: SqlAlchemyRedirection,
+}
 
 
 class ForkServer:
@@ -111,10 +114,12 @@ class ForkServer:
         for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
             del os.environ[name]
         os.environ.update(fork_safe_environment())
-        self._sandbox = Sandbox(setup.address, setup.scratch, self._link.block)
         self._orm_name = setup.orm
+        redirection = _REDIRECTIONS[setup.orm]
         with real_date_classes():
-            self._orm = _REDIRECTS[setup.orm](setup.address, setup.settings, before_statement)
+            redirection.load_drivers()
+            self._sandbox = Sandbox(setup.address, setup.scratch, self._link.block)
+            self._orm = redirection(setup.address, setup.settings, before_statement)
         self._production = Production(setup.settings, self._orm.commit_injected)
 
     def _create_tables(self, message: CreateTables) -> object:
