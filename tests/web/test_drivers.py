@@ -1,8 +1,13 @@
 """What keeps a driver from reaching the copy: the way in which it finds libpq, and the test's patches of ``socket``."""
 
+import socket
+from unittest import mock
+
 import pytest
 
+from fencepost.web.replay.sockets import exempt_from_patches
 from tests.web.conftest import Project
+from tests.web.replays import in_replay
 
 # Without its binary package, psycopg runs ldconfig when it is imported. This does the like wherever the tests run.
 PLAIN_PSYCOPG = """
@@ -48,6 +53,41 @@ def test_deposit():
     asyncio.run(main())
 """
 
+NO_CONNECTIONS = """
+import socket
+
+def refuse(*_):
+    raise RuntimeError("no connections in tests")
+
+socket.socket.connect = refuse
+"""
+
+
+def refuse(*_, **__):
+    raise RuntimeError
+
+
+class GuardedSocket(socket.socket):
+    __new__ = refuse
+
+
+@pytest.mark.parametrize(
+    ("target", "replacement"),
+    [("socket.socket.connect", refuse), ("socket.socket", refuse), ("socket.socket", GuardedSocket)],
+)
+def test_only_the_copy_is_exempt_from_the_patches_of_a_test(tmp_path, monkeypatch, listener, target, replacement):
+    def connect(_link):
+        mock.patch(target, replacement).start()
+        exempt_from_patches("copy")
+        socket.socketpair()
+        socket.socket(family=socket.AF_UNIX).connect("copy")
+        with pytest.raises(RuntimeError):
+            socket.socket().connect(listener.getsockname())
+
+    monkeypatch.chdir(tmp_path)  # the path of a socket must be short
+    with socket.create_server("copy", family=socket.AF_UNIX):
+        in_replay(connect)
+
 
 @pytest.mark.slow
 def test_django_may_import_a_driver_that_starts_a_program(project):
@@ -58,7 +98,7 @@ def test_django_may_import_a_driver_that_starts_a_program(project):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("conftest", [PLAIN_PSYCOPG], ids=["plain psycopg"])
+@pytest.mark.parametrize("conftest", [PLAIN_PSYCOPG, NO_CONNECTIONS], ids=["plain psycopg", "no connections"])
 def test_an_asynchronous_engine_reaches_the_copy(tmp_path, conftest):
     (tmp_path / "conftest.py").write_text(conftest)
     (tmp_path / "test_wallet.py").write_text(ASYNC_WALLET)

@@ -45,6 +45,7 @@ from fencepost.web.replay.messages import (
     Translating,
 )
 from fencepost.web.replay.sandbox import Sandbox
+from fencepost.web.replay.sockets import exempt_from_patches
 from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.schemas.base import Declarations
 from fencepost.web.translation import Translation, Translator
@@ -114,6 +115,7 @@ class ForkServer:
         for name in [name for name in os.environ if name.startswith("PG")]:  # libpq would obey these
             del os.environ[name]
         os.environ.update(fork_safe_environment())
+        exempt_from_patches(setup.address.socket_path)
         self._orm_name = setup.orm
         redirection = _REDIRECTIONS[setup.orm]
         with real_date_classes():
