@@ -8,6 +8,7 @@ import sqlite3
 import uuid
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from types import SimpleNamespace
 
 import pytest
 import sqlalchemy as sa
@@ -19,7 +20,9 @@ from fencepost.races.servers import choose_server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for
+from fencepost.web.examination.workspace import Workspace
 from fencepost.web.obstacles import NotExamined
+from fencepost.web.options import Options
 from fencepost.web.orms.alembic import NOT_MIGRATED, alembic_caveats
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
 from fencepost.web.recording.snapshots import take_snapshot
@@ -219,6 +222,22 @@ def test_a_snapshot_of_postgres_is_exact_and_goes_unnoticed(server, source, copy
 
     snapshot = with_connection(engine_for(server, source, driver), write_and_take_snapshot)
     assert rows_in(server, copy_of(snapshot)) == rows
+
+
+def test_the_copy_gets_the_default_isolation_level_of_the_connection(server, source, copy_of):
+    with engine_for(server, source).connect() as connection:
+        connection.exec_driver_sql("SET default_transaction_isolation = 'repeatable read'")
+        snapshot = take_snapshot(connection.connection, "postgresql")
+    copy = copy_of(snapshot)
+    replayer = SimpleNamespace(recording=SimpleNamespace(snapshot=snapshot))
+
+    def level_with(**settings):
+        Workspace(SimpleNamespace(copy_for=lambda *_: copy), "", Options(settings=settings)).copy_for(replayer)
+        with engine_for(server, copy.address.database).connect() as connection:
+            return connection.get_isolation_level()
+
+    assert level_with() == "REPEATABLE READ"
+    assert level_with(isolation_level="READ COMMITTED") == "READ COMMITTED"
 
 
 # Schemas

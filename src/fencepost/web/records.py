@@ -7,6 +7,7 @@ from enum import StrEnum
 from typing import NamedTuple, Self
 from urllib.parse import urlsplit
 
+from fencepost.backends.sql.effects import Isolation
 from fencepost.program.call_sites import CallStack
 from fencepost.web.schemas.base import PostgresSchema, Schema
 
@@ -34,6 +35,8 @@ class Snapshot:
 
     tables: Mapping[str, TableRows]
     schema: Schema = field(default_factory=PostgresSchema)
+    isolation: Isolation = Isolation.READ_COMMITTED
+    """That of a transaction which does not ask for another."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -14,6 +14,7 @@ from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, QueryFailed, literal
 from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.backends.postgres.rows import DISABLE_TRIGGERS, SETTINGS
+from fencepost.backends.sql.effects import Isolation
 from fencepost.backends.sql.quoting import identifier
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.servers import Server
@@ -165,6 +166,11 @@ class Copy:
         """Do not check references to an empty table. A test that has no foreign keys makes up ids for it."""
         for schema, parent, child, trigger in self._client.query(_FOREIGN_KEY_CHECKS):
             self._optional_checks.setdefault(self._keys[TableName(schema, parent)], []).append((child, trigger))
+
+    def set_default_isolation(self, level: Isolation) -> None:
+        """Apply it to later connections. This form takes precedence over what the server has for the role."""
+        database, setting = identifier(self.address.database), f"default_transaction_isolation = '{level.value}'"
+        self._client.query(f"ALTER ROLE SESSION_USER IN DATABASE {database} SET {setting}")
 
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""

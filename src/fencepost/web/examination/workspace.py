@@ -2,11 +2,13 @@
 
 from dataclasses import dataclass
 
+from fencepost.backends.sql.effects import Isolation
 from fencepost.web.examination.copies import Copies, Copy
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.options import Options
 from fencepost.web.orms.base import Address
 from fencepost.web.replay.messages import ReplaySetup
+from fencepost.web.settings import ISOLATION_LEVEL
 
 
 @dataclass(frozen=True)
@@ -19,7 +21,10 @@ class Workspace:
     def copy_for(self, replayer: Replayer) -> Copy:
         """Return a copy with the tables of a request. If there is none yet, its checkpoint creates them."""
         snapshot = replayer.recording.snapshot
-        return self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._setup(replayer, address)))
+        copy = self.copies.copy_for(snapshot, lambda address: replayer.create_tables(self._setup(replayer, address)))
+        is_overridden = ISOLATION_LEVEL in self.options.settings  # the ORM asks for that level by itself
+        copy.set_default_isolation(Isolation.READ_COMMITTED if is_overridden else snapshot.isolation)
+        return copy
 
     def prepare(self, replayer: Replayer, copy: Copy) -> None:
         replayer.prepare(self._setup(replayer, copy.address))

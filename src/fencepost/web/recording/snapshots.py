@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from fencepost.backends.postgres.client import Query
+from fencepost.backends.sql.effects import Isolation
 from fencepost.backends.sql.quoting import identifier
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.records import Snapshot, TableRows, Value
@@ -46,21 +47,22 @@ def take_snapshot(connection: Any, vendor: str) -> Snapshot:
 
         if vendor == "sqlite":
             schema = sqlite.read_schema(query)
-            rows = _read_sqlite(query, schema.columns)
-        else:
-            with _unnoticed(connection, cursor):
-                schema = postgres.read_schema(query)
-                rows = _read_postgres(query, schema.columns)
-    return _snapshot(schema, rows)
+            return Snapshot(_tables(schema, _read_sqlite(query, schema.columns)), schema)
+        with _unnoticed(connection, cursor):
+            schema = postgres.read_schema(query)
+            rows = _read_postgres(query, schema.columns)
+            # The server, the role, the options of the connection or a SET may have chosen it.
+            ((level,),) = query("SELECT current_setting('default_transaction_isolation')")
+    return Snapshot(_tables(schema, rows), schema, Isolation.parse(level))
 
 
-def _snapshot(schema: Schema, rows: _RowsByTable) -> Snapshot:
+def _tables(schema: Schema, rows: _RowsByTable) -> dict[str, TableRows]:
     columns = schema.columns
     tables = {key: TableRows(columns[table], rows.get(table, [])) for table, key in table_keys(columns).items()}
     for name, table in tables.items():
         if len(table.rows) > MAX_ROWS:
             raise NotExamined(f"is tested with more than {MAX_ROWS:,} rows in {name}")
-    return Snapshot(tables, schema)
+    return tables
 
 
 def _select_each(query: Query, expressions: Mapping[TableName, str]) -> Iterator[tuple[TableName, Any]]:
