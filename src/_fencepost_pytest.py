@@ -62,6 +62,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(
         "fencepost_effects", "functions that --fencepost stubs and counts as effects, as PATH[=RESULT]", type="linelist"
     )
+    parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
+    parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
 
 

@@ -15,6 +15,7 @@ from fencepost.web.regression.probes import Probe
 from fencepost.web.regression.source import Source
 from fencepost.web.regression.writer import Writer
 from fencepost.web.results import Finding, Results, Scenario, Symptom
+from fencepost.web.rules import Rule
 
 BUYING = "checks/sales/test_sales.py::Buying::test_needs_a_login"
 
@@ -49,12 +50,12 @@ def test_a_regression_test_passes_only_if_its_requests_have_raced(project):
     assert not (kiosk.directory / "conflicts").exists()
 
 
-def finding(endpoint="POST /buy", *, is_harmful=True):
+def finding(endpoint="POST /buy", *, rule=Rule.HARM):
     return Finding(
         symptom=Symptom.LOST_UPDATE,
         scenario=Scenario.DOUBLE_SUBMIT,
         subject="product",
-        is_harmful=is_harmful,
+        rule=rule,
         endpoints=[endpoint],
         test=f"test_shop.py::test_buy[{endpoint}]",
         diagnostic=Diagnostic(kind=Kind.LOST_UPDATE, trigger=Trigger.CONCURRENCY, message=f"{endpoint} is incorrect"),
@@ -86,7 +87,7 @@ def test_a_secret_setting_is_only_named():
 
 def test_a_note_costs_nothing():
     copy, crash = mock.Mock(), mock.Mock()
-    note = finding(is_harmful=False)
+    note = finding(rule=Rule.STATISTIC)
     assert Writer(copy, Options(), Results()).for_crash(note, crash) is note
     assert copy.mock_calls == crash.mock_calls == []
 

@@ -5,7 +5,8 @@ from collections import Counter
 import pytest
 
 from fencepost.backends.sql.catalog import Column, Table
-from fencepost.web.examination.changes import Change, Verb, distance, is_log
+from fencepost.web.examination.changes import Change, Verb, distance
+from fencepost.web.examination.names import is_named_like_log, is_statistic
 from fencepost.web.recording.traces import accesses_of
 from fencepost.web.records import Response
 
@@ -17,6 +18,7 @@ def test_harm_is_told_from_noise(project):
         "POST /harmful/admit": {"accepted-twice"},
         "POST /harmful/book": {"lost-update"},
         "POST /harmful/cache_lock": {"broken-from-then-on"},
+        "POST /harmful/confirm": {"accepted-twice"},
         "POST /harmful/export": {"broken-from-then-on"},
         "POST /harmful/number": {"not-serializable"},
         "POST /harmful/pay": {"applied-twice"},
@@ -27,7 +29,7 @@ def test_harm_is_told_from_noise(project):
     }
     assert outcome.symptoms(harmful=False) == {
         "POST /harmless/append": {"not-serializable"},
-        "POST /harmless/confirm": {"accepted-twice"},
+        "POST /harmless/rename": {"accepted-twice"},
         "POST /harmless/view": {"lost-update"},
     }
     assert len(outcome.examined) == 17
@@ -41,7 +43,8 @@ def test_harm_is_told_from_noise(project):
 
 def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
     findings = project("django_triage").run("test_tab.py::test_settling").report["findings"]
-    assert [each["symptom"] for each in findings if len(each["endpoints"]) == 2] == ["not-serializable"]
+    (pair,) = [each for each in findings if len(each["endpoints"]) == 2]
+    assert (pair["symptom"], pair["harmful"]) == ("not-serializable", True)
 
 
 def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
@@ -81,8 +84,8 @@ def test_the_outline_of_a_redirect_has_no_identifier(location, outline):
 
 
 def test_a_changed_reference_is_no_amount():
-    amount = Change(Verb.UPDATE, "order", "id=1", "total", "1", "2")
-    reference = Change(Verb.UPDATE, "order", "id=1", "owner_id", "1", "2")
+    amount = Change(Verb.UPDATE, "order", "id=1", "next_id", "1", "2")
+    reference = Change(Verb.UPDATE, "order", "id=1", "owner", "1", "2", is_reference=True)
     assert amount.is_numeric
     assert not reference.is_numeric
     assert distance(Counter([amount]), Counter([reference])) == 2
@@ -94,10 +97,25 @@ def test_a_changed_reference_is_no_amount():
         ("django_admin_log", "id", True),
         ("club_auditlog", "id", True),
         ("shop_catalog", "id", False),
+        ("hall_auditorium", "id", False),
         ("news_blog", "id", False),
         ("transaction", "issued_at", True),
         ("transaction", "amount", False),
     ],
 )
 def test_a_log_is_told_from_other_tables(name, column, expected):
-    assert is_log(Table(name=name, columns=(Column(column),))) is expected
+    assert is_named_like_log(Table(name=name, columns=(Column(column),))) is expected
+
+
+@pytest.mark.parametrize(
+    ("column", "before", "after", "expected"),
+    [
+        ("view_count", "NULL", "1", True),
+        ("num_views", "7", "8", True),
+        ("views", "7", "6", False),
+        ("visits", "5", "15", False),
+        ("visits_left", "7", "8", False),
+    ],
+)
+def test_a_statistic_counts_requests(column, before, after, expected):
+    assert is_statistic(Change(Verb.UPDATE, "card", "id=1", column, before, after)) is expected

@@ -8,7 +8,7 @@ import pytest
 from fencepost.errors import ConfigError
 from fencepost.host import usable_cpus
 from fencepost.report.paths import DEFAULT_RESULTS
-from fencepost.web.options import DEFAULT_BUDGET, Options, parse_effects
+from fencepost.web.options import DEFAULT_BUDGET, Declarations, Options, parse_effects
 from fencepost.web.reporting.report import ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.settings import parse_settings, shown_value
@@ -24,6 +24,9 @@ def options_of(config: pytest.Config) -> Options:
         budget=_positive(config, "--fencepost-budget") or DEFAULT_BUDGET,
         settings=parse_settings([*config.getini("fencepost_settings"), *config.getoption("fencepost_settings")]),
         effects=parse_effects(config.getini("fencepost_effects")),
+        declarations=Declarations(
+            logs=config.getini("fencepost_logs"), statistics=config.getini("fencepost_statistics")
+        ),
     )
 
 

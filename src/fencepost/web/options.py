@@ -1,12 +1,47 @@
 """The options that affect how requests are examined."""
 
 import ast
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 
 from fencepost.errors import ConfigError
 
 DEFAULT_BUDGET = 24
+
+
+@dataclass(frozen=True, kw_only=True)
+class Declarations:
+    """What the user says that nothing depends on. The entries may have the wildcards of a shell."""
+
+    logs: Sequence[str] = ()
+    """Tables."""
+    statistics: Sequence[str] = ()
+    """Columns, as ``TABLE.COLUMN``."""
+
+    def __post_init__(self) -> None:
+        for entry in self.logs:
+            if len(entry.split()) != 1 or "," in entry:
+                raise ConfigError(f"invalid entry {entry!r} in fencepost_logs; expected one table on each line")
+        for entry in self.statistics:
+            if len(entry.split()) != 1 or "," in entry or "." not in entry.strip("."):
+                raise ConfigError(f"invalid entry {entry!r} in fencepost_statistics; expected TABLE.COLUMN")
+
+    def has_log(self, table: str) -> bool:
+        return any(fnmatchcase(table, entry) for entry in self.logs)
+
+    def has_statistic(self, table: str, column: str) -> bool:
+        return bool(column) and any(fnmatchcase(f"{table}.{column}", entry) for entry in self.statistics)
+
+    def unmatched(self, columns: Mapping[str, Sequence[str]]) -> list[str]:
+        """Return a caveat for each entry that names none of these tables, or none of their columns."""
+        names = [f"{table}.{column}" for table in columns for column in columns[table]]
+        logs = [entry for entry in self.logs if not any(fnmatchcase(table, entry) for table in columns)]
+        statistics = [entry for entry in self.statistics if not any(fnmatchcase(name, entry) for name in names)]
+        return [
+            *(f"{entry} in fencepost_logs is no table of the database" for entry in logs),
+            *(f"{entry} in fencepost_statistics is no column of the database" for entry in statistics),
+        ]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -19,6 +54,7 @@ class Options:
     """What production has but the tests do not, such as ``ATOMIC_REQUESTS``. It applies only to replays."""
     effects: Mapping[str, object] = field(default_factory=dict)
     """The functions that replays stub and count as effects: the result of each by its dotted path."""
+    declarations: Declarations = field(default_factory=Declarations)
 
 
 def parse_effects(lines: Iterable[str]) -> dict[str, object]:

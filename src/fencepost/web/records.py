@@ -56,16 +56,21 @@ class Recording:
     """Those of the snapshot that its statements name, apart from sessions."""
 
     @property
+    def method(self) -> str:
+        return self.endpoint.partition(" ")[0]
+
+    @property
     def is_get(self) -> bool:
-        return self.endpoint.startswith("GET ")
+        return self.method == "GET"
 
 
 @dataclass(frozen=True)
 class Response:
     status: int
     location: str = ""
-    json_body: str = ""
-    """Empty unless the response is JSON."""
+    body: str = field(default="", repr=False)
+    """Empty unless the response is JSON or text."""
+    is_json: bool = False
     error: str = ""
     """The exception that the application did not handle, if any."""
     error_stack: CallStack = ()
@@ -73,8 +78,11 @@ class Response:
     @classmethod
     def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
         """``headers`` must ignore case, or have its names in lower case."""
-        is_json = "json" in headers.get("content-type", "")
-        return cls(int(status), headers.get("location", ""), body.decode(errors="replace") if is_json else "")
+        content_type = headers.get("content-type", "text/plain")
+        is_json = "json" in content_type
+        is_text = is_json or content_type.startswith("text/") or "xml" in content_type
+        text = body.decode(errors="replace") if is_text else ""
+        return cls(int(status), headers.get("location", ""), text, is_json)
 
     @property
     def is_server_error(self) -> bool:

@@ -1,5 +1,6 @@
 """The findings of a run, and what it has and has not examined."""
 
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
@@ -8,6 +9,7 @@ from typing import NamedTuple
 from fencepost.diagnostics import Diagnostic
 from fencepost.schedules.executions import Schedule
 from fencepost.web.obstacles import Aborted, NotExamined, UnsupportedStack
+from fencepost.web.rules import Rank, Rule
 
 
 class Scenario(Enum):
@@ -65,8 +67,7 @@ class Finding:
     scenario: Scenario
     subject: str
     """The table or the effect that is wrong."""
-    is_harmful: bool
-    """Whether it is shown by default, and fails the run. Otherwise it is a note."""
+    rule: Rule
     endpoints: Sequence[str]
     """That of the request, and for ``Scenario.PAIR`` also that of the other one."""
     test: str
@@ -77,6 +78,11 @@ class Finding:
     """If the rows of the test were changed so that the requests compete, how: ``two users with t.stock set to 1``."""
     regression_test: str = ""
     """The source of a module with a test that fails until this is fixed, if there is one."""
+
+    @property
+    def is_harmful(self) -> bool:
+        """Whether it is shown by default, and fails the run. Otherwise it is a note."""
+        return self.rule.rank is Rank.ERROR
 
 
 @dataclass(frozen=True)
@@ -115,6 +121,8 @@ class EndpointResult:
     obstacles: list[NotExamined] = field(default_factory=list)
     """Why some or all of its requests were not examined, or not in every scenario."""
     skips: set[Skip] = field(default_factory=set)
+    dismissals: Counter[Rule] = field(default_factory=Counter)
+    """How many of its outcomes that no serial order explains each rule has dismissed."""
     writes_sessions: bool = False
     """Whether a request has written sessions and nothing else. That does not count as writing."""
     test_to_accept: str = ""
@@ -136,6 +144,7 @@ class EndpointResult:
         self.writes_sessions |= other.writes_sessions
         self.explorations += other.explorations
         self.skips |= other.skips
+        self.dismissals += other.dismissals
         self.test_to_accept = self.test_to_accept or other.test_to_accept
         for obstacle in other.obstacles:
             self.add_obstacle(obstacle)

@@ -14,6 +14,7 @@ from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.terminal import summary_lines
 from fencepost.web.results import EndpointResult, Exploration, Finding, Results, Scenario, Symptom
+from fencepost.web.rules import Rule
 
 TEST = "test_shop.py::test_buy"
 
@@ -34,7 +35,7 @@ def race(name: str = "buy", symptom: Symptom = Symptom.LOST_UPDATE, *, line: int
         symptom=symptom,
         scenario=Scenario.DOUBLE_SUBMIT,
         subject="product",
-        is_harmful=symptom.is_harmful,
+        rule=Rule.HARM if symptom.is_harmful else Rule.NO_LASTING_HARM,
         endpoints=[f"POST /{name}"],
         test=TEST,
         diagnostic=diagnostic,

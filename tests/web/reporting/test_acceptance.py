@@ -13,6 +13,7 @@ from fencepost.web.reporting.accepted_file import AcceptedEndpoint, parse, read_
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of, portable_path
 from fencepost.web.results import EndpointResult, Results, Scenario, Symptom
+from fencepost.web.rules import Rule
 from tests.web.reporting.samples import (
     TEST,
     accepting,
@@ -87,7 +88,7 @@ def test_a_finding_without_a_location_has_its_endpoint_as_its_place():
     ("accepted", "new"),
     [
         (race(), race(symptom=Symptom.ACCEPTED_TWICE)),
-        (race(symptom=Symptom.ACCEPTED_TWICE, is_harmful=False), race()),
+        (race(symptom=Symptom.ACCEPTED_TWICE, rule=Rule.REPETITION), race()),
         (race(), race(subject="voucher")),
         (race(), race("sell")),
         (race(symptom=Symptom.BROKEN), crash("buy")),

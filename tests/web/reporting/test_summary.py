@@ -1,5 +1,6 @@
 """The terminal section and the exit status."""
 
+from collections import Counter
 from dataclasses import replace
 from itertools import permutations
 
@@ -9,6 +10,7 @@ from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsui
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario, Skip, Symptom
+from fencepost.web.rules import Rule
 from tests.web.reporting.samples import blocked, crash, examined, race, report_of, results_of, text_of, whole_suite
 
 pytestmark = pytest.mark.unit
@@ -50,7 +52,7 @@ def test_races_come_before_crashes_and_notes_last_in_whichever_order_they_were_f
         race("a", Symptom.ACCEPTED_TWICE, line=1),
         race("b", Symptom.NOT_SERIALIZABLE, line=2),
         crash("b", Symptom.BROKEN, line=2),
-        race("c", Symptom.ACCEPTED_TWICE, line=3, is_harmful=False),
+        race("c", Symptom.ACCEPTED_TWICE, line=3, rule=Rule.REPETITION),
     ]
     for findings in permutations(expected):
         assert [cause.worst for cause in find_causes(findings)] == expected
@@ -194,3 +196,14 @@ def test_the_command_works_from_the_directory_of_the_run(tmp_path):
     report = report_of(Results(), scope=scope, arguments=["--ds=ci"])
     command = report.rerun_command(race(test="test_a.py::test_b[x y]"))
     assert command == "pytest --fencepost --ds=ci 'backend/test_a.py::test_b[x y]'"
+
+
+def test_dismissed_outcomes_are_counted_and_their_rules_shown_on_request():
+    endpoint = replace(examined(), dismissals=Counter({Rule.CLEAN_REFUSAL: 2, Rule.SECOND_CLICK: 1}))
+    results = results_of(endpoints={"POST /buy": endpoint})
+    assert "no new findings, 3 outcomes dismissed; web.html or -v says why" in text_of(report_of(results))
+    line = f"clean-refusal, {Rule.CLEAN_REFUSAL.description}"
+    assert line not in text_of(report_of(results))
+    assert f"{line}: POST /buy (2)" in text_of(report_of(results, verbose=True))
+    assert line in page.render(report_of(results))
+    assert report_of(results, strict=True).status.exit_status == 0

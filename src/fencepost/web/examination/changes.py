@@ -1,9 +1,9 @@
-"""Describes what an execution has done to the rows, cell by cell, and without what cannot matter."""
+"""Describes what an execution has done to the rows, cell by cell, and without sessions."""
 
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 from fencepost.backends.sql.catalog import Catalog, Table
@@ -12,18 +12,10 @@ from fencepost.web.records import SESSION_TABLES
 
 TIME = "<time>"
 NULL = "NULL"
+NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 _TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
-_NUMBER = re.compile(r"-?\d+(\.\d+)?")
-_STATISTIC = re.compile(r"(^|_)(views?|hits?|visits?|clicks?|impressions?|searches|additions|login_count)($|_)")
-_ACTIVITY = re.compile(r"last|updated|modified|changed|edited|seen|accessed|viewed|visited", re.IGNORECASE)
-_POSITION = re.compile(r"(^|(?<=, ))(position|ordering|_?order|(sort|display)_?(order|index|key))=-?[\d.]+(?=, |$)")
-# The lookbehinds keep out the words that merely end in "log": catalog, blog, dialog and backlog.
-_LOG_TABLE = re.compile(
-    r"(^|_)[a-z]*(?<!cata)(?<!b)(?<!dia)(?<!back)log(s|entry|_entries)?$|audit|histor"
-    r"|(^|_)(activity|activities|notifications?)$|_(e?mails?|revisions?|versions?)$",
-    re.IGNORECASE,
-)
+_RANDOM = re.compile(r"<new>|<volatile>")
 
 
 class Verb(StrEnum):
@@ -44,6 +36,8 @@ class Change:
     before: str = ""
     after: str = ""
     """For a new row, all of its values."""
+    is_reference: bool = field(default=False, compare=False)
+    """Whether the column is part of a foreign key."""
 
     @property
     def cell(self) -> tuple[str, str, str]:
@@ -51,42 +45,29 @@ class Change:
 
     @property
     def is_numeric(self) -> bool:
-        is_reference = self.column.endswith("_id")
-        return self.verb is Verb.UPDATE and not is_reference and bool(_NUMBER.fullmatch(self.after))
-
-    @property
-    def is_statistic(self) -> bool:
-        return self.is_numeric and bool(_STATISTIC.search(self.column))
+        return self.verb is Verb.UPDATE and not self.is_reference and bool(NUMBER.fullmatch(self.after))
 
     @property
     def is_timestamp(self) -> bool:
         return self.verb is Verb.UPDATE and self.after == TIME
 
     @property
-    def is_activity(self) -> bool:
-        """Whether it only records when a row was last used. Any other time may be a flag, as ``accepted_at`` is."""
-        return self.is_timestamp and bool(_ACTIVITY.search(self.column))
+    def is_random(self) -> bool:
+        """Whether the new value differs in each run, as a token or a salted hash does."""
+        return not self.is_reference and bool(_RANDOM.search(self.after))
 
 
 Changes = Counter[Change]
 
 
 def changes_of(state: State, catalog: Catalog) -> Changes:
-    """Leave out sessions and new entries in logs. A time counts only by whether it is set."""
+    """A time counts only by whether it is set."""
     changes: Changes = Counter()
     for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
         added = [_cells(row) for row in state.added.elements() if row.table == name]
         removed = [_cells(row) for row in state.removed.elements() if row.table == name]
-        table = catalog.tables[name]
-        found = _table_changes(name, row_key(table), added, removed)
-        changes.update(change for change in found if not (change.verb is Verb.INSERT and is_log(table)))
+        changes.update(_table_changes(name, catalog.tables[name], added, removed))
     return changes
-
-
-def is_log(table: Table) -> bool:
-    """Return whether a table only records what has happened, so that a row more or less does no harm."""
-    is_of_continuum = table.name == "transaction" and table.column("issued_at") is not None  # a versioning library
-    return is_of_continuum or bool(_LOG_TABLE.search(table.name))
 
 
 def inserted_tables(changes: Changes) -> Counter[str]:
@@ -97,9 +78,8 @@ def without_values(changes: Changes) -> Changes:
     return Counter(Change(change.verb, *change.cell) for change in changes.elements())
 
 
-def without_positions(changes: Changes) -> Changes:
-    """Leave out where in a sorted list each new row stands."""
-    return Counter(replace(change, after=_POSITION.sub("", change.after)) for change in changes.elements())
+def without_times(changes: Changes) -> Changes:
+    return Counter(change for change in changes.elements() if not change.is_timestamp)
 
 
 def distance(one: Changes, other: Changes) -> int:
@@ -118,19 +98,21 @@ def row_key(table: Table) -> tuple[str, ...]:
 
 
 def _table_changes(
-    table: str, key: tuple[str, ...], added: list[dict[str, str]], removed: Iterable[dict[str, str]]
+    name: str, table: Table, added: list[dict[str, str]], removed: Iterable[dict[str, str]]
 ) -> Iterator[Change]:
+    key = row_key(table)
+    references = {column for each in table.foreign_keys for column in each.columns}
     for old in removed:
         row = _describe((column, old.get(column, "")) for column in key)
         new = next((cells for cells in added if all(cells.get(column) == old.get(column) for column in key)), None)
         if new is None:
-            yield Change(Verb.DELETE, table, row)
+            yield Change(Verb.DELETE, name, row)
             continue
         added.remove(new)
         for path in old.keys() | new.keys():
             if old.get(path) != new.get(path):
-                yield Change(Verb.UPDATE, table, row, path, old.get(path, NULL), new.get(path, NULL))
-    yield from (Change(Verb.INSERT, table, after=_describe(cells.items())) for cells in added)
+                yield Change(Verb.UPDATE, name, row, path, old.get(path, NULL), new.get(path, NULL), path in references)
+    yield from (Change(Verb.INSERT, name, after=_describe(cells.items())) for cells in added)
 
 
 def _describe(cells: Iterable[tuple[str, str]]) -> str:

@@ -4,12 +4,13 @@ from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, Part
-from fencepost.web.examination.changes import inserted_tables
-from fencepost.web.examination.harm import Harm, as_broken_by_crash, harm_of_crash, is_broken
 from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.triage.crashes import CrashRuns, judge_crash
+from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.replay.messages import Effect, EffectKind
 from fencepost.web.results import Exploration, Scenario
+from fencepost.web.rules import Rule
 
 LEASE_S = 3600
 """What a crashed request has reserved may be freed by a timeout. The client is patient enough to wait this long."""
@@ -36,8 +37,11 @@ def explore_crashes(stage: Stage, part: Part, once: Run, twice: Run) -> tuple[li
             crashed = stage.run(crashing)
             if crashed.outlines != [CRASHED]:
                 continue
-            if crash := _retry(crashing, crashed, once, twice):
-                found.setdefault((crash.harm.symptom, crash.harm.is_cosmetic), crash)
+            crash = _retry(crashing, crashed, once, twice)
+            if isinstance(crash, Rule):
+                stage.dismissals[crash] += 1
+            elif crash is not None:
+                found.setdefault((crash.harm.symptom, crash.harm.rule), crash)
             crashes += 1
     return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete=not stage.obstacles)
 
@@ -67,30 +71,23 @@ def crash_points(run: Run) -> Iterator[int]:
             yield index + 1
 
 
-def _retry(crashing: Part, crashed: Run, once: Run, twice: Run) -> HarmfulCrash | None:
+def _retry(crashing: Part, crashed: Run, once: Run, twice: Run) -> HarmfulCrash | Rule | None:
+    """Return None if the retry leaves a correct outcome."""
     stage = crashed.stage
-    # If all or none of the rows are stored, only the session can make the retry differ, and that does not last.
-    is_halfway = crashed.changes and crashed.changes != once.changes
-    may_break = is_halfway or any(CACHED_FOR_GOOD in action.marks for action in crashed.execution.actions)
-    # A login has only used up its code, and the user starts over.
-    is_failed_login = once.results[0].logins and crashed.changes and not inserted_tables(crashed.changes)
-
-    def harm_of(retried: Run) -> Harm | None:
-        if is_failed_login and not retried.results[-1].is_server_error:
-            return None
-        harm = harm_of_crash(crashed, retried, once, twice)
-        return as_broken_by_crash(harm, crashed, once) if may_break and is_broken(retried, [twice]) else harm
-
     retry = replace(crashing, crashes_after=None)
-    retried = stage.run(crashing, retry)
-    if harm_of(retried) is None:
-        return None
-    stage.learn(retried, stage.run(crashing, retry))  # a branch that only a retry takes may have random values
+    method = crashing.replayer.recording.method
+    runs = CrashRuns(method=method, once=once, twice=twice, crashed=crashed, retried=stage.run(crashing, retry))
+    judgment = judge_crash(runs)
+    if not isinstance(judgment, Harm):
+        return judgment
+    stage.learn(runs.retried, stage.run(crashing, retry))  # a branch that only a retry takes may have random values
 
-    if retried.outlines[-1] != once.outlines[0]:
+    if runs.retried.outlines[-1] != once.outlines[0]:
         later = replace(retry, delay_s=LEASE_S)
         if stage.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
             retry = later
-            retried = stage.run(crashing, retry)
-    harm = harm_of(retried)
-    return HarmfulCrash(harm, retried, once, twice, (crashing, retry)) if harm else None
+            runs = replace(runs, retried=stage.run(crashing, retry))
+    judgment = judge_crash(runs)
+    if not isinstance(judgment, Harm):
+        return judgment
+    return HarmfulCrash(judgment, runs.retried, once, twice, (crashing, retry))

@@ -14,11 +14,11 @@ from fencepost.text import counted
 from fencepost.web.examination.actors import CACHED_FOR_GOOD
 from fencepost.web.examination.changes import Verb, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
-from fencepost.web.examination.harm import Harm
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.remedies import remedy_for
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
+from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.records import SESSION_TABLES, Recording
 from fencepost.web.replay.messages import EffectKind
 from fencepost.web.results import Finding, Scenario, Symptom
@@ -36,6 +36,7 @@ _RACE_SYMPTOMS = {
     Symptom.APPLIED_TWICE: "a change to {subject} is applied twice",
     Symptom.HALF_DONE: "one request fails, but still changes {subject}",
     Symptom.NOT_SERIALIZABLE: "{subject} ends up with different data than if the requests run one after the other",
+    Symptom.EFFECT_LOST: "`{subject}` happens too rarely",
     Symptom.MAIL_TWICE: "a mail is sent twice",
     Symptom.DUPLICATE_ROWS: "{subject} gets a duplicate row",
     Symptom.LEFTOVERS: "the request that fails leaves rows in {subject}",
@@ -85,18 +86,14 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         kind=_kind_of_race(harm, conclusion.anomaly),
         trigger=Trigger.CONCURRENCY,
         message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
-        location=_locate(harm, [*race.baseline.alone, run]),
+        location=_locate(harm, [*race.baseline.alone, run, *race.baseline.serial]),
         actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
-        difference=_difference(
-            harm, run, race.reference or race.baseline.nearest(run.changes), "a run without the race"
-        ),
+        difference=_difference_of_race(race),
         notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
         help=remedy_for(harm, conclusion.anomaly, recordings[0].orm),
     )
-    # Two different requests have many outcomes that no serial order has, and their users rarely make both at once.
-    is_likely = scenario is not Scenario.PAIR or harm.symptom in (Symptom.LOST_UPDATE, Symptom.BROKEN)
-    return _finding(harm, scenario, recordings, diagnostic, run, is_harmful=harm.symptom.is_harmful and is_likely)
+    return _finding(harm, scenario, recordings, diagnostic, run)
 
 
 def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
@@ -114,29 +111,17 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
         ),
         help=remedy_for(harm, None, recording.orm),
     )
-    # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
-    is_served = recording.is_get and run.outlines[-1] == crash.once.outlines[0]
-    return _finding(
-        harm, Scenario.CRASH, [recording], diagnostic, run, is_harmful=harm.symptom.is_harmful and not is_served
-    )
+    return _finding(harm, Scenario.CRASH, [recording], diagnostic, run)
 
 
 def _finding(
-    harm: Harm,
-    scenario: Scenario,
-    recordings: Sequence[Recording],
-    diagnostic: Diagnostic,
-    run: Run,
-    *,
-    is_harmful: bool,
+    harm: Harm, scenario: Scenario, recordings: Sequence[Recording], diagnostic: Diagnostic, run: Run
 ) -> Finding:
-    # Any client may repeat a GET, and what else it leaves is mostly a cache.
-    is_lookup = recordings[0].is_get and harm.symptom in (Symptom.EFFECT_TWICE, Symptom.NOT_SERIALIZABLE)
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
         subject=harm.subject,
-        is_harmful=is_harmful and not (harm.is_cosmetic or is_lookup),
+        rule=harm.rule,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
         diagnostic=diagnostic.printable(),
@@ -184,6 +169,20 @@ def _without_client(stack: CallStack, run: Run) -> CallStack:
     return stack
 
 
+def _difference_of_race(race: HarmfulRace) -> Difference | None:
+    harm, run, baseline = race.harm, race.run, race.baseline
+    without = "a run without the race"
+    reference = race.reference or baseline.nearest(run.changes)
+    if harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
+        return Difference(
+            "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
+        )
+    if harm.is_only_in_responses and baseline.accepts_too_many(run):
+        refusal = "another answer to the second one, which then writes nothing"
+        return Difference("both requests get", "the answer of a success", f"{without} gives", (refusal,))
+    return _difference(harm, run, reference, without)
+
+
 def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:
     """Name the one thing that shows the harm best."""
     if harm.symptom is Symptom.BROKEN:
@@ -194,10 +193,6 @@ def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Differenc
             for each in (run, reference)
         )
         return Difference(f"`{harm.subject}` happens", actual, f"{without} does that", (expected,))
-    if harm.symptom is Symptom.ACCEPTED_TWICE and sorted(run.outlines) != sorted(reference.outlines):
-        return Difference(
-            "the responses are", " and ".join(run.outlines), f"{without} gives", (" and ".join(reference.outlines),)
-        )
     return _difference_in_rows(harm, run, reference, without)
 
 
@@ -216,7 +211,7 @@ def _difference_in_rows(harm: Harm, run: Run, reference: Run, without: str) -> D
             return Difference(
                 f"the row of {change.table} with {change.row} is", actual, f"{without} leaves it", (expected,)
             )
-        counts = [inserted_tables(each.changes)[change.table] for each in (run, reference)]
+        counts = [inserted_tables(each.with_logs().changes)[change.table] for each in (run, reference)]
         if counts[0] != counts[1]:
             return Difference(
                 f"{change.table} gets", counted(counts[0], "new row"), f"{without} adds", (str(counts[1]),)

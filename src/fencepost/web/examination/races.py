@@ -10,10 +10,14 @@ from fencepost.races.oracle import SerialOracle
 from fencepost.schedules.executions import Execution
 from fencepost.schedules.search import Search, complexity, simplest
 from fencepost.web.examination.actors import Part
-from fencepost.web.examination.harm import Baseline, Harm, as_broken, harm_of_race, is_broken
 from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.triage.answers import usual_answer
+from fencepost.web.examination.triage.baseline import Baseline
+from fencepost.web.examination.triage.harm import Harm, as_broken, is_broken
+from fencepost.web.examination.triage.races import judge_race
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.results import Exploration, Scenario
+from fencepost.web.rules import Rule
 
 
 @dataclass(frozen=True)
@@ -51,7 +55,11 @@ class RequestRace:
         second = first if self._is_symmetric else self._stage.run(self._parts[1])
         self._oracle.calibrate((0,), alone[0].observation, first.observation)
         self._oracle.calibrate((1,), mirrored(alone[1].observation), mirrored(second.observation))
-        return Baseline(alone, serial)
+        answers = [
+            usual_answer(alone[0], lambda: first, other=alone[1], serial=serial[1], actor=0),
+            usual_answer(alone[1], lambda: second, other=alone[0], serial=serial[0], actor=1),
+        ]
+        return Baseline(self._parts[0].replayer.recording.method, alone, serial, answers)
 
     def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
         """An obstacle ends the search, and is added to those of the stage."""
@@ -64,7 +72,10 @@ class RequestRace:
         found: dict[Hashable, HarmfulRace] = {}
         with stage.surviving_obstacle(self._parts):
             for execution in search:
-                if race := self._latest_harm(baseline):
+                race = self._judge_latest(baseline)
+                if isinstance(race, Rule):
+                    stage.dismissals[race] += 1
+                elif race is not None:
                     known = found.setdefault(race.harm.cause, race)
                     if complexity(execution) < complexity(known.run.execution):
                         found[race.harm.cause] = race
@@ -75,27 +86,33 @@ class RequestRace:
             exploration = Exploration(self._scenario, coverage.schedules, coverage.complete, coverage.preemption_bound)
         confirmed = []
         for race in found.values():
+            result: HarmfulRace | Rule = Rule.UNCONFIRMED
             with stage.surviving_obstacle(self._parts):
-                confirmed.append(self._confirmed(race if stage.obstacles else self._simplest(race)))
-        return list(filter(None, confirmed)), exploration
+                result = self._confirmed(race if stage.obstacles else self._simplest(race))
+            if isinstance(result, Rule):
+                stage.dismissals[result] += 1
+            else:
+                confirmed.append(result)
+        return confirmed, exploration
 
-    def _latest_harm(self, baseline: Baseline) -> HarmfulRace | None:
-        observation = self._executor.latest
-        if self._oracle.verdict(observation).problem is None:
+    def _judge_latest(self, baseline: Baseline) -> HarmfulRace | Rule | None:
+        """Return None if a serial order explains the execution."""
+        run = Run(self._stage, self._executor.latest)
+        # The oracle compares no bodies, so it cannot see that a quiet refusal is missing.
+        if self._oracle.verdict(run.observation).problem is None and not baseline.accepts_too_many(run):
             return None
-        run = Run(self._stage, observation)
-        harm = harm_of_race(run, baseline, self._scenario)
-        return HarmfulRace(harm, run, baseline) if harm else None
+        judgment = judge_race(run, baseline, self._scenario)
+        return HarmfulRace(judgment, run, baseline) if isinstance(judgment, Harm) else judgment
 
     def _simplest(self, race: HarmfulRace) -> HarmfulRace:
-        if not race.harm.symptom.is_harmful or race.run.execution.preemptions <= 1:
+        if not race.harm.is_error or race.run.execution.preemptions <= 1:
             return race
         best = race
 
         def does_same_harm(_execution: Execution) -> bool:
             nonlocal best
-            candidate = self._latest_harm(race.baseline)
-            if candidate is None or candidate.harm.cause != race.harm.cause:
+            candidate = self._judge_latest(race.baseline)
+            if not isinstance(candidate, HarmfulRace) or candidate.harm.cause != race.harm.cause:
                 return False
             best = candidate
             return True
@@ -103,21 +120,23 @@ class RequestRace:
         simplest(self._executor.run, self._executor.independence, race.run.execution, does_same_harm, min_preemptions=1)
         return best
 
-    def _confirmed(self, race: HarmfulRace) -> HarmfulRace | None:
+    def _confirmed(self, race: HarmfulRace) -> HarmfulRace | Rule:
         """Return the race if it does the same harm again, and with what it does to a later request."""
         stage = self._stage
         schedule = race.run.execution.schedule
         again = stage.run(*self._parts, schedule=schedule)
         stage.learn(race.run, again)  # a branch that only a race takes may have random values
-        harm, repeated = (harm_of_race(run, race.baseline, self._scenario) for run in (race.run, again))
-        if harm is None or repeated is None or harm.cause != repeated.cause:
-            return None
+        harm, repeated = (judge_race(run, race.baseline, self._scenario) for run in (race.run, again))
+        if isinstance(harm, Rule):
+            return harm
+        if isinstance(repeated, Rule) or harm.cause != repeated.cause:
+            return Rule.UNCONFIRMED
         if (
             harm.is_only_in_responses
             and self._scenario is Scenario.DOUBLE_SUBMIT
             and self._is_guarded_by_session(race.baseline)
         ):
-            return None
+            return Rule.SHARED_SESSION
         race = replace(race, harm=harm)
         return self._with_later_request(race) if harm.extra or harm.missing else race
 
@@ -140,7 +159,7 @@ class RequestRace:
         A login does that. Two browsers could then both succeed, so it does no harm if two clicks in one of them do.
         """
         alone = baseline.alone[0]
-        changed = {change.table for change in alone.changes}
+        changed = alone.data_tables
         for statement in alone.statements:
             tables = statement.effects.tables
             if tables & changed:

@@ -3,7 +3,7 @@
 from dataclasses import asdict, dataclass
 
 from fencepost.races.anomalies import Anomaly
-from fencepost.web.examination.harm import THE_CACHE, Harm
+from fencepost.web.examination.triage.harm import THE_CACHE, Harm
 from fencepost.web.records import OrmName
 from fencepost.web.results import Symptom
 
@@ -41,6 +41,7 @@ _UNIQUE_OR_LOCK = (
 _FOR_RACES = {
     Symptom.LOST_UPDATE: "read the row with {lock}, or update it with {relative_update}",
     Symptom.HALF_DONE: "read the row with {lock}, so that the second request waits for the first",
+    Symptom.EFFECT_LOST: "lock a row that both requests use with {lock}, before the check that leads to the effect",
     Symptom.LEFTOVERS: "make all writes in {transaction}",
     Symptom.DUPLICATE_ROWS: _UNIQUE_OR_LOCK,
     Symptom.SERVER_ERROR: "catch the error, and respond as if the other request had finished first",

@@ -12,13 +12,13 @@ from fencepost.web.examination.changes import Verb
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
 from fencepost.web.examination.explanation import explain_crash, explain_race
-from fencepost.web.examination.harm import Baseline
 from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.agenda import Agenda
 from fencepost.web.examination.rivals.contests import Contest, UnfitContest, staged_contest
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage
+from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
 from fencepost.web.regression.writer import Lineup, Writer
@@ -36,7 +36,9 @@ class Examination:
 
     def examine(self, replayer: Replayer) -> None:
         part = Part(replayer)
-        with usual_stage(self._copy, part) as (stage, once):
+        with usual_stage(self._copy, part, self._options.declarations) as (stage, once):
+            columns = {name: table.stored_columns for name, table in stage.seed.catalog.tables.items()}
+            self._results.caveats.update(stage.declarations.unmatched(columns))
             if omission := omission_of(once, part):
                 self._add_obstacle(part, omission)
             baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
@@ -49,6 +51,7 @@ class Examination:
             with self._noting_obstacle(part):
                 self._compete(part, contest, agenda)
         result.skips |= agenda.skips
+        result.dismissals += agenda.dismissals
 
     def examine_pair(self, later: Replayer, earlier: Replayer) -> bool:
         """Race two requests on the rows that the later one has found, or else on those that the earlier one has.
@@ -57,7 +60,7 @@ class Examination:
         """
         parts = [Part(later), Part(earlier)]
         for replayer in (later, earlier):
-            with stage_with(self._copy, replayer.recording.snapshot.tables) as stage:
+            with stage_with(self._copy, replayer.recording.snapshot.tables, self._options.declarations) as stage:
                 alone = [stage.run(part) for part in parts]
                 if any(obstacle_of(run, part) for run, part in zip(alone, parts, strict=True)):
                     continue
@@ -106,7 +109,10 @@ class Examination:
         return baseline, found
 
     def _add_exploration(self, stage: Stage, part: Part, exploration: Exploration) -> None:
-        self._results.endpoint(part.replayer.recording.endpoint).explorations.append(exploration)
+        result = self._results.endpoint(part.replayer.recording.endpoint)
+        result.explorations.append(exploration)
+        result.dismissals += stage.dismissals
+        stage.dismissals.clear()
         while stage.obstacles:
             self._add_obstacle(part, as_obstacle(stage.obstacles.pop(0)))
 
@@ -139,10 +145,10 @@ def as_obstacle(error: Exception) -> NotExamined:
 
 
 def _may_overwrite(writer: Run, victim: Run) -> bool:
-    """Return whether one request updates a row in which the other changes more than a time."""
+    """Return whether one request updates a row of a table in which the other changes a value."""
 
     def updated(run: Run) -> set[Region]:
         return {region for each in run.statements for region in each.effects.updates}
 
-    tables = {change.table for change in victim.changes if change.verb is Verb.UPDATE and not change.is_timestamp}
+    tables = {change.table for change in victim.changes if change.verb is Verb.UPDATE}
     return any(ours.name in tables and ours.overlaps(theirs) for ours in updated(writer) for theirs in updated(victim))

@@ -1,12 +1,14 @@
 """A copy of the database with one set of rows, on which requests are replayed."""
 
 import contextlib
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import cast
+from typing import Self, cast
 
 from fencepost.backends.database import Seed
+from fencepost.backends.sql.effects import Effects, Regions
 from fencepost.model.effects import EffectRules
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
@@ -19,21 +21,31 @@ from fencepost.schedules.strategies import Chooser, replay
 from fencepost.schedules.threads import ThreadHost
 from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part, Relay, Served, SharedState
-from fencepost.web.examination.changes import Changes, changes_of
+from fencepost.web.examination.changes import Change, Changes, Verb, changes_of
+from fencepost.web.examination.names import is_named_like_log
 from fencepost.web.obstacles import NotExamined
+from fencepost.web.options import Declarations
+from fencepost.web.records import SESSION_TABLES
+from fencepost.web.replay.messages import Effect
+from fencepost.web.rules import Rule
 
 
 class Stage:
     """All runs on it begin with the same rows, so what it learns about volatile values holds for all of them."""
 
-    def __init__(self, seed: Seed) -> None:
+    def __init__(self, seed: Seed, declarations: Declarations) -> None:
         self.seed = seed
+        self.declarations = declarations
         self.normalizer = Normalizer(seed)
         self.effect_rules = EffectRules()
         self.contested: frozenset[str] = frozenset()
         """If its rows were arranged so that two requests compete: the tables for which they do."""
         self.obstacles: list[Exception] = []
         """What has cut an exploration short, and is still to be reported."""
+        self.dismissals: Counter[Rule] = Counter()
+        """How many outcomes each rule has dismissed that are still to be reported."""
+        self._consulted: set[str] = set()
+        """The tables that a request reads before it inserts into them, if it does that at all."""
 
     @contextlib.contextmanager
     def executor(self, parts: Sequence[Part], invariant: Invariant | None = None) -> Iterator[Executor]:
@@ -60,7 +72,14 @@ class Stage:
     def run(self, *parts: Part, schedule: Schedule = ()) -> "Run":
         """Follow the schedule, and then let the remaining parts take their turns."""
         with self.executor(parts) as executor:
-            return Run(self, executor.observe(replay(schedule)))
+            run = Run(self, executor.observe(replay(schedule)))
+        if len(parts) == 1:  # what counts as a log must not change in the middle of a search
+            self._consulted |= _read_before_inserting(run.statements)
+        return run
+
+    def is_log(self, table: str) -> bool:
+        """Return whether a table seems to only record what has happened. Nothing may depend on what it holds."""
+        return table not in self._consulted and is_named_like_log(self.seed.catalog.tables[table])
 
     def learn(self, one: "Run", other: "Run") -> None:
         """Take note of the values that differ between two runs of the same schedule."""
@@ -75,6 +94,11 @@ class Run:
 
     stage: Stage
     observation: Observation
+    includes_logs: bool = False
+    """Whether ``changes`` has the new rows of the tables that seem to be logs."""
+
+    def with_logs(self) -> Self:
+        return replace(self, includes_logs=True)
 
     @property
     def execution(self) -> Execution:
@@ -94,6 +118,9 @@ class Run:
     def effect_calls(self) -> list[list[EffectCall]]:
         return [[effect.call for effect in result.effects] for result in self.results]
 
+    def effect_of(self, call: EffectCall) -> Effect:
+        return next(effect for result in self.results for effect in result.effects if effect.call == call)
+
     @property
     def state(self) -> State:
         """Not cached, since the stage may learn of further volatile values."""
@@ -101,13 +128,48 @@ class Run:
 
     @property
     def changes(self) -> Changes:
-        return changes_of(self.state, self.stage.seed.catalog)
+        """Without sessions, and without what the user has declared not to matter."""
+        changes = changes_of(self.state, self.stage.seed.catalog).elements()
+        return Counter(change for change in changes if not self._is_declared(change) and not self._is_logged(change))
+
+    @property
+    def declared_changes(self) -> Changes:
+        return Counter(filter(self._is_declared, changes_of(self.state, self.stage.seed.catalog).elements()))
+
+    @property
+    def data_tables(self) -> set[str]:
+        """The tables in which anything has changed, even just a time, apart from sessions and logs."""
+        stage = self.stage
+        tables = self.observation.changed_tables - SESSION_TABLES
+        return {table for table in tables if not stage.is_log(table) and not stage.declarations.has_log(table)}
+
+    def _is_declared(self, change: Change) -> bool:
+        declarations = self.stage.declarations
+        return declarations.has_log(change.table) or declarations.has_statistic(change.table, change.column)
+
+    def _is_logged(self, change: Change) -> bool:
+        return not self.includes_logs and change.verb is Verb.INSERT and self.stage.is_log(change.table)
 
     @cached_property
     def statements(self) -> list[Statement]:
         """Those of all actors, in the order in which they began."""
         found = [each for actor in self.execution.outcomes for each in statements_of(self.execution, actor)]
         return sorted(found, key=lambda statement: statement.began)
+
+
+def queried_by(effects: Effects) -> Regions:
+    """Return what a statement reads. A write by itself is atomic, whatever condition it has."""
+    return effects.reads if effects.writes else effects.regions
+
+
+def _read_before_inserting(statements: Sequence[Statement]) -> set[str]:
+    read: set[str] = set()
+    inserted: set[str] = set()
+    for statement in statements:
+        effects = statement.effects
+        read |= {region.name for region in queried_by(effects)} - inserted
+        inserted |= {region.name for region in effects.inserts}
+    return read
 
 
 class _ReplayExecutor(Executor):

@@ -9,22 +9,23 @@ from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable
+from fencepost.web.options import Declarations
 from fencepost.web.records import TableRows
 from fencepost.web.replay.messages import EffectKind
 
 
 @contextlib.contextmanager
-def stage_with(copy: Copy, rows: Mapping[str, TableRows]) -> Iterator[Stage]:
+def stage_with(copy: Copy, rows: Mapping[str, TableRows], declarations: Declarations) -> Iterator[Stage]:
     copy.load(rows)
     with copy.database.seed() as seed:
-        yield Stage(seed)
+        yield Stage(seed, declarations)
 
 
 @contextlib.contextmanager
-def usual_stage(copy: Copy, part: Part) -> Iterator[tuple[Stage, Run]]:
+def usual_stage(copy: Copy, part: Part, declarations: Declarations) -> Iterator[tuple[Stage, Run]]:
     """Yield a stage with the rows of the test and those that are created on first use, and a run of the request."""
     rows = part.replayer.recording.snapshot.tables
-    with stage_with(copy, rows) as stage:
+    with stage_with(copy, rows, declarations) as stage:
         once = stage.run(part)
         if obstacle := obstacle_of(once, part):
             raise obstacle
@@ -32,14 +33,14 @@ def usual_stage(copy: Copy, part: Part) -> Iterator[tuple[Stage, Run]]:
         if not singletons:
             yield stage, once
             return
-    with stage_with(copy, {**rows, **singletons}) as stage:
+    with stage_with(copy, {**rows, **singletons}, declarations) as stage:
         with_singletons = None
         with contextlib.suppress(NotExamined):  # the rows are only a guess, and may lead the request elsewhere
             with_singletons = stage.run(part)
         if with_singletons and does_the_same(once, with_singletons, singletons):
             yield stage, with_singletons
             return
-    with stage_with(copy, rows) as stage:
+    with stage_with(copy, rows, declarations) as stage:
         yield stage, stage.run(part)
 
 

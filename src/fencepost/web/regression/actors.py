@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
@@ -9,6 +10,7 @@ from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part, Relay, SharedState
 from fencepost.web.examination.crashes import crash_points
 from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.triage.answers import UsualAnswer, usual_answer
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.measures import (
     has_committed_all,
@@ -24,7 +26,7 @@ class Result:
     response: str
     """The status, and where a redirect leads. After a crash, ``crashed``."""
     is_accepted: bool = field(compare=False)
-    """Whether that is the response which the request gets by itself."""
+    """Whether it answers as the request does by itself. A refusal may show only in the body."""
     was_rolled_back: bool = field(compare=False)
     """Whether it has crashed with writes that it had not committed."""
     has_committed_all: bool = field(compare=False)
@@ -76,6 +78,27 @@ class Dispatcher:
         self.requests: dict[int, RequestActor] = {}
         """By actor, the requests of the latest schedule."""
         self._shared = SharedState()
+        self._known: list[RequestActor] = []
+        self._answers: dict[Part, UsualAnswer] = {}
+
+    def introduce(self, request: RequestActor) -> None:
+        """Learn how a new request is refused, after itself or after a known one, and how those are after it."""
+        self._answers.setdefault(request.part, UsualAnswer(request.alone.outlines[0]))
+        self._learn(request, after=request)
+        for other in self._known:
+            if other.part != request.part:
+                self._learn(request, after=other)
+                self._learn(other, after=request)
+        self._known.append(request)
+
+    def _learn(self, request: RequestActor, *, after: RequestActor) -> None:
+        part, stage = request.part, request.alone.stage
+        if self._answers[part].quiet_refusal is not None:
+            return
+        with stage.surviving_obstacle([after.part, part]):  # the test itself may never run these two in a row
+            serial = stage.run(after.part, part)
+            again = partial(stage.run, part)
+            self._answers[part] = usual_answer(request.alone, again, other=after.alone, serial=serial, actor=1)
 
     def serve(self, request: RequestActor) -> Result:
         try:
@@ -86,7 +109,7 @@ class Dispatcher:
         steps = request.part.crashes_after if served.response is None else None
         return Result(
             response=served.outline,
-            is_accepted=served.outline == request.alone.outlines[0],
+            is_accepted=self._answers[replace(request.part, crashes_after=None, delay_s=0)].is_given_by(served),
             was_rolled_back=steps is not None and has_uncommitted_writes(request.alone, steps),
             has_committed_all=steps is None or has_committed_all(request.alone, steps),
             effects=[effect.call for effect in served.effects],

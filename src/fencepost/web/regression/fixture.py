@@ -101,7 +101,7 @@ class ReplayFixture:
 
     def _begin(self, part: Part) -> RequestActor:
         copy = self._copy_for(part)
-        stage, once = self._resources.enter_context(usual_stage(copy, part))
+        stage, once = self._resources.enter_context(usual_stage(copy, part, self._workspace.options.declarations))
         self._hand_to_race(copy, stage)
         return self._request(part, once)
 
@@ -117,7 +117,7 @@ class ReplayFixture:
         if self._staged is not None:
             raise Inconclusive("two_users() and scarce= change the rows, so they must come before any other request")
         copy = self._copy_for(part)
-        with usual_stage(copy, part) as (_, once):
+        with usual_stage(copy, part, self._workspace.options.declarations) as (_, once):
             pass
         staged = self._resources.enter_context(contest_again(copy, part, once, scenario, scarce))
         self._hand_to_race(copy, staged.stage)
@@ -125,7 +125,9 @@ class ReplayFixture:
 
     def _request(self, part: Part, alone: Run) -> RequestActor:
         self._usual_effects.update(call.name for call in alone.effect_calls[0])
-        return RequestActor(part, alone, self.dispatcher)
+        request = RequestActor(part, alone, self.dispatcher)
+        self.dispatcher.introduce(request)
+        return request
 
     def _hand_to_race(self, copy: Copy, stage: Stage) -> None:
         self._resources.enter_context(using(_Staged(stage)))

@@ -10,8 +10,9 @@ from fencepost.schedules.executions import Schedule
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.changes import Change, Verb
 from fencepost.web.examination.copies import Copy
-from fencepost.web.examination.harm import Harm
+from fencepost.web.examination.names import is_statistic
 from fencepost.web.examination.stage import Run
+from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.regression.measures import read_after, value_of
 
 # ruff: noqa: S608 - the server quotes all names
@@ -81,13 +82,14 @@ class _Candidates:
 
     def for_harm(self, harm: Harm) -> list[Probe]:
         """Return the most telling ones first."""
+        changes = harm.extra + harm.missing + self._run.changes
+        statistics = {change.cell for change in changes if is_statistic(change)}
 
         def rank(change: Change) -> tuple[object, ...]:
-            is_secondary = change.is_statistic or change.is_timestamp
+            is_secondary = change.cell in statistics or change.is_timestamp
             return is_secondary, change.table != harm.subject, not change.is_numeric, change
 
-        changes = sorted(harm.extra + harm.missing + self._run.changes, key=rank)
-        probes = [probe for change in changes for probe in self._for_change(change)]
+        probes = [probe for change in sorted(changes, key=rank) for probe in self._for_change(change)]
         probes += self._for_new_rows(harm.subject)
         return sorted(dict.fromkeys(probes), key=lambda probe: probe.is_volatile)
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from fencepost.text import counted, listed
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario
+from fencepost.web.rules import Rule
 
 EndpointsByReason = Mapping[str, list[str]]
 """The reason that needs attention most comes first."""
@@ -24,6 +25,12 @@ class Coverage:
     skipped: Mapping[Competition, EndpointsByReason]
     """Only those competitions that were skipped for some request."""
     explorations: list[Exploration]
+    dismissed: Mapping[Rule, Mapping[str, int]]
+    """For each rule that has dismissed outcomes, their number by endpoint."""
+
+    @property
+    def dismissed_count(self) -> int:
+        return sum(count for counts in self.dismissed.values() for count in counts.values())
 
     @property
     def endpoints_phrase(self) -> str:
@@ -57,6 +64,7 @@ def coverage_of(results: Results) -> Coverage:
         not_examined=not_examined,
         skipped={each: reasons for each in Competition if (reasons := _by_skip(examined, each))},
         explorations=[each for endpoint in examined.values() for each in endpoint.explorations],
+        dismissed={rule: counts for rule in Rule if (counts := _dismissed_by(rule, endpoints))},
     )
 
 
@@ -96,6 +104,10 @@ def _by_skip(endpoints: Mapping[str, EndpointResult], competition: Competition) 
         for skip in endpoint.skips
         if skip.competition is competition
     )
+
+
+def _dismissed_by(rule: Rule, endpoints: Mapping[str, EndpointResult]) -> dict[str, int]:
+    return {name: endpoint.dismissals[rule] for name, endpoint in endpoints.items() if endpoint.dismissals[rule]}
 
 
 def _count_endpoints(reasons: EndpointsByReason) -> int:

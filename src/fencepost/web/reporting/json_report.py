@@ -32,6 +32,10 @@ def render(report: Report) -> str:
             for number, cause in enumerate(report.causes, start=1)
             for finding in cause.findings
         ],
+        "dismissed": {
+            rule.code: {one_line(name): count for name, count in counts.items()}
+            for rule, counts in report.coverage.dismissed.items()
+        },
         "stale": [_entry(entry) for entry in report.acceptance.stale_entries()],
         "endpoints": {one_line(name): _endpoint(endpoint) for name, endpoint in sorted(results.endpoints.items())},
         "not_examined": _reasons(report.coverage.not_examined),
@@ -59,6 +63,7 @@ def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
         "contest": one_line(finding.contest) or None,
         "subject": one_line(finding.subject),
         "harmful": finding.is_harmful,
+        "rule": finding.rule.code,
         "accepted": report.acceptance.accepts(finding),
         "key": _key(key_of(finding, report.scope.root)),
         "endpoints": [one_line(name) for name in finding.endpoints],

@@ -11,7 +11,7 @@ from fencepost.text import counted, listed, one_line
 from fencepost.web.obstacles import Blocked
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause, Group
-from fencepost.web.reporting.coverage import COMPETITION_NAMES, by_obstacle
+from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason, by_obstacle
 from fencepost.web.reporting.report import Report, abridged
 from fencepost.web.results import Competition
 
@@ -43,8 +43,10 @@ def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
             notes.append(f"only {accepted} is accepted here, and {finding.symptom} is worse")
         elif entry.reason:
             notes.append(f"accepted: {entry.reason}")
+    if not finding.is_harmful:
+        notes.append(f"the rule `{finding.rule.code}` makes this a note: {finding.rule.description}")
     if report.options.strict and not finding.is_harmful:
-        notes.append("no lasting harm was demonstrated, but --fencepost-strict treats notes as errors")
+        notes.append("--fencepost-strict treats notes as errors")
     remarks = [Remark("note", one_line(note)) for note in notes]
     if finding.diagnostic.help:
         remarks.append(Remark("help", one_line(finding.diagnostic.help)))
@@ -71,6 +73,14 @@ def advice_on_obstacles(report: Report) -> str:
     return f"a replay is stopped before it writes a file, uses the network or starts a program; {Blocked.remedy}"
 
 
+def dismissals_of(report: Report) -> EndpointsByReason:
+    """Return the endpoints, each with its number of outcomes, by the rule that has dismissed them."""
+    return {
+        f"{rule.code}, {rule.description}": [f"{name} ({count:,})" for name, count in counts.items()]
+        for rule, counts in report.coverage.dismissed.items()
+    }
+
+
 def skipped_heading(competition: Competition) -> str:
     return f"no race {COMPETITION_NAMES[competition]}"
 
@@ -89,6 +99,8 @@ def describe_found(report: Report) -> str:
         parts.append(f"{len(report.accepted):,} accepted")
     if report.notes:
         parts.append(f"{counted(len(report.notes), 'note')} ({_count_symptoms(report.notes)})")
+    if dismissed := report.coverage.dismissed_count:
+        parts.append(f"{counted(dismissed, 'outcome')} dismissed")
     return ", ".join(parts)
 
 

@@ -17,6 +17,7 @@ from fencepost.web.reporting.presentation import (
     describe_found,
     describe_settings,
     diagnostic_of,
+    dismissals_of,
     member_label,
     members_heading,
     place_of,
@@ -52,6 +53,7 @@ def _paragraphs(report: Report, width: int | None) -> Iterator[list[Text]]:
             yield _group_lines(report, group, Level.WARNING, width)
         for cause in report.accepted:
             yield heading_lines(cause.worst.diagnostic, Level.KNOWN, width, code=cause.worst.symptom)
+        yield _reason_lines("dismissed:", dismissals_of(report), width, verbose=True)
         yield _examined_lines(report, width)
         for competition, reasons in coverage.skipped.items():
             yield _reason_lines(f"{skipped_heading(competition)}:", reasons, width, verbose=True)
@@ -128,6 +130,12 @@ def _labeled(label: Text, texts: Iterable[str], width: int | None) -> list[Text]
     return [line for text in texts for line in styles.hanging(label, one_line(text), width)]
 
 
+def _hint_at_details(report: Report) -> str:
+    if report.notes:
+        return f"; {page.FILE_NAME} or -v shows the notes"
+    return f"; {page.FILE_NAME} or -v says why" if report.coverage.dismissed else ""
+
+
 def _closing_lines(report: Report, width: int | None) -> list[Text]:
     def row(label: str, text: str, style: str = "") -> list[Text]:
         return styles.hanging(Text(f"{label}:".ljust(LABEL_WIDTH)), one_line(text), width, style)
@@ -135,7 +143,7 @@ def _closing_lines(report: Report, width: int | None) -> list[Text]:
     options, coverage = report.options, report.coverage
     lines = row("examined", coverage.endpoints_phrase)
     if coverage.examined:
-        hint = f"; {page.FILE_NAME} or -v shows the notes" if report.notes and not options.verbose else ""
+        hint = "" if options.verbose else _hint_at_details(report)
         lines += row("explored", describe_explorations(coverage.explorations))
         if coverage.skipped:
             lines += row(

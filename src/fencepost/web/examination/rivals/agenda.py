@@ -1,12 +1,15 @@
 """Decides which contests are worth a race, so that no cause is reported twice, and says why the others are not."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
-from fencepost.web.examination.harm import Baseline, Harm, depends_on_user
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.rivals.contests import Contest, StagedContest, plan_contests, why_no_second_user
 from fencepost.web.examination.stage import Run
+from fencepost.web.examination.triage.baseline import Baseline, write_differently
+from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.results import Competition, Scenario, Skip, Symptom
+from fencepost.web.rules import Rule
 
 NO_LIMIT = "no stock, balance or limit was found that can be lowered until it is enough for only one request"
 ALREADY_REFUSED = "a second request is refused even without a lower stock or limit"
@@ -17,9 +20,13 @@ _MISCOUNTS = (Symptom.APPLIED_TWICE, Symptom.LOST_UPDATE, Symptom.NOT_SERIALIZAB
 
 
 class Agenda:
-    """The contests of one request. It begins with the outcome of the plain double submit."""
+    """The contests of one request. It begins with the outcome of the plain double submit.
+
+    Only an error can make a later contest needless. A note must not, since that contest might show an error.
+    """
 
     def __init__(self, baseline: Baseline, races: Sequence[HarmfulRace]) -> None:
+        self.dismissals: Counter[Rule] = Counter()
         once = baseline.alone[0]
         self._plan = plan_contests(once)
         self._raced: set[Competition] = set()
@@ -32,7 +39,7 @@ class Agenda:
         # One user who gets a seat twice looks harmless. Two users must still show what the same race does to them.
         races = [race for race in races if not race.harm.is_only_in_responses]
         self._causes = {race.harm.cause for race in races}
-        self._lets_both_pass = any(race.harm.matters and all(baseline.accepted(race.run)) for race in races)
+        self._lets_both_pass = any(race.harm.is_error and all(baseline.accepted(race.run)) for race in races)
         self._settled: set[str] = set()
         """The tables about which another race would tell nothing new."""
         self._settle(Scenario.DOUBLE_SUBMIT, races)
@@ -61,7 +68,7 @@ class Agenda:
 
     def admits(self, contest: Contest, staged: StagedContest) -> bool:
         """Return whether to race a contest. This runs its requests one after the other."""
-        if contest.twin and not depends_on_user(staged.alone) and not contest.has_lock_per_user:
+        if contest.twin and not write_differently(staged.alone) and not contest.has_lock_per_user:
             self.skip(contest, SAME_FOR_ALL)
             return False
         serial = staged.stage.run(*staged.parts)
@@ -77,25 +84,32 @@ class Agenda:
     def record(self, contest: Contest, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
         """Take note of the races of a contest, and return those that no earlier one has shown."""
         self._raced.add(contest.competition)
-        new = [race for race in races if self._is_new(contest, race.harm)]
-        self._causes.update(race.harm.cause for race in races)
+        new = []
+        for race in races:
+            if rule := self._dismissal(contest, race.harm):
+                self.dismissals[rule] += 1
+            else:
+                new.append(race)
+        self._causes.update(race.harm.cause for race in new)
         if contest.scarcity is None:
             self._settle(contest.scenario, races)
-        else:
+        elif any(race.harm.is_error for race in new):
             self._settled |= contest.contested
         return new
 
-    def _is_new(self, contest: Contest, harm: Harm) -> bool:
-        if contest.scarcity is not None and harm.subject in contest.contested and harm.matters:
-            return True  # no earlier race has run into this limit
+    def _dismissal(self, contest: Contest, harm: Harm) -> Rule | None:
+        if contest.scarcity is not None and harm.subject in contest.contested and harm.is_error:
+            return None  # no earlier race has run into this limit
+        if harm.cause in self._causes or harm.subject in self._settled:
+            return Rule.SAME_CAUSE
         if contest.scarcity is not None and harm.symptom in _MISCOUNTS:
-            return False  # the limit has held, and the request that it has stopped was merely counted
-        return harm.cause not in self._causes and harm.subject not in self._settled
+            return Rule.LIMIT_HELD
+        return None
 
     def _settle(self, scenario: Scenario, races: Sequence[HarmfulRace]) -> None:
         """If only one request should have written a table, the cause lies in the check that stops the other one."""
         for race in races:
-            if race.harm.matters:
+            if race.harm.is_error:
                 tables = {race.harm.subject, *(change.table for change in race.harm.extra + race.harm.missing)}
                 self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
 

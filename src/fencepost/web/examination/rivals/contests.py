@@ -127,7 +127,7 @@ def staged_contest(copy: Copy, part: Part, contest: Contest) -> Iterator[StagedC
         raise UnfitContest(f"it locks its user, who also owns the shared row of {table} in the test")
     with contextlib.ExitStack() as stack:
         try:
-            stage = stack.enter_context(stage_with(copy, contest.rows.as_tables()))
+            stage = stack.enter_context(stage_with(copy, contest.rows.as_tables(), contest.once.stage.declarations))
         except NotExamined:
             raise UnfitContest("a database constraint does not allow the rows that are needed for that") from None
         stage.contested = contest.contested

@@ -13,7 +13,8 @@ from fencepost.backends.sql.queries.values import NULL
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
 from fencepost.web.examination.changes import row_key
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.names import is_time_of_last_use
+from fencepost.web.examination.stage import Run, queried_by
 from fencepost.web.records import TableRows
 
 Cells = dict[str, str | None]
@@ -99,7 +100,7 @@ def is_spelled(value: str | None, text: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Usage:
-    """What a request does when it runs by itself. Changes to sessions, logs and statistics are left out."""
+    """What a request does when it runs by itself. Sessions, logs and times of last use are left out."""
 
     statements: Sequence[Effects]
     inserted: Sequence[TableRow] = ()
@@ -108,7 +109,7 @@ class Usage:
 
     @classmethod
     def of(cls, run: Run, rows: RowGraph) -> Self:
-        tables = {change.table for change in run.changes if not (change.is_activity or change.is_statistic)}
+        tables = {change.table for change in run.changes if not is_time_of_last_use(change)}
         added = [row for row in run.observation.added if row.table in tables]
         by_key = {rows.key(row): row for row in added}
         changed = {old: by_key.get(rows.key(old)) for old in run.observation.removed if old.table in tables}
@@ -126,8 +127,7 @@ class Usage:
 
     @cached_property
     def reads(self) -> set[Region]:
-        """What its queries read. A write by itself is atomic, whatever condition it has."""
-        return {region for each in self.statements for region in (each.reads if each.writes else each.regions)}
+        return {region for effects in self.statements for region in queried_by(effects)}
 
     @cached_property
     def read_tables(self) -> set[str]:

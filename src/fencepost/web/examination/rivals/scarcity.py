@@ -1,6 +1,7 @@
 """Guesses which number to lower so that a request uses up the last of something. A test has plenty in stock.
 
-A guess is cheap to check, since a serial run must then accept one request and refuse the next.
+A guess is cheap to check, since a serial run must then accept one request and refuse the next. The names of the
+columns only decide which guesses come first.
 """
 
 import re
@@ -12,11 +13,11 @@ from typing import NamedTuple
 
 from fencepost.backends.sql.catalog import Comparison
 from fencepost.races.observations import TableRow
+from fencepost.web.examination.changes import NUMBER
 from fencepost.web.examination.rivals.rows import RowGraph, Usage
 
 MAX_GUESSES = 4
 
-_NUMBER = re.compile(r"-?\d+(\.\d+)?")
 _LIMIT = re.compile(
     r"max|limit|capacity|quota|stock|inventory|avail|allow|budget|seats|slots|spots|places|supply", re.IGNORECASE
 )
@@ -59,7 +60,8 @@ def guess_scarcities(rows: RowGraph, usage: Usage, private: Collection[TableRow]
     limits = [guess for step in steps if step.after > step.before for guess in _limits_of_counter(rows, usage, step)]
     limits += _limits_of_children(rows, usage, private)
     guesses: dict[str, Scarcity] = {}  # of several products in a cart, one is enough
-    for guess in remainders + sorted(limits, key=lambda each: not _LIMIT.search(each.column)):
+    likeliest = remainders + sorted(limits, key=lambda each: not _LIMIT.search(each.column))
+    for guess in sorted(likeliest, key=lambda each: bool(_NO_LIMIT.search(each.column))):
         guesses.setdefault(str(guess), guess)
     return list(guesses.values())[:MAX_GUESSES]
 
@@ -98,7 +100,7 @@ def _numbers(rows: RowGraph, row: TableRow) -> dict[str, Decimal]:
     return {
         column: Decimal(value)
         for column in _quantity_columns(rows, row)
-        if (value := cells[column]) is not None and _NUMBER.fullmatch(value)
+        if (value := cells[column]) is not None and NUMBER.fullmatch(value)
     }
 
 
@@ -107,7 +109,7 @@ def _quantity_columns(rows: RowGraph, row: TableRow) -> Iterator[str]:
     keys = rows.references(row.table).union(*(unique.columns for unique in table.unique_keys))
     for column in table.columns:
         may_be_number = column.comparison in (Comparison.INTEGER, None) and not column.is_computed
-        if may_be_number and column.name not in keys and not _NO_LIMIT.search(column.name):
+        if may_be_number and column.name not in keys:
             yield column.name
 
 
@@ -126,5 +128,5 @@ def _totals(rows: RowGraph, children: Sequence[TableRow]) -> Iterator[Decimal]:
     """Yield the number of some rows, and the sum of each of their quantities."""
     yield Decimal(len(children))
     numbers = [_numbers(rows, row) for row in children]
-    for column in filter(_QUANTITY.search, numbers[0]):
+    for column in sorted(numbers[0], key=lambda name: not _QUANTITY.search(name)):
         yield sum((each.get(column, Decimal(0)) for each in numbers), Decimal(0))

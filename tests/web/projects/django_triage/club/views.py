@@ -67,7 +67,8 @@ def harmful_sign_in(request):
     return JsonResponse({"token": secrets.token_hex()})
 
 
-def harmless_confirm(request):
+def harmful_confirm(request):
+    """No behavior tells this from a ticket that admits two people."""
     if Member.objects.get().is_subscribed:
         return HttpResponse(status=400)
     Member.objects.update(is_subscribed=True)

@@ -1,0 +1,137 @@
+"""Names the symptom of a crash."""
+
+from collections import Counter
+from dataclasses import dataclass, replace
+from http import HTTPMethod
+from typing import Self
+
+from fencepost.model.effects import Attempt
+from fencepost.web.examination.actors import CACHED_FOR_GOOD
+from fencepost.web.examination.changes import Change, Changes, Verb, inserted_tables, without_times, without_values
+from fencepost.web.examination.stage import Run
+from fencepost.web.examination.triage.harm import (
+    Harm,
+    Judgment,
+    as_broken,
+    first_written,
+    is_broken,
+    lost_effects,
+    surplus_effects,
+    tables_of,
+    worst,
+)
+from fencepost.web.examination.triage.ranking import are_statistics, ranked
+from fencepost.web.replay.messages import EffectKind
+from fencepost.web.results import Symptom
+from fencepost.web.rules import Rule
+
+
+@dataclass(frozen=True, kw_only=True)
+class CrashRuns:
+    """A crash is harmless if the retry leaves what the request leaves when it is made once, or twice."""
+
+    method: str
+    once: Run
+    twice: Run
+    crashed: Run
+    """It ends with the crash."""
+    retried: Run
+    """It goes on with the retry."""
+
+    def with_logs(self) -> Self:
+        return replace(
+            self,
+            once=self.once.with_logs(),
+            twice=self.twice.with_logs(),
+            crashed=self.crashed.with_logs(),
+            retried=self.retried.with_logs(),
+        )
+
+
+def judge_crash(runs: CrashRuns) -> Judgment | None:
+    """Return None if the outcome is correct."""
+    judgment = _judge(runs)
+    if not isinstance(judgment, Harm) and isinstance(in_logs := _harm_to_rows(runs.with_logs()), Harm):
+        judgment = replace(in_logs, rule=Rule.LOG)
+    if judgment is None:
+        is_correct = runs.retried.declared_changes in (runs.once.declared_changes, runs.twice.declared_changes)
+        return None if is_correct else Rule.DECLARED
+    if _is_failed_login(runs):
+        return Rule.FAILED_LOGIN
+    # A page that is served as usual after the crash has only failed to fill a cache, or to count a visit.
+    is_served = runs.method == HTTPMethod.GET and runs.retried.outlines[-1] == runs.once.outlines[0]
+    if is_served and isinstance(judgment, Harm) and judgment.is_error:
+        return replace(judgment, rule=Rule.LOOKUP)
+    return judgment
+
+
+def _judge(runs: CrashRuns) -> Judgment | None:
+    found = [_harm_to_rows(runs), _harm_to_outside(runs)]
+    judgment = worst(ranked(each, [runs.once], runs.method) for each in found if each)
+    if _may_break(runs) and is_broken(runs.retried, [runs.twice]):
+        return _as_broken_by_crash(judgment, runs)
+    return judgment
+
+
+def _is_failed_login(runs: CrashRuns) -> bool:
+    changes = runs.crashed.changes
+    has_used_code = bool(runs.once.results[0].logins and changes and not inserted_tables(changes))
+    return has_used_code and not runs.retried.results[-1].is_server_error
+
+
+def _may_break(runs: CrashRuns) -> bool:
+    """If all or none of the rows are stored, only the session can make the retry differ, and that does not last."""
+    changes = runs.crashed.changes
+    is_halfway = bool(changes) and changes != runs.once.changes
+    return is_halfway or any(CACHED_FOR_GOOD in action.marks for action in runs.crashed.execution.actions)
+
+
+def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
+    """If the request has set a flag that it would have cleared again, that is the cause."""
+    crashed = runs.crashed
+    broken = as_broken(judgment, crashed)
+    lasting = {change.cell for change in runs.once.changes}
+    flags = {change.table for change in crashed.changes if change.verb is Verb.UPDATE and change.cell not in lasting}
+    return replace(broken, subject=first_written(crashed, flags), is_stuck=True) if flags else broken
+
+
+def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
+    changes, once, twice = runs.retried.changes, runs.once.changes, runs.twice.changes
+    if changes in (once, twice):
+        return None
+    if not runs.crashed.changes or not once - runs.crashed.changes:
+        return Rule.ATOMIC_CRASH
+    counts_as_second = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
+    expected = twice if counts_as_second else once
+    extra, missing = changes - expected, expected - changes
+
+    def harm(symptom: Symptom, run: Run, about: Changes) -> Harm:
+        return Harm(symptom, first_written(run, tables_of(about)), extra, missing)
+
+    unwritten = without_values(once) - without_values(changes)
+    if lost := Counter(change for change in without_times(missing) if Change(change.verb, *change.cell) in unwritten):
+        return harm(Symptom.HALF_DONE, runs.once, lost)
+    if numbers := Counter(change for change in extra if change.is_numeric):
+        return harm(Symptom.APPLIED_TWICE, runs.once, numbers)
+    if extra:
+        return harm(Symptom.LEFTOVERS, runs.retried, extra)
+    return harm(Symptom.HALF_DONE, runs.once, missing)
+
+
+def _harm_to_outside(runs: CrashRuns) -> Judgment | None:
+    crashed, retried, once = runs.crashed, runs.retried, runs.once
+    if crashed.changes == once.changes and retried.changes != once.changes:
+        return None  # the retry counts as a second request, as it would if only the response had been lost
+    attempts = [Attempt(calls) for calls in retried.effect_calls]
+    repeated = surplus_effects(retried, attempts, once)
+    was_rolled_back = any(statement.is_abandoned and statement.effects.writes for statement in crashed.statements)
+    for effect in sorted(repeated, key=lambda each: each.kind is not EffectKind.CALL):
+        if effect.kind is EffectKind.CALL:  # a transaction cannot help with this; an idempotency key can
+            return Harm(Symptom.EFFECT_TWICE, effect.call.name, effect=effect)
+        if was_rolled_back:
+            return Harm(Symptom.EFFECT_BEFORE_COMMIT, effect.call.name, effect=effect)
+        if effect.kind is EffectKind.MAIL and crashed.changes != once.changes:
+            return Harm(Symptom.MAIL_TWICE, effect.call.name, effect=effect)
+    if lost := lost_effects(retried, attempts, once):
+        return Harm(Symptom.EFFECT_LOST, lost[0].call.name, effect=lost[0])
+    return Rule.REQUEUED if repeated else None

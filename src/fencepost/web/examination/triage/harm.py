@@ -1,0 +1,99 @@
+"""What a race or a crash has done wrong."""
+
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from fencepost.kinds import Kind
+from fencepost.model.effects import Attempt
+from fencepost.web.examination.changes import Changes
+from fencepost.web.examination.stage import Run
+from fencepost.web.replay.messages import Effect
+from fencepost.web.results import Symptom
+from fencepost.web.rules import Rank, Rule
+
+THE_CACHE = "the cache"
+"""The subject of a harm that involves no table."""
+
+_LOGGED_OUT = ("401", "403")
+
+
+@dataclass(frozen=True)
+class Harm:
+    symptom: Symptom
+    subject: str
+    """The table or the effect that is wrong."""
+    extra: Changes = field(default_factory=Counter)
+    """The changes that the nearest serial order does not make."""
+    missing: Changes = field(default_factory=Counter)
+    effect: Effect | None = None
+    is_stuck: bool = False
+    """Whether a crash has left a flag that is meant to be set only while the request runs."""
+    rule: Rule = Rule.HARM
+
+    def __post_init__(self) -> None:
+        assert self.rule.rank is not Rank.DISMISSED  # noqa: S101 - a dismissal is a bare rule
+
+    @property
+    def is_error(self) -> bool:
+        return self.rule.rank is Rank.ERROR
+
+    @property
+    def is_only_in_responses(self) -> bool:
+        return self.symptom is Symptom.ACCEPTED_TWICE and not self.extra
+
+    @property
+    def cause(self) -> Hashable:
+        return self.symptom, self.subject, self.rule.rank
+
+
+Judgment = Harm | Rule
+"""What triage makes of a rejected outcome: a harm, or the rule that dismisses it."""
+
+
+def worst(judgments: Iterable[Judgment | None]) -> Judgment | None:
+    """The rank goes before the symptom, so that a note hides no error. Of several dismissals, return the first."""
+
+    def mildness(judgment: Judgment) -> tuple[Rank, int]:
+        if isinstance(judgment, Rule):
+            return judgment.rank, 0
+        return judgment.rule.rank, judgment.symptom.rank
+
+    found = [judgment for judgment in judgments if judgment is not None]
+    return min(found, key=mildness) if found else None
+
+
+def is_broken(run: Run, references: Sequence[Run]) -> bool:
+    """Return whether the last request of a run gets a response that no request gets in these serial runs."""
+    usual = {outline for reference in references for outline in reference.outlines}
+    # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
+    ends_login = any(reference.outlines[-1] in _LOGGED_OUT for reference in references)
+    return run.outlines[-1] not in usual and (run.results[-1].is_server_error or not ends_login)
+
+
+def as_broken(judgment: Judgment | None, run: Run) -> Harm:
+    """Return the harm of a run after which the endpoint is broken, even if its rows look right."""
+    if isinstance(judgment, Harm):
+        return replace(judgment, symptom=Symptom.BROKEN, rule=Rule.HARM)
+    return Harm(Symptom.BROKEN, first_written(run, tables_of(run.changes)) or THE_CACHE)
+
+
+def surplus_effects(run: Run, attempts: Sequence[Attempt], reference: Run) -> list[Effect]:
+    found = run.stage.effect_rules.compare(attempts, reference.effect_calls, usual=())
+    return [run.effect_of(each.effect) for each in found if each.kind is not Kind.LOST_EFFECT]
+
+
+def lost_effects(run: Run, attempts: Sequence[Attempt], reference: Run) -> list[Effect]:
+    found = run.stage.effect_rules.compare(attempts, reference.effect_calls, usual=())
+    return [reference.effect_of(each.effect) for each in found if each.kind is Kind.LOST_EFFECT]
+
+
+def tables_of(changes: Changes) -> set[str]:
+    return {change.table for change in changes}
+
+
+def first_written(run: Run, tables: Collection[str]) -> str:
+    """Return the one of these tables that the run writes first. One that is contested goes before any other."""
+    tables = run.stage.contested.intersection(tables) or tables
+    written = [region.name for statement in run.statements for region in sorted(statement.effects.writes)]
+    return next((table for table in written if table in tables), min(tables, default=""))

@@ -1,0 +1,181 @@
+"""Names the symptom of a race."""
+
+from collections import Counter
+from dataclasses import replace
+
+from fencepost.model.effects import Attempt
+from fencepost.web.examination.changes import Change, Changes, Verb, distance, inserted_tables, without_times
+from fencepost.web.examination.stage import Run
+from fencepost.web.examination.triage.answers import words_of
+from fencepost.web.examination.triage.baseline import Baseline, write_differently
+from fencepost.web.examination.triage.harm import (
+    Harm,
+    Judgment,
+    first_written,
+    lost_effects,
+    surplus_effects,
+    tables_of,
+    worst,
+)
+from fencepost.web.examination.triage.ranking import ranked, rule_for_claim
+from fencepost.web.replay.messages import EffectKind
+from fencepost.web.results import Scenario, Symptom
+from fencepost.web.rules import Rank, Rule
+
+
+def judge_race(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment:
+    """No serial order may explain the race."""
+    judgment = _judge(race, baseline, scenario)
+    if isinstance(judgment, Harm):
+        return judgment
+    in_logs = _judge(race.with_logs(), baseline.with_logs(), scenario)
+    if isinstance(in_logs, Harm):
+        return replace(in_logs, rule=Rule.LOG)
+    if judgment is not None:
+        return judgment
+    if not all(baseline.accepted(race)) and all(race.outlines != run.outlines for run in baseline.serial):
+        return Rule.CLEAN_REFUSAL
+    if all(race.declared_changes != run.declared_changes for run in baseline.serial):
+        return Rule.DECLARED
+    return Rule.SHARED_SESSION if baseline.accepts_too_many(race) else Rule.INCIDENTAL
+
+
+def _judge(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+    changes = race.changes
+    accepts_too_many = baseline.accepts_too_many(race)
+    if accepts_too_many and _both_gain(race, baseline, scenario):
+        expected = baseline.nearest(changes).changes
+        subject = first_written(race, tables_of(changes))
+        return Harm(Symptom.ACCEPTED_TWICE, subject, changes - expected, expected - changes)
+
+    found = [
+        _surplus_effect(race, baseline),
+        _lost_effect(race, baseline),
+        _server_error(race, baseline),
+        _harm_to_rows(race, baseline, scenario),
+    ]
+    judgment = worst(ranked(each, baseline.alone, baseline.method) for each in found if each)
+    # Harm to the rows or to the outside says more than a claim, which shows only in the responses.
+    if not accepts_too_many or (isinstance(judgment, Harm) and judgment.is_error):
+        return judgment
+    return worst([judgment, _claimed_twice(race, baseline)])
+
+
+def _allowed_changes(race: Run, baseline: Baseline) -> list[Changes]:
+    """A request that was refused may count as not having run."""
+    accepted = baseline.accepted(race)
+    allowed = [run.changes for run in baseline.serial]
+    allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if not accepted[actor]]
+    return allowed if any(accepted) else [*allowed, Counter()]
+
+
+def _both_gain(race: Run, baseline: Baseline, scenario: Scenario) -> bool:
+    """Return whether two requests that were both accepted have each got something that only one should have."""
+    changes = race.changes
+    if not changes:
+        return False
+    if scenario is not Scenario.DOUBLE_SUBMIT and write_differently(baseline.alone):
+        return True
+    if scenario is Scenario.DOUBLE_SUBMIT and race.stage.contested:
+        return True  # there was enough for only one
+    serial = baseline.serial[0]
+    bodies = {words_of(result) for result in race.results if result.response and result.response.is_json}
+    has_two_secrets = len(bodies) > 1 and any(change.verb is not Verb.INSERT for change in changes)
+    has_more_logins = sum(each.logins for each in race.results) > sum(each.logins for each in serial.results)
+    return has_two_secrets or has_more_logins or bool(inserted_tables(changes) - inserted_tables(serial.changes))
+
+
+def _claimed_twice(race: Run, baseline: Baseline) -> Judgment | None:
+    """Both requests have made the write that should have stopped the second one, and only the responses show it."""
+    changes = race.changes
+    updates = Counter(change for change in changes if change.verb is Verb.UPDATE)
+    # Moving a time, as a cooldown does, is not among the changes.
+    tables = tables_of(without_times(updates) or changes) or race.data_tables
+    refusal = baseline.serial[0].results[1].response
+    if not tables or refusal is None:
+        return None
+    rule = rule_for_claim(changes, baseline.method, refusal.status)
+    if rule.rank is Rank.DISMISSED:
+        return rule
+    return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
+
+
+def _harm_to_rows(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+    changes = race.changes
+    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
+    if changes == expected:
+        return None
+    extra, missing = changes - expected, expected - changes
+
+    def harm(symptom: Symptom, about: Changes) -> Harm:
+        return Harm(symptom, first_written(race, tables_of(without_times(about) or about)), extra, missing)
+
+    if not all(baseline.accepted(race)):
+        only_adds_rows = not missing and all(change.verb is Verb.INSERT for change in extra)
+        return harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)
+    if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
+        return harm(Symptom.LOST_UPDATE, Counter([lost]))
+    alone = [run.changes for run in baseline.alone]
+    if inserted_tables(changes) - inserted_tables(expected):
+        uses_something_up = any(change.verb is not Verb.INSERT for change in without_times(alone[0]))
+        is_once_only = uses_something_up and not inserted_tables(expected) - inserted_tables(alone[0])
+        return harm(Symptom.ACCEPTED_TWICE if is_once_only else Symptom.DUPLICATE_ROWS, extra)
+    if numbers := Counter(
+        change for change in extra if change.is_numeric and not any(change in each for each in alone)
+    ):
+        return harm(Symptom.APPLIED_TWICE, numbers)
+    if scenario is Scenario.DOUBLE_SUBMIT and changes == alone[0]:
+        return Rule.SECOND_CLICK
+    if lost := _lost_update(changes, baseline, scenario, missing):  # that of a time, which is the last resort
+        return harm(Symptom.LOST_UPDATE, Counter([lost]))
+    return harm(Symptom.NOT_SERIALIZABLE, extra + missing)
+
+
+def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:
+    """Return a missing change of a cell that has the value which one of the requests leaves by itself."""
+
+    def value_in(some: Changes, wanted: Change) -> str:
+        return next((change.after for change in some if change.cell == wanted.cell), wanted.before)
+
+    for change in sorted(missing):
+        # If a user asks for the same text or flag twice, it does not matter which request wins.
+        counts = change.is_numeric or (change.verb is Verb.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
+        is_overwritten = any(value_in(changes, change) == value_in(run.changes, change) for run in baseline.alone)
+        if counts and is_overwritten:
+            return change
+    return None
+
+
+def _attempts(race: Run, baseline: Baseline) -> list[Attempt]:
+    return [Attempt(*each) for each in zip(race.effect_calls, baseline.accepted(race), strict=True)]
+
+
+def _surplus_effect(race: Run, baseline: Baseline) -> Harm | None:
+    by_order = [surplus_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
+    if not all(by_order):
+        return None
+    effect = min(by_order[0], key=lambda each: each.kind is EffectKind.MAIL)
+    symptom = Symptom.MAIL_TWICE if effect.kind is EffectKind.MAIL else Symptom.EFFECT_TWICE
+    return Harm(symptom, effect.call.name, effect=effect)
+
+
+def _lost_effect(race: Run, baseline: Baseline) -> Harm | None:
+    """Each request may have left it to the other one, like a mail that is due when the last item is done."""
+    if not all(baseline.accepted(race)) or all(race.changes != run.changes for run in baseline.serial):
+        return None
+    by_order = [lost_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
+    if not all(by_order):
+        return None
+    effect = by_order[0][0]
+    return Harm(Symptom.EFFECT_LOST, effect.call.name, effect=effect)
+
+
+def _server_error(race: Run, baseline: Baseline) -> Harm | None:
+    def errors(run: Run) -> int:
+        return sum(result.is_server_error for result in run.results)
+
+    if errors(race) <= max(map(errors, baseline.serial)):
+        return None
+    failed = [statement for statement in race.statements if statement.response.error]
+    tables = {region.name for statement in failed[-1:] for region in statement.effects.regions}
+    return Harm(Symptom.SERVER_ERROR, first_written(race, tables or tables_of(race.changes)))
