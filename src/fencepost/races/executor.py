@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from fencepost.backends.database import Contents, Seed
+from fencepost.host.signals import raise_if_terminated
 from fencepost.races.callbacks import Invariant, call_alone
 from fencepost.races.observations import Observation, observe, serial_order
 from fencepost.schedules.executions import Execution, HiddenWait, Inconclusive, Outcome
@@ -44,6 +45,7 @@ class Executor:
 
     def run(self, choose: Chooser, only: Collection[int] | None = None, *, checks: bool = True) -> Execution:
         """Run an execution for a search, which teaches the independence relation by itself."""
+        raise_if_terminated()
         if self._reset is not None:
             outcome = self._call("reset", self._reset, changed={})
             if outcome.error is not None:

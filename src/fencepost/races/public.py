@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Iterator
 from fencepost.backends.database import Database, UncommittedSeed
 from fencepost.diagnostics import Diagnostic
 from fencepost.errors import ConfigError
+from fencepost.host.signals import Terminated, postponing_termination
 from fencepost.races import arguments
 from fencepost.races.current import current_database
 from fencepost.races.django import django_database
@@ -115,11 +116,13 @@ def race(
     )
 
     try:
-        with _only_race(), _database() as database, hosts_for(actors, loop) as hosts:
+        with _only_race(), postponing_termination(), _database() as database, hosts_for(actors, loop) as hosts:
             result = explore(database, hosts, options)
     except (Inconclusive, UncommittedSeed, ConfigError) as error:
         # Fencepost's own frames would only bury the message. The cause is an exception of an actor, if anything.
         raise Inconclusive(str(error)) from error.__cause__
+    except Terminated as error:
+        raise Inconclusive(f"the race was stopped by {error}") from None
     if isinstance(result, Failure):
         raise _found(result)
     for message in result.warnings:

@@ -11,6 +11,7 @@ from fencepost.backends.sqlite.database import SqliteDatabase
 from fencepost.drivers.clock import VirtualClock
 from fencepost.drivers.sqlite import SqliteInterceptor
 from fencepost.errors import ConfigError
+from fencepost.host.signals import watching_termination
 from fencepost.races.current import using
 
 _IN_MEMORY = re.compile(r"|:memory:|file::memory:.*|file:.*[?&](mode=memory|vfs=memdb).*")
@@ -25,7 +26,8 @@ def sqlite(path: str | os.PathLike[str]) -> Iterator[str]:
     thread of its own, so these connections may be used from any thread. The file needs to exist only once a race
     begins, and has the same content after it.
     """
-    with sqlite_database(path) as database, using(database):
+    # The race may run in another thread, which cannot handle signals by itself.
+    with watching_termination(), sqlite_database(path) as database, using(database):
         yield os.path.abspath(path)
 
 

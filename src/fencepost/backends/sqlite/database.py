@@ -3,6 +3,7 @@
 import contextlib
 import sqlite3
 from collections.abc import Collection, Iterator
+from functools import partial
 from pathlib import Path
 
 from fencepost.backends.database import Contents, Database, Row, Seed, UncommittedSeed
@@ -10,11 +11,13 @@ from fencepost.backends.sql.analyzer import Analyzer
 from fencepost.backends.sql.catalog import Catalog
 from fencepost.backends.sql.quoting import identifier
 from fencepost.backends.sqlite.backend import AnalyzedFile, SqliteBackend
+from fencepost.backends.sqlite.backup import Backup
 from fencepost.backends.sqlite.catalog import read_catalog
 from fencepost.backends.sqlite.responses import is_busy_error
 from fencepost.backends.sqlite.unseen import UnseenConnections
 from fencepost.drivers.sqlite import connect_unwatched
 from fencepost.errors import ConfigError
+from fencepost.host.signals import uninterrupted
 from fencepost.schedules.executions import Inconclusive
 
 
@@ -25,17 +28,21 @@ class SqliteDatabase(Database):
 
     @contextlib.contextmanager
     def seed(self) -> Iterator[Seed]:
+        backup = Backup(self._path)
+        backup.require_absent()
         unseen = UnseenConnections(self._path)
         unseen.require_none_open()
         with contextlib.closing(connect_unwatched("")) as copy:  # in memory, or in a temporary file if it is large
             seed = _Seed(self._path, self._backend, copy, unseen)
-            self._backend.analyzed = AnalyzedFile(self._path, seed.analyzer)
+            backup.create(partial(_copy_pages, copy))
             try:
+                self._backend.analyzed = AnalyzedFile(self._path, seed.analyzer)
                 with unseen.watching():
                     yield seed
             finally:
-                self._backend.analyzed = None
-                seed.put_back()  # whatever has ended the race
+                with uninterrupted():
+                    self._backend.analyzed = None
+                    _restore_for_good(seed, backup)  # whatever has ended the race
 
 
 class _Seed(Seed):
@@ -115,6 +122,14 @@ class _Seed(Seed):
         except sqlite3.DatabaseError as error:
             advice = "; close the connection that holds the lock" if is_busy_error(error) else ""
             raise Inconclusive(f"cannot read or restore {self._path} after a schedule: {error}{advice}") from error
+
+
+def _restore_for_good(seed: _Seed, backup: Backup) -> None:
+    try:
+        seed.put_back()
+    except Inconclusive as error:
+        raise Inconclusive(f"{error}; {backup.advice}") from error.__cause__
+    backup.delete()
 
 
 def _connect(path: str) -> sqlite3.Connection:
