@@ -13,6 +13,7 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from random import Random
 
+import freezegun
 import pytest
 
 import fencepost
@@ -508,6 +509,18 @@ def test_ctrl_c_restores_the_database(clients):
     assert balance(clients) == 100
     assert threading.active_count() == threads
     assert clients.race(increment_with_lock).complete
+
+
+def test_a_wait_with_a_timeout_is_recognized_while_the_time_is_frozen(clients):
+    lock = threading.Lock()
+
+    def handler(db, who):
+        assert lock.acquire(timeout=10)
+        increment(db, who)
+        lock.release()
+
+    with freezegun.freeze_time("2020-01-01"):
+        assert clients.race(handler).complete
 
 
 def test_executions_are_not_kept(clients):

@@ -8,12 +8,12 @@ import asyncio
 import functools
 import os
 import threading
-import time
 import types
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
 from fencepost.program.call_sites import CallSite
+from fencepost.schedules.clock import real_monotonic
 from fencepost.schedules.executions import HiddenWait
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.memory_locks import PAUSE_TEXT
@@ -63,7 +63,7 @@ class SharedLoopHost(ThreadHost):
             return super().hidden_sleep()
         if occupant := self._loop.occupant:
             host, since = occupant
-            if host is not self and time.monotonic() - since > BLOCKED_LOOP_S:
+            if host is not self and real_monotonic() - since > BLOCKED_LOOP_S:
                 self._loop.is_abandoned = True
                 raise HiddenWait(self._actor.number, None)
             return None
@@ -106,7 +106,7 @@ class SharedLoopHost(ThreadHost):
         resume: Callable[[], object] = functools.partial(coroutine.send, None)
         paused_after = 0
         while True:
-            self._loop.occupant = (self, time.monotonic())
+            self._loop.occupant = (self, real_monotonic())
             try:
                 awaited = resume()
             except StopIteration as stop:

@@ -1,11 +1,11 @@
 """The scheduler's view of one actor during one execution."""
 
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import assert_never
 
 from fencepost.program.host import IS_LINUX
+from fencepost.schedules.clock import real_monotonic
 from fencepost.schedules.executions import ACTOR_NAMES, Outcome, Request, Stalled, Wait
 from fencepost.schedules.footprints import Footprint, conflict
 from fencepost.schedules.hosts import Host, Sleep
@@ -49,12 +49,12 @@ class Participant:
 
     def next_stop(self, *, may_wait_for_others: bool) -> Stop | None:
         """Wait for the actor's next stop. Return None if it sleeps in a lock that no backend sees."""
-        started = time.monotonic()
+        started = real_monotonic()
         for timeout_s in self._look_intervals():
             if stop := self.host.receive(timeout_s):
                 return stop
             self.sleep = self.host.hidden_sleep() if may_wait_for_others else None
-            has_slept_long = self.wait is Wait.HIDDEN or time.monotonic() - started > SHORT_SLEEP_S
+            has_slept_long = self.wait is Wait.HIDDEN or real_monotonic() - started > SHORT_SLEEP_S
             if self.sleep is not None and (self.sleep is not Sleep.WITH_TIMEOUT or has_slept_long):
                 return None
         hint = "" if IS_LINUX else " (on macOS, some waits for a lock are not recognized)"
@@ -107,10 +107,10 @@ class Participant:
         return Stalled(f"actor {ACTOR_NAMES[self.number]} {complaint} for {STALL_TIMEOUT_S:g} s{last_request}")
 
     def _look_intervals(self) -> Iterator[float]:
-        deadline = time.monotonic() + STALL_TIMEOUT_S
+        deadline = real_monotonic() + STALL_TIMEOUT_S
         if self.wait is Wait.HIDDEN:
             yield 0  # most steps do not wake it
         interval_s = FIRST_LOOK_S
-        while time.monotonic() < deadline:
+        while real_monotonic() < deadline:
             yield interval_s
             interval_s = min(2 * interval_s, LONGEST_LOOK_INTERVAL_S)
