@@ -5,9 +5,13 @@ from decimal import Decimal
 from types import SimpleNamespace
 from uuid import UUID
 
+import httpx
 import pytest
+import starlette.exceptions
+import starlette.responses
+import werkzeug.utils
 
-from fencepost.races.values import Leaf, leaves_of
+from fencepost.races.values import Leaf, leaves_of, raised_text
 
 pytestmark = pytest.mark.unit
 
@@ -63,6 +67,34 @@ class RowWithRepeatedName(list):
 )
 def test_a_value_is_taken_apart(value, expected):
     assert leaves_of(value) == tuple(Leaf(path, text) for path, text in expected.items())
+
+
+def redirect_of_httpx(url):
+    return httpx.Response(302, headers={"Location": url})
+
+
+@pytest.mark.parametrize("redirect", [starlette.responses.RedirectResponse, werkzeug.utils.redirect, redirect_of_httpx])
+def test_the_target_of_a_redirect_is_a_part_of_it(redirect):
+    assert leaves_of(redirect("/welcome?token=abc"))[-2:] == (
+        Leaf(".location", "/welcome"),
+        Leaf(".location_query.token[0]", "abc"),
+    )
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        httpx.Response(200, history=[redirect_of_httpx("/welcome")]),
+        SimpleNamespace(status_code=200, content=b"", redirect_chain=[("/welcome", 302)]),
+    ],
+)
+def test_so_is_that_of_a_redirect_that_was_followed(response):
+    assert leaves_of(response)[-1] == Leaf(".followed[0]", "/welcome")
+
+
+def test_so_is_that_of_a_redirect_that_is_raised():
+    error = starlette.exceptions.HTTPException(303, headers={"Location": "/welcome"})
+    assert raised_text(error) == "HTTPException: 303: See Other (/welcome)"
 
 
 class Streamed:

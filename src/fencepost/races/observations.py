@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from fencepost.backends.database import Contents, Row
-from fencepost.races.values import Leaf, error_text, leaves_of
+from fencepost.races.values import Leaf, leaves_of, raised_text
 from fencepost.schedules.executions import Action, Execution, Outcome, Refusal, Step
 
 RAISED = " raised"
@@ -89,7 +89,7 @@ def serial_order(execution: Execution) -> tuple[int, ...]:
 
 def _result_leaves(outcome: Outcome) -> tuple[Leaf, ...]:
     if outcome.error is not None:
-        return (Leaf(RAISED, error_text(outcome.error)),)
+        return (Leaf(RAISED, raised_text(outcome.error)),)
     return leaves_of(outcome.value)
 
 

@@ -1,5 +1,6 @@
 """Makes SQLite's new rowids recognizable. They follow the largest one in their table, so they cannot be moved."""
 
+import re
 from collections.abc import Mapping
 from dataclasses import replace
 
@@ -29,7 +30,8 @@ class Rowids:
     def may_be_returned(self, observation: Observation) -> bool:
         """Return whether a number in a result equals a new rowid. It may also be a count, so it is not marked."""
         rowids = {rowid for marks in self._marks_by_column(observation).values() for rowid in marks}
-        return any(leaf.text in rowids for leaves in observation.results.values() for leaf in leaves)
+        texts = [leaf.text for leaves in observation.results.values() for leaf in leaves]
+        return any(word in rowids for text in texts for word in re.split(r"[/\s]", text))  # also in a URL
 
     def _marks_by_column(self, observation: Observation) -> dict[_Column, dict[str, str]]:
         marks: dict[_Column, dict[str, str]] = {}

@@ -6,7 +6,8 @@ import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
-from typing import NamedTuple, TypeGuard
+from typing import Any, NamedTuple, TypeGuard, cast
+from urllib.parse import parse_qs
 from uuid import UUID
 
 MAX_OBJECT_DEPTH = 4
@@ -37,6 +38,12 @@ def error_text(error: BaseException) -> str:
     message = _ADDRESS.sub("", str(error)).strip().partition("\n")[0]
     name = type(error).__name__
     return f"{name}: {message}" if message else name
+
+
+def raised_text(error: BaseException) -> str:
+    """Like ``error_text``, with the target if the exception is a redirect."""
+    location = _location(error)
+    return error_text(error) if location is None else f"{error_text(error)} ({location})"
 
 
 def _leaves(value: object, path: str, ancestors: tuple[int, ...], depth: int) -> Iterator[Leaf]:
@@ -140,15 +147,48 @@ def _public_slots(value: object) -> list[tuple[str, object]]:
 
 
 def _response_parts(value: object) -> list[tuple[str, object]]:
-    """Return the status and the body of an HTTP response. Its other attributes lead into the whole framework."""
+    """Return the status, the body and the redirects of an HTTP response. The rest leads into the whole framework."""
     status = _attribute_or_none(value, "status_code")
     if not isinstance(status, int):
         return []
     for name in ("content", "data", "body"):
         body = _attribute_or_none(value, name)
         if isinstance(body, bytes):
-            return [(".status_code", status), (f".{name}", body)]
+            return [(".status_code", status), (f".{name}", body), *_redirect_parts(value)]
     return []
+
+
+def _redirect_parts(response: object) -> list[tuple[str, object]]:
+    """Return where a response sends its client, and where a client that follows redirects was sent before."""
+    parts = _url_parts(".location", _location(response))
+    for index, url in enumerate(_followed_locations(response)):
+        parts += _url_parts(f".followed[{index}]", url)
+    return parts
+
+
+def _followed_locations(response: object) -> list[str | None]:
+    if isinstance(chain := _attribute_or_none(response, "redirect_chain"), list):  # Django's test client
+        return [url for url, _status in chain]
+    history = _attribute_or_none(response, "history")
+    return list(map(_location, history)) if isinstance(history, list | tuple) else []
+
+
+def _location(response: object) -> str | None:
+    try:
+        headers = dict(cast("Any", response).headers)
+    except Exception:  # noqa: BLE001 - it may be any object
+        return None
+    return next((str(value) for name, value in headers.items() if str(name).lower() == "location"), None)
+
+
+def _url_parts(path: str, url: str | None) -> list[tuple[str, object]]:
+    """Split off the parameters, since a random one would otherwise make the whole URL count as a token."""
+    if url is None:
+        return []
+    address, _, query = url.partition("?")
+    if not query:
+        return [(path, address)]
+    return [(path, address), (f"{path}_query", parse_qs(query, keep_blank_values=True))]
 
 
 def _attribute_or_none(value: object, name: str) -> object:
