@@ -76,7 +76,7 @@ def test_the_actors_reach_the_server_that_hostaddr_names(postgres, tmp_path):
 def test_sqlite(tmp_path):
     settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": str(tmp_path / "real.db")}
     settings |= {"TEST": {"NAME": str(tmp_path / "test.db")}, "OPTIONS": {"transaction_mode": "IMMEDIATE"}}
-    assert_passes({"default": settings}, "both_verdicts or without_access")
+    assert_passes({"default": settings}, "both_verdicts or without_access or own_request")
     assert not (tmp_path / "real.db").exists()
 
 

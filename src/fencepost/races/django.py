@@ -14,9 +14,11 @@ from fencepost.backends.database import Database, UncommittedSeed
 from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.backends.sql.quoting import identifier
 from fencepost.errors import ConfigError
+from fencepost.patching import patched
 from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.sqlite import sqlite_database
+from fencepost.schedules.actor import current_actor
 from fencepost.text import add_secret
 
 ALIAS = "default"
@@ -25,6 +27,8 @@ USE_A_TRANSACTIONAL_TEST = (
     "use the fixture transactional_db, @pytest.mark.django_db(transaction=True), or a TransactionTestCase"
 )
 _ADDRESS_OPTIONS = ("host", "hostaddr", "port", "password")
+_CLIENT_RECEIVERS = ("request-exception-", "template-render-")
+"""How the ``dispatch_uid`` begins with which a test client listens to a signal for the duration of a request."""
 
 Wrapper = Any
 """A ``DatabaseWrapper``, which is Django's connection for one alias in one thread."""
@@ -57,6 +61,32 @@ def as_request(actor: Callable[[], object]) -> Callable[[], object]:
         return _in_own_context(result) if inspect.iscoroutine(result) else result
 
     return call
+
+
+@contextlib.contextmanager
+def separating_test_clients() -> Iterator[None]:
+    """Let the test client of an actor hear only of that actor's exceptions and templates.
+
+    It learns of both through global signals, so it would also raise the exception of any request that overlaps its own.
+    """
+    if not _is_django_in_use():
+        yield
+        return
+    signal_class = _django("dispatch").Signal
+    real_connect = signal_class.connect
+
+    def connect(signal: object, receiver: Callable[..., object], *arguments: Any, **options: Any) -> object:
+        owner = current_actor()
+        if owner is None or not str(options.get("dispatch_uid")).startswith(_CLIENT_RECEIVERS):
+            return real_connect(signal, receiver, *arguments, **options)
+
+        def receive_own(**named: object) -> object:
+            return receiver(**named) if current_actor() in (owner, None) else None
+
+        return real_connect(signal, receive_own, *arguments, **options | {"weak": False})
+
+    with patched(signal_class, "connect", connect):
+        yield
 
 
 async def _in_own_context(coroutine: Awaitable[object]) -> object:

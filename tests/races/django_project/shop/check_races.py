@@ -5,6 +5,7 @@ from functools import partial
 
 import pytest
 from django.db import connection
+from django.test import AsyncClient, Client
 
 import fencepost
 from shop.models import Coupon, Redemption, redeem, redeem_with_lock
@@ -70,3 +71,29 @@ def test_async_actors():
 
     with pytest.raises(fencepost.RaceFound, match=r"check_races\.py:"):
         race(actor)
+
+
+def count():
+    return Client().get("/count")
+
+
+async def count_async():
+    return await AsyncClient().get("/count")
+
+
+def fail():
+    with pytest.raises(LookupError):
+        Client().get("/fail")
+
+
+@pytest.mark.django_db(transaction=True)
+@pytest.mark.parametrize("actor", [count, count_async])
+def test_a_client_hears_only_of_its_own_request(actor):
+    counts = set()
+
+    def check(response, _):
+        assert response.templates == []
+        counts.add(response.content)
+
+    assert fencepost.race(actor, fail, check=check).complete
+    assert counts == {b"0", b"1", b"2"}

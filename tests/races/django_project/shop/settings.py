@@ -10,3 +10,5 @@ if os.environ.get("SHOP_WITHOUT_PSYCOPG"):
 DATABASES = json.loads(os.environ["SHOP_DATABASES"])
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 INSTALLED_APPS = ["shop"]
+ROOT_URLCONF = "shop.urls"
+SECRET_KEY = "of a test"  # noqa: S105
