@@ -145,7 +145,9 @@ def _mishandled_refusal(by_actor: list[list[Statement]], verdict: Verdict) -> Co
                 reason = describe_reason(verdict.refused[actor])
                 sentence = f"{name} fails with the error '{reason}', but its write to {_table(committed[0])} stays"
                 return Conclusion(Anomaly.PARTIAL_COMMIT, sentence, [committed[0], *refused])
-        elif refused and (refusal := _swallowed(refused[0], statements)) and verdict.actor != actor:
+        elif actor == verdict.actor or actor in verdict.unaffected:
+            continue
+        elif refused and (refusal := _swallowed(refused[0], statements)):
             sentence = f"{name} gets the error '{refusal.value}', and carries on as if its transaction had committed"
             return Conclusion(Anomaly.SWALLOWED_ERROR, sentence, refused)
     return None

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from fencepost.backends.database import Contents, Row
 from fencepost.races.values import Leaf, leaves_of, raised_text
-from fencepost.schedules.executions import Action, Execution, Outcome, Refusal, Step
+from fencepost.schedules.executions import Action, Execution, Outcome, Step
 
 RAISED = " raised"
 """The path of the one leaf of an actor that has raised an exception."""
@@ -39,11 +39,6 @@ class Observation:
 
     def error_of(self, actor: int) -> BaseException | None:
         return self.execution.outcomes[actor].error
-
-    def refusals_of(self, actor: int) -> list[Refusal]:
-        """Return the errors with which the database has refused statements of this actor, in order."""
-        responses = [action.response for action in self.execution.actions if action.actor == actor]
-        return [response.refusal for response in responses if response and response.refusal]
 
 
 def observe(execution: Execution, seed: Contents, changed: Contents, time: float) -> Observation:

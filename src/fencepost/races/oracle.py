@@ -8,6 +8,7 @@ from typing import Protocol
 
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import RAISED, Observation
+from fencepost.races.refusals import is_routine, refusal_behind
 from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Refusal
 
 ROUNDS_AGAINST_CHANCE = 10
@@ -36,6 +37,8 @@ class Verdict:
     """The actor that has the problem, if it is that of one actor."""
     refused: dict[int, Reason] = field(default_factory=dict)
     """The actors that were refused, and have told their callers."""
+    unaffected: Collection[int] = ()
+    """The actors whose last refusal explains nothing, since they get over it in a serial order, too."""
 
 
 class Oracle(Protocol):
@@ -70,22 +73,23 @@ class InvariantOracle:
 
     def __init__(self, tolerated: Collection[Reason]) -> None:
         self._tolerated = tolerated
-        self._serial_errors: set[type[BaseException]] = set()
+        self._serial: list[Observation] = []
 
     @property
     def masked(self) -> list[str]:
         return []
 
     def calibrate(self, _order: Order, one: Observation, other: Observation, /) -> None:
-        self._serial_errors |= _error_types([one, other])
+        self._serial += [one, other]
 
     def verdict(self, observation: Observation) -> Verdict:
         if verdict := _failure_in_any_case(observation):
             return verdict
-        crashed = _crashed(observation, self._serial_errors)
-        refused = _reasons(observation, crashed, self._tolerated)
+        crashed = _crashed(observation, _error_types(self._serial))
+        refused = _reasons(observation, crashed, self._tolerated, self._serial)
         if observation.broken_invariant:
-            return Verdict(Problem.BROKEN_INVARIANT, refused=refused)
+            unaffected = _unaffected(observation, self._serial)
+            return Verdict(Problem.BROKEN_INVARIANT, refused=refused, unaffected=unaffected)
         for actor in crashed:
             if actor not in refused:
                 return Verdict(Problem.UNEXPECTED_ERROR, actor, refused)
@@ -98,9 +102,9 @@ class InvariantOracle:
 class SerialOracle:
     """The results and the final rows must be those of a serial order.
 
-    An actor that was refused may count as not having run, if it has told its caller: it raises, or returns something
-    that it never returns in a serial order. The rows and the other results must then be those of a serial order without
-    it. So half a request is a failure, and so is a swallowed error.
+    An actor that has given up after a refusal may count as not having run, if it has told its caller: it raises, or
+    returns something that it never returns in a serial order. The rows and the other results must then be those of a
+    serial order without it. So half a request is a failure, and so is a swallowed error.
     """
 
     def __init__(
@@ -130,15 +134,15 @@ class SerialOracle:
         if self._is_explained(observation, actors):
             return Verdict()
         telling = [actor for actor in actors if self._has_told(observation, actor)]
-        refused = _reasons(observation, telling, self._tolerated)
+        serial = self.references(actors)
+        refused = _reasons(observation, telling, self._tolerated, serial)
         for absent in _subsets(refused):
             if self._is_explained(observation, actors - absent):
                 return _verdict_on_refusals({actor: refused[actor] for actor in absent}, self._tolerated)
-        serial_errors = _error_types(self.references(actors))
-        for actor in _crashed(observation, serial_errors):
+        for actor in _crashed(observation, _error_types(serial)):
             if actor not in refused:
                 return Verdict(Problem.UNEXPECTED_ERROR, actor, refused)
-        return Verdict(Problem.NOT_SERIALIZABLE, refused=refused)
+        return Verdict(Problem.NOT_SERIALIZABLE, refused=refused, unaffected=_unaffected(observation, serial))
 
     def reconsider(self, failure: Observation, replay: Observation) -> None:
         """Run the serial orders again: a clock in seconds may have ticked since, for the first time.
@@ -196,16 +200,23 @@ def _crashed(observation: Observation, expected: Collection[type[BaseException]]
     return [actor for actor, error in errors.items() if error is not None and type(error) not in expected]
 
 
-def _reasons(observation: Observation, actors: Collection[int], tolerated: Collection[Reason]) -> dict[int, Reason]:
+def _reasons(
+    observation: Observation, actors: Collection[int], tolerated: Collection[Reason], serial: Collection[Observation]
+) -> dict[int, Reason]:
     """Return why each of these actors was refused. Leave out those that were not."""
     error_types = [reason for reason in tolerated if isinstance(reason, type)]
     reasons: dict[int, Reason] = {}
     for actor in actors:
         raised = [error_type for error_type in error_types if isinstance(observation.error_of(actor), error_type)]
-        candidates: list[Reason] = [*observation.refusals_of(actor), *raised]
-        if candidates:
-            reasons[actor] = candidates[-1]
+        if raised:
+            reasons[actor] = raised[-1]
+        elif refusal := refusal_behind(observation, actor, serial):
+            reasons[actor] = refusal
     return reasons
+
+
+def _unaffected(observation: Observation, serial: Collection[Observation]) -> list[int]:
+    return [actor for actor in observation.results if is_routine(observation, actor, serial)]
 
 
 def _verdict_on_refusals(refused: dict[int, Reason], tolerated: Collection[Reason]) -> Verdict:
