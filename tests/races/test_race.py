@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import itertools
+import json
 import os
 import secrets
 import signal
@@ -467,6 +468,58 @@ def test_a_rowid_that_an_actor_chooses_is_compared(clients):
         db("INSERT OR IGNORE INTO purchase (id) SELECT balance FROM account WHERE id = 1")
 
     assert found(clients, handler).diagnostic.difference.actual.startswith("(id=102")
+
+
+def lines_of(db):
+    return json.loads(db.value("SELECT note FROM account WHERE id = 1") or "{}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("prefix", ["li_", "", "-"])
+def test_random_keys_are_values(clients, prefix):
+    random = Random(0)
+
+    def add(db, who):
+        lines = lines_of(db) | {prefix + random.randbytes(6).hex(): {"who": who}}
+        db(f"UPDATE account SET note = '{json.dumps(lines)}' WHERE id = 1")
+        return lines
+
+    def add_with_lock(db, who):
+        with db.transaction("IMMEDIATE"):
+            return add(db, who)
+
+    report = clients.race(add_with_lock)
+    assert [place for place in report.masked if place.startswith("account")] == [
+        "account.note (its order)",
+        "account.note[*][0] (in part)",
+    ]
+    assert found(clients, add).anomaly == "lost update (P4)"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("columns", ["note, who", "who", "note"])
+def test_a_list_that_is_sorted_by_random_values_is_compared_without_its_order(clients, columns):
+    random = Random(0)
+
+    def buy(db, who):
+        db(f"INSERT INTO purchase (who, note) VALUES ('{who}', '{uuid.UUID(bytes=random.randbytes(16))}')")
+        return db(f"SELECT {columns} FROM purchase ORDER BY note")
+
+    def buy_with_lock(db, who):
+        with db.transaction("IMMEDIATE"):
+            return buy(db, who)
+
+    assert any(place.endswith("(its order)") for place in clients.race(buy_with_lock).masked)
+    assert found(clients, buy).diagnostic.difference.subject == "the results are"
+
+
+def test_the_order_of_a_list_with_random_values_counts_if_it_is_steady(clients):
+    def buy(db, who):
+        entry = f"json_array('{who}', '{uuid.uuid4()}')"
+        db(f"UPDATE account SET note = json_insert(coalesce(note, '[]'), '$[#]', {entry}) WHERE id = 1")
+        return db.value("UPDATE account SET balance = balance + 1 WHERE id = 1 RETURNING balance")
+
+    assert found(clients, buy).diagnostic.difference.subject == "account holds"
 
 
 def test_results_of_varying_structure_need_a_check(clients):

@@ -48,7 +48,6 @@ class RowWithRepeatedName(list):
         (None, {"": "None"}),
         ([], {"": "[]"}),
         ({"b": [1, 2], "a": "x"}, {".a": "x", ".b[0]": "1", ".b[1]": "2"}),
-        ({700000001: "x"}, {"[0][0]": "700000001", "[0][1]": "x"}),
         ({"y", "x"}, {"[0]": "x", "[1]": "y"}),
         (b'{"price": 1.10}', {".price": "1.10"}),
         ("[not JSON", {"": "[not JSON"}),
@@ -67,6 +66,10 @@ class RowWithRepeatedName(list):
 )
 def test_a_value_is_taken_apart(value, expected):
     assert leaves_of(value) == tuple(Leaf(path, text) for path, text in expected.items())
+
+
+def test_a_key_that_is_no_name_is_a_leaf():
+    assert leaves_of({700000001: "x"}) == (Leaf("[0][0]", "700000001", is_key=True), Leaf("[0][1]", "x"))
 
 
 def redirect_of_httpx(url):

@@ -4,17 +4,18 @@ import hashlib
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import NamedTuple
 
 from fencepost.backends.database import Seed
 from fencepost.backends.sql.dialects import SQLITE
 from fencepost.races.observations import Observation, TableRow
+from fencepost.races.orderings import Orderings, Part, Value
 from fencepost.races.rowids import Rowids
 from fencepost.races.values import Leaf, leaves_of
 from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous
-from fencepost.schedules.executions import ACTOR_NAMES
+from fencepost.schedules.executions import ACTOR_NAMES, Execution
 
 LINKS_FOLLOWED = 3
 """The name of an identifier depends on the rows that are up to this many references away."""
@@ -24,6 +25,9 @@ NAMED = re.compile(r"<new:[^>]+>")
 
 Cells = tuple[tuple[str, str], ...]
 """The path and the masked text of each leaf of a row or a result."""
+
+_Position = tuple[str, int]
+"""Where in a row an identifier occurs: the slot of the leaf, and the number of identifiers before it in that leaf."""
 
 
 class MaskedRow(NamedTuple):
@@ -49,19 +53,18 @@ class Normalizer:
     def __init__(self, seed: Seed) -> None:
         self._tables = seed.catalog.tables
         self._rowids = Rowids(seed.catalog, seed.contents) if seed.catalog.dialect is SQLITE else None
+        self._generated_ids = seed.generated_ids
         self._volatility = Volatility(seed.generated_ids)
+        self._orderings = Orderings()
+        self._lessons: list[tuple[Observation, Observation]] = []
         self._opaque: set[Place] = set()
 
     @property
     def masked(self) -> list[str]:
         """The places that are not compared exactly, in words."""
         masks = self._volatility.masks | dict.fromkeys(self._opaque, Mask.WHOLE)
-        return sorted(_describe(place, mask) for place, mask in masks.items())
-
-    @property
-    def ignores_values(self) -> bool:
-        """Whether some place has values so arbitrary that two of them may be equal by chance."""
-        return Mask.WHOLE in self._volatility.masks.values()
+        places = [_describe(place) + ("" if mask is Mask.WHOLE else " (in part)") for place, mask in masks.items()]
+        return sorted(places + [f"{_describe(place)} (its order)" for place in self._orderings.unordered])
 
     def may_return_rowids(self, observation: Observation) -> bool:
         """Return whether a result may hold one of SQLite's new ids, which are compared as plain numbers there."""
@@ -71,9 +74,12 @@ class Normalizer:
         """Learn from two executions of one serial order. Return whether they now have the same state."""
         for actor, leaves in one.results.items():
             self._opaque.update(Place(actor, leaf.path) for leaf in leaves if leaf.is_opaque)
-        self._volatility.learn(self._samples(one, other), self._samples(other, one))
-        if not self.reconcile(one, other):
-            self._learn_row_by_row(one, other)
+        self._lessons.append((replace(one, execution=Execution()), replace(other, execution=Execution())))
+        if self._learn_order(one, other):  # its entries are in another place now, so their masks must be learned anew
+            self._volatility = Volatility(self._generated_ids)
+            for lesson in self._lessons[:-1]:
+                self._learn_masks(*lesson)
+        self._learn_masks(one, other)
         return self.reconcile(one, other)
 
     def reconcile(self, one: Observation, other: Observation) -> bool:
@@ -99,34 +105,70 @@ class Normalizer:
         def name(identifier: str) -> str:
             return f"<new:{names[identifier]}>" if identifier in names else anonymous(identifier)
 
-        added = Counter(self._masked_row(row, observation.time, name) for row in observation.added)
-        removed = Counter(self._masked_row(row, observation.time, name) for row in observation.removed)
+        added = Counter(self._masked_row(row, observation, name) for row in observation.added)
+        removed = Counter(self._masked_row(row, observation, name) for row in observation.removed)
         name_in_result = _numbering(name) if names_identifiers else name
-        results = {actor: self._cells(_result_samples(observation, actor), name_in_result) for actor in sorted(actors)}
+        results = {}
+        for actor in sorted(actors):
+            parts = self._parts(_result(observation, actor), observation, name)
+            results[actor] = tuple((part.path, self._masked(part, observation, name_in_result)) for part in parts)
         return State(results, added - removed, removed - added)
 
-    def _learn_row_by_row(self, one: Observation, other: Observation) -> None:
-        """Pair the rows in their stored order. A column can have the same random values twice, but in other rows."""
-        for row, other_row in zip(one.added, other.added, strict=False):
-            self._volatility.learn(self._row_samples(row, one.time), self._row_samples(other_row, other.time))
+    def _learn_order(self, one: Observation, other: Observation) -> bool:
+        """Return whether a further container has turned out to be unordered."""
+        counterparts = _counterparts(other, one)
 
-    def _samples(self, observation: Observation, other: Observation) -> Iterator[Sample]:
+        def translated(value: Value) -> Value:
+            leaves = [leaf._replace(text=counterparts.get(leaf.text, leaf.text)) for leaf in value.leaves]
+            return Value(value.place, leaves)
+
+        known = len(self._orderings.unordered)
+        self._orderings.learn(self._values(one, other), self._values(other, one))
+        if counterparts:  # a list of nothing but tokens shows its order only through the rows that they belong to
+            self._orderings.learn(self._values(one, other), map(translated, self._values(other, one)))
+        return len(self._orderings.unordered) > known
+
+    def _learn_masks(self, one: Observation, other: Observation) -> None:
+        self._volatility.learn(
+            self._samples(self._values(one, other), one), self._samples(self._values(other, one), other)
+        )
+        if self.reconcile(one, other):
+            return
+        # Pair the rows in their stored order. A column can have the same random values twice, but in other rows.
+        for row, other_row in zip(one.added, other.added, strict=False):
+            self._volatility.learn(
+                self._samples(self._row_values(row), one), self._samples(self._row_values(other_row), other)
+            )
+
+    def _values(self, observation: Observation, other: Observation) -> Iterator[Value]:
         """Yield the results, and the rows that are not known to be in the other observation as well."""
         for actor in observation.results:
-            yield from _result_samples(observation, actor)
+            yield _result(observation, actor)
         for row in observation.added + other.removed:
-            yield from self._row_samples(row, observation.time)
+            yield from self._row_values(row)
 
-    def _row_samples(self, row: TableRow, time: float) -> Iterator[Sample]:
+    def _row_values(self, row: TableRow) -> Iterator[Value]:
         for column, value in zip(self._tables[row.table].stored_columns, row.values, strict=True):
-            for leaf in _stored_leaves(value):
-                yield Sample(Place(row.table, column + leaf.path), leaf.text, time)
+            yield Value(Place(row.table, column), _stored_leaves(value))
 
-    def _masked_row(self, row: TableRow, time: float, name: Namer) -> MaskedRow:
-        return MaskedRow(row.table, self._cells(self._row_samples(row, time), name))
+    def _samples(self, values: Iterable[Value], observation: Observation) -> Iterator[Sample]:
+        for value in values:
+            for part in self._parts(value, observation, anonymous):
+                yield _sample(part, observation)
 
-    def _cells(self, samples: Iterable[Sample], name: Namer) -> Cells:
-        return tuple((sample.place.path, self._volatility.masked(sample, name)) for sample in samples)
+    def _parts(self, value: Value, observation: Observation, name: Namer) -> list[Part]:
+        return self._orderings.arranged(value, lambda part: self._masked(part, observation, name))
+
+    def _masked(self, part: Part, observation: Observation, name: Namer) -> str:
+        return self._volatility.masked(_sample(part, observation), name)
+
+    def _masked_row(self, row: TableRow, observation: Observation, name: Namer) -> MaskedRow:
+        cells = [
+            (value.place.path + part.path, self._masked(part, observation, name))
+            for value in self._row_values(row)
+            for part in self._parts(value, observation, name)
+        ]
+        return MaskedRow(row.table, tuple(cells))
 
     def _names(self, observation: Observation) -> dict[str, str]:
         """Name the identifiers by color refinement: each round takes the names of the previous one into account."""
@@ -134,22 +176,32 @@ class Normalizer:
         for _ in range(LINKS_FOLLOWED):
             occurrences = defaultdict(list)
             for row in observation.added:
-                masked, identifiers = self._with_identifiers(row, observation.time, names)
-                for position, identifier in enumerate(identifiers):
+                masked, identifiers = self._with_identifiers(row, observation, names)
+                for position, identifier in identifiers:
                     occurrences[identifier].append((masked, position))
             names = {identifier: _digest(sorted(found)) for identifier, found in occurrences.items()}
             if not names:
                 break
         return names
 
-    def _with_identifiers(self, row: TableRow, time: float, names: Mapping[str, str]) -> tuple[MaskedRow, list[str]]:
-        identifiers = []
+    def _with_identifiers(
+        self, row: TableRow, observation: Observation, names: Mapping[str, str]
+    ) -> tuple[MaskedRow, list[tuple[_Position, str]]]:
+        seen: list[str] = []
 
         def name(identifier: str) -> str:
-            identifiers.append(identifier)
+            seen.append(identifier)
             return f"<{names.get(identifier)}>"
 
-        return self._masked_row(row, time, name), identifiers
+        cells = []
+        identifiers: list[tuple[_Position, str]] = []
+        for value in self._row_values(row):
+            for part in self._parts(value, observation, name):
+                seen.clear()
+                slot = value.place.path + part.slot
+                cells.append((slot, self._masked(part, observation, name)))
+                identifiers += [((slot, index), identifier) for index, identifier in enumerate(seen)]
+        return MaskedRow(row.table, tuple(cells)), identifiers
 
 
 @lru_cache(maxsize=4096)  # most values are the same in every execution
@@ -157,8 +209,23 @@ def _stored_leaves(value: str | None) -> tuple[Leaf, ...]:
     return leaves_of("NULL" if value is None else value)
 
 
-def _result_samples(observation: Observation, actor: int) -> list[Sample]:
-    return [Sample(Place(actor, leaf.path), leaf.text, observation.time) for leaf in observation.results[actor]]
+def _result(observation: Observation, actor: int) -> Value:
+    return Value(Place(actor, ""), observation.results[actor])
+
+
+def _sample(part: Part, observation: Observation) -> Sample:
+    return Sample(part.place, part.text, observation.time)
+
+
+def _counterparts(source: Observation, target: Observation) -> dict[str, str]:
+    """For each stored value that only the source has, return the one that the target has in its stead."""
+    theirs = {value for row in target.added for value in row.values}
+    return {
+        value: counterpart
+        for row, other_row in zip(source.added, target.added, strict=False)
+        for value, counterpart in zip(row.values, other_row.values, strict=False)
+        if value and counterpart and value not in theirs
+    }
 
 
 def _numbering(name: Namer) -> Namer:
@@ -179,9 +246,7 @@ def _digest(value: object) -> str:
     return hashlib.blake2b(repr(value).encode(), digest_size=4).hexdigest()
 
 
-def _describe(place: Place, mask: Mask) -> str:
+def _describe(place: Place) -> str:
     if isinstance(place.owner, str):
-        text = f"{place.owner}.{place.path}"
-    else:
-        text = f"result{place.path} of {ACTOR_NAMES[place.owner]}"
-    return text if mask is Mask.WHOLE else f"{text} (in part)"
+        return f"{place.owner}.{place.path}"
+    return f"result{place.path} of {ACTOR_NAMES[place.owner]}"

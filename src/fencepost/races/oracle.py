@@ -147,11 +147,12 @@ class SerialOracle:
     def reconsider(self, failure: Observation, replay: Observation) -> None:
         """Run the serial orders again: a clock in seconds may have ticked since, for the first time.
 
-        If values are random, one of them may also have been repeated by chance, which takes several rounds to rule out.
+        If values are random, one of them or their order may also have been repeated by chance, which takes several
+        rounds to rule out.
         """
         actors = failure.results.keys()
         is_random = self.normalizer.state(failure, actors) != self.normalizer.state(replay, actors)
-        for _ in range(ROUNDS_AGAINST_CHANCE if is_random or self.normalizer.ignores_values else 1):
+        for _ in range(ROUNDS_AGAINST_CHANCE if is_random or self.normalizer.masked else 1):
             for order, first in self._serial.items():
                 self.calibrate(order, first, self._run_serially(order))
             if self.verdict(failure).problem is None:

@@ -26,6 +26,13 @@ class Leaf(NamedTuple):
     text: str
     is_opaque: bool = False
     """Whether the text only names the type, because the content cannot be seen."""
+    is_key: bool = False
+    """Whether it is the key of an item in a mapping. Keys that are all names become a part of the path instead."""
+
+
+class _Item(NamedTuple):
+    key: object
+    value: object
 
 
 def leaves_of(value: object) -> tuple[Leaf, ...]:
@@ -63,8 +70,10 @@ def _leaves(value: object, path: str, ancestors: tuple[int, ...], depth: int) ->
     elif depth > MAX_OBJECT_DEPTH:
         yield _opaque(value, path)
     else:
+        key_path = f"{path}[0]" if isinstance(value, _Item) else None
         for name, part in parts:
-            yield from _leaves(part, path + name, (*ancestors, id(value)), depth)
+            for leaf in _leaves(part, path + name, (*ancestors, id(value)), depth):
+                yield leaf._replace(is_key=True) if leaf.path == key_path else leaf
 
 
 def _leaf(value: object, path: str) -> Leaf:
@@ -105,7 +114,7 @@ def _items(value: object) -> list[tuple[str, object]] | None:
         items = sorted(value.items(), key=lambda item: str(item[0]))
         if all(_is_name(key) for key, _ in items):
             return [(f".{key}", item) for key, item in items]
-        value = items
+        value = [_Item(*item) for item in items]
     elif isinstance(value, set | frozenset):
         value = sorted(value, key=str)
     if isinstance(value, Sequence) and not isinstance(value, str):
