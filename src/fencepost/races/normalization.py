@@ -58,6 +58,8 @@ class Normalizer:
         self._orderings = Orderings()
         self._lessons: list[tuple[Observation, Observation]] = []
         self._opaque: set[Place] = set()
+        self.measured: set[Place] = set()
+        """The columns in which a masked text must also have the length and the separators of a serial order."""
 
     @property
     def masked(self) -> list[str]:
@@ -65,6 +67,10 @@ class Normalizer:
         masks = self._volatility.masks | dict.fromkeys(self._opaque, Mask.WHOLE)
         places = [_describe(place) + ("" if mask is Mask.WHOLE else " (in part)") for place, mask in masks.items()]
         return sorted(places + [f"{_describe(place)} (its order)" for place in self._orderings.unordered])
+
+    def hides_words_in(self, column: Place) -> bool:
+        """Return whether more than times and UUIDs is masked in a column, or in a part of it."""
+        return any(self._volatility.hides_words(place) and _is_in(place, column) for place in self._volatility.masks)
 
     def may_return_rowids(self, observation: Observation) -> bool:
         """Return whether a result may hold one of SQLite's new ids, which are compared as plain numbers there."""
@@ -83,7 +89,7 @@ class Normalizer:
         return self.reconcile(one, other)
 
     def reconcile(self, one: Observation, other: Observation) -> bool:
-        """Return whether two executions of one schedule agree, apart from tokens that are equal by chance.
+        """Return whether two executions of one schedule agree, apart from what tokens have in common by chance.
 
         Unlike ``learn``, this masks no further place. So it cannot hide a race that shows only now and then.
         """
@@ -92,6 +98,8 @@ class Normalizer:
             first = self.state(one, one.results, names_identifiers=names_identifiers)
             return first == self.state(other, one.results, names_identifiers=names_identifiers)
 
+        if self.measured:
+            self._volatility.learn_measures(self._all_samples(one, other), self._all_samples(other, one))
         if agree(names_identifiers=False) and not agree(names_identifiers=True):
             self._volatility.are_tokens_unique = False
         return agree(names_identifiers=True)
@@ -129,9 +137,7 @@ class Normalizer:
         return len(self._orderings.unordered) > known
 
     def _learn_masks(self, one: Observation, other: Observation) -> None:
-        self._volatility.learn(
-            self._samples(self._values(one, other), one), self._samples(self._values(other, one), other)
-        )
+        self._volatility.learn(self._all_samples(one, other), self._all_samples(other, one))
         if self.reconcile(one, other):
             return
         # Pair the rows in their stored order. A column can have the same random values twice, but in other rows.
@@ -151,6 +157,9 @@ class Normalizer:
         for column, value in zip(self._tables[row.table].stored_columns, row.values, strict=True):
             yield Value(Place(row.table, column), _stored_leaves(value))
 
+    def _all_samples(self, observation: Observation, other: Observation) -> Iterator[Sample]:
+        return self._samples(self._values(observation, other), observation)
+
     def _samples(self, values: Iterable[Value], observation: Observation) -> Iterator[Sample]:
         for value in values:
             for part in self._parts(value, observation, anonymous):
@@ -160,7 +169,11 @@ class Normalizer:
         return self._orderings.arranged(value, lambda part: self._masked(part, observation, name))
 
     def _masked(self, part: Part, observation: Observation, name: Namer) -> str:
-        return self._volatility.masked(_sample(part, observation), name)
+        sample = _sample(part, observation)
+        text = self._volatility.masked(sample, name)
+        if self._volatility.hides_words(part.place) and any(_is_in(part.place, column) for column in self.measured):
+            return text + self._volatility.measures(sample)
+        return text
 
     def _masked_row(self, row: TableRow, observation: Observation, name: Namer) -> MaskedRow:
         cells = [
@@ -215,6 +228,11 @@ def _result(observation: Observation, actor: int) -> Value:
 
 def _sample(part: Part, observation: Observation) -> Sample:
     return Sample(part.place, part.text, observation.time)
+
+
+def _is_in(place: Place, column: Place) -> bool:
+    is_part = place.path.startswith((f"{column.path}.", f"{column.path}["))
+    return place.owner == column.owner and (is_part or place.path == column.path)
 
 
 def _counterparts(source: Observation, target: Observation) -> dict[str, str]:

@@ -6,9 +6,12 @@ from enum import Enum, auto
 from itertools import combinations, permutations
 from typing import Protocol
 
+from fencepost.backends.sql.catalog import Catalog
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import RAISED, Observation
+from fencepost.races.overwrites import overwrites_in
 from fencepost.races.refusals import is_routine, refusal_behind
+from fencepost.races.volatility import Place
 from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Refusal
 
 ROUNDS_AGAINST_CHANCE = 10
@@ -49,6 +52,12 @@ class Oracle(Protocol):
     def calibrate(self, order: Order, one: Observation, other: Observation, /) -> None:
         """Take note of two executions of a serial order."""
 
+    def scrutinize(self, observation: Observation, catalog: Catalog, /) -> None:
+        """Look for what a mask may hide in an execution. That makes its verdict stricter, or leads to ``warnings``."""
+
+    def warnings(self) -> list[str]:
+        """Return the reasons to doubt the verdicts on the executions that were scrutinized."""
+
     def verdict(self, observation: Observation) -> Verdict: ...
 
     def reconsider(self, failure: Observation, replay: Observation) -> None:
@@ -82,6 +91,12 @@ class InvariantOracle:
     def calibrate(self, _order: Order, one: Observation, other: Observation, /) -> None:
         self._serial += [one, other]
 
+    def scrutinize(self, _observation: Observation, _catalog: Catalog, /) -> None:
+        """Nothing is masked."""
+
+    def warnings(self) -> list[str]:
+        return []
+
     def verdict(self, observation: Observation) -> Verdict:
         if verdict := _failure_in_any_case(observation):
             return verdict
@@ -114,6 +129,7 @@ class SerialOracle:
         self._run_serially = run_serially
         self._tolerated = tolerated
         self._serial: dict[Order, Observation] = {}
+        self._overwritten_after_stale_read: set[Place] = set()
 
     @property
     def masked(self) -> list[str]:
@@ -126,6 +142,22 @@ class SerialOracle:
                 "so there is nothing to compare with: make the actors deterministic, or state an invariant with check="
             )
         self._serial.setdefault(order, one)
+
+    def scrutinize(self, observation: Observation, catalog: Catalog) -> None:
+        """This includes the columns that are not masked, since the replay of a failure may yet show them to vary."""
+        for overwrite in overwrites_in(observation, catalog):
+            self.normalizer.measured.add(overwrite.column)
+            if overwrite.follows_stale_read:
+                self._overwritten_after_stale_read.add(overwrite.column)
+
+    def warnings(self) -> list[str]:
+        return [
+            f"an update of {column.owner}.{column.path} may be lost unnoticed: one actor reads that column, another "
+            "changes it, and the first overwrites it, but its values differ from run to run and cannot be compared; "
+            "read it under a lock, or state what must hold with check="
+            for column in sorted(self._overwritten_after_stale_read)
+            if self.normalizer.hides_words_in(column)
+        ]
 
     def verdict(self, observation: Observation) -> Verdict:
         if verdict := _failure_in_any_case(observation):

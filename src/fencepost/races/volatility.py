@@ -8,9 +8,11 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
-from enum import IntEnum, auto
+from enum import Enum, IntEnum, auto
 from functools import partial
 from typing import NamedTuple
+
+from fencepost.text import counted
 
 MIN_TOKEN_LENGTH = 6
 """Two shorter random values are too often equal by chance."""
@@ -27,6 +29,7 @@ _UUID = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
 _UNIX_TIME = re.compile(r"(?<![\w.-])(?P<seconds>[12]\d{9})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?![\w-])")
 _LONG_WORD = re.compile(rf"""(?<![^\s"'>,;()])[^\s"'<>,;()]{{{MIN_TOKEN_LENGTH},}}""")  # but not <now+30d>
+_SEPARATOR = re.compile(r"[^\w+/=.-]")  # the others occur at random in Base64 and in numbers
 _CONSTANTS = frozenset({"", "NULL", "None", "True", "False"})
 
 Namer = Callable[[str], str]
@@ -53,6 +56,16 @@ class Mask(IntEnum):
     """The value is not compared."""
 
 
+class Measure(Enum):
+    """What may be steady about a text whose content is random. It changes if an entry of a list in it is lost."""
+
+    LENGTH = "character"
+    SEPARATORS = "separator"
+
+    def of(self, text: str) -> int:
+        return len(text) if self is Measure.LENGTH else len(_SEPARATOR.findall(text))
+
+
 class Sample(NamedTuple):
     """A value, and the time of the execution that produced it."""
 
@@ -71,6 +84,7 @@ class Volatility:
         """False if two tokens can be equal by chance, as those made from a clock can. They then identify nothing."""
         self._repeated: defaultdict[Place, set[str]] = defaultdict(set)
         self._varying: defaultdict[Place, set[str]] = defaultdict(set)
+        self._unsteady: set[tuple[Place, Measure]] = set()
 
     def learn(self, one: Iterable[Sample], other: Iterable[Sample]) -> None:
         """Widen the masks until the samples of two executions of one schedule agree, as far as masks can do that."""
@@ -84,6 +98,25 @@ class Volatility:
                 # Count them: if a clock ticks in the middle of one execution, both have the earlier time.
                 self._varying[place].update((texts - other_texts) + (other_texts - texts))
                 self._widen(place, first[place], second[place])
+                self._compare_measures(place, first[place], second[place])
+
+    def learn_measures(self, one: Iterable[Sample], other: Iterable[Sample]) -> None:
+        """Like ``learn``, but only to find out which measures are not steady."""
+        first = _by_place(one)
+        second = _by_place(other)
+        for place in first.keys() & second.keys():
+            self._compare_measures(place, first[place], second[place])
+
+    def hides_words(self, place: Place) -> bool:
+        """Return whether the mask of a place hides more than times and UUIDs."""
+        return self.masks.get(place, Mask.NONE) >= Mask.TOKENS
+
+    def measures(self, sample: Sample) -> str:
+        """Describe what is steady about a text, to go after its masked form."""
+        steady = [measure for measure in Measure if (sample.place, measure) not in self._unsteady]
+        if not steady or self._is_constant(sample.place, sample.text):
+            return ""
+        return f" ({', '.join(counted(_measured(sample, measure), measure.value) for measure in steady)})"
 
     def masked(self, sample: Sample, name: Namer) -> str:
         """Return the text of a sample without what is volatile. Generated ids are identifiers in any place."""
@@ -128,6 +161,11 @@ class Volatility:
         while self._anonymous(one) != self._anonymous(other) and self.masks.get(place) is not Mask.WHOLE:
             self.masks[place] = Mask(self.masks.get(place, Mask.NONE) + 1)
 
+    def _compare_measures(self, place: Place, one: list[Sample], other: list[Sample]) -> None:
+        for measure in Measure if self.hides_words(place) else ():
+            if sorted(_measured(each, measure) for each in one) != sorted(_measured(each, measure) for each in other):
+                self._unsteady.add((place, measure))
+
     def _anonymous(self, samples: Iterable[Sample]) -> Counter[str]:
         return Counter(self.masked(sample, anonymous) for sample in samples)
 
@@ -139,6 +177,10 @@ def may_hold_id(text: str) -> bool:
 def anonymous(_identifier: str) -> str:
     """The ``Namer`` that makes all identifiers equal."""
     return "<new>"
+
+
+def _measured(sample: Sample, measure: Measure) -> int:
+    return measure.of(_relative_times(sample.text, sample.time))  # a time may lack its trailing zeros
 
 
 def _by_place(samples: Iterable[Sample]) -> dict[Place, list[Sample]]:
