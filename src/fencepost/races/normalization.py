@@ -227,7 +227,7 @@ def _result(observation: Observation, actor: int) -> Value:
 
 
 def _sample(part: Part, observation: Observation) -> Sample:
-    return Sample(part.place, part.text, observation.time)
+    return Sample(part.place, part.text, observation.time, observation.drawn_ids)
 
 
 def _is_in(place: Place, column: Place) -> bool:

@@ -30,6 +30,8 @@ class Observation:
     """The rows of the seed that are gone. An updated row is both removed and added."""
     time: float = 0.0
     """When the execution ended, in seconds since the epoch."""
+    drawn_ids: frozenset[int] = frozenset()
+    """See ``Seed.drawn_ids``."""
     broken_invariant: str | None = None
     """What the user's ``check`` did, if it failed: ``returned False``, for instance."""
 

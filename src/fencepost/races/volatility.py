@@ -6,7 +6,7 @@ a lost update of ``expires_at`` is a race like any other.
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from datetime import UTC, datetime
 from enum import Enum, IntEnum, auto
 from functools import partial
@@ -25,6 +25,8 @@ ROWID_MARK = "\0"
 """Encloses an id that is not recognized by its value."""
 
 _ID = re.compile(rf"(?<![0-9a-f.])(?P<number>7\d{{8}})(?![0-9a-f])|{ROWID_MARK}\d+/-?\d+{ROWID_MARK}")
+_DIGITS = re.compile(r"\d{9,}")
+_DIGITS_OF_ID = 9
 _UUID = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
 _TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
 _UNIX_TIME = re.compile(r"(?<![\w.-])(?P<seconds>[12]\d{9})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?![\w-])")
@@ -67,11 +69,12 @@ class Measure(Enum):
 
 
 class Sample(NamedTuple):
-    """A value, and the time of the execution that produced it."""
+    """A value, with the time of the execution that produced it, and the ids that sequences generated in that."""
 
     place: Place
     text: str
     time: float
+    drawn_ids: Collection[int] = ()
 
 
 class Volatility:
@@ -122,8 +125,8 @@ class Volatility:
         """Return the text of a sample without what is volatile. Generated ids are identifiers in any place."""
         place = sample.place
         mask = self.masks.get(place, Mask.NONE)
-        if mask is Mask.NONE or self._is_constant(place, self._name_ids(sample.text, anonymous)):
-            return self._name_ids(sample.text, name)
+        if mask is Mask.NONE or self._is_constant(place, self._name_ids(sample.text, sample.drawn_ids, anonymous)):
+            return self._name_ids(sample.text, sample.drawn_ids, name)
         if mask is Mask.WHOLE:
             return "<volatile>"
 
@@ -133,23 +136,26 @@ class Volatility:
             return namer(match[0].replace("-", ""))  # a UUID may be stored with hyphens, and returned without them
 
         text = _UUID.sub(partial(replace, namer=name), sample.text)
-        text = self._name_ids(_relative_times(text, sample.time), name)
+        text = self._name_ids(_relative_times(text, sample.time), sample.drawn_ids, name)
         if mask is Mask.TOKENS:
             text = _LONG_WORD.sub(partial(replace, namer=name if self.are_tokens_unique else anonymous), text)
         return text
 
-    def _name_ids(self, text: str, name: Namer) -> str:
+    def _name_ids(self, text: str, drawn: Collection[int], name: Namer) -> str:
+        """Any number in the range is an id if it stands apart. Within a word or a number, it must have been drawn."""
+
         def replace(match: re.Match[str]) -> str:
             is_id = match["number"] is None or int(match["number"]) in self._generated_ids
             return name(match[0]) if is_id else match[0]
 
-        return _ID.sub(replace, text)
+        text = _ID.sub(replace, text)
+        return _DIGITS.sub(lambda match: _name_drawn_ids(match[0], drawn, name), text) if drawn else text
 
     def _pieces(self, samples: Iterable[Sample]) -> Counter[str]:
         """Count the samples that have each piece that a mask may hide: the whole text, a UUID, or a long word."""
         pieces: Counter[str] = Counter()
         for sample in samples:
-            text = self._name_ids(sample.text, anonymous)
+            text = self._name_ids(sample.text, sample.drawn_ids, anonymous)
             pieces.update({text, *_UUID.findall(text), *_LONG_WORD.findall(_relative_times(text, sample.time))})
         return pieces
 
@@ -181,6 +187,16 @@ def anonymous(_identifier: str) -> str:
 
 def _measured(sample: Sample, measure: Measure) -> int:
     return measure.of(_relative_times(sample.text, sample.time))  # a time may lack its trailing zeros
+
+
+def _name_drawn_ids(digits: str, drawn: Collection[int], name: Namer) -> str:
+    if digits.startswith("17") and _UNIX_TIME.fullmatch(digits):  # tests often begin at 1700000000
+        return digits
+    for start in range(len(digits) - _DIGITS_OF_ID + 1):
+        end = start + _DIGITS_OF_ID
+        if int(digits[start:end]) in drawn:
+            return digits[:start] + name(digits[start:end]) + _name_drawn_ids(digits[end:], drawn, name)
+    return digits
 
 
 def _by_place(samples: Iterable[Sample]) -> dict[Place, list[Sample]]:

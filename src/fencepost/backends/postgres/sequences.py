@@ -27,6 +27,10 @@ FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid JOIN pg_namespace n ON n.oi
 WHERE n.oid IN ({USER_SCHEMAS})
 ORDER BY nspname, relname"""
 
+_MOVED = (
+    f"SELECT schemaname || '.' || sequencename, last_value FROM pg_sequences WHERE last_value > {GENERATED_IDS.start}"
+)
+
 
 class _Position(NamedTuple):
     last_value: int
@@ -63,6 +67,14 @@ class Sequences:
         for sequence, start in zip(movable, GENERATED_IDS[::IDS_PER_SEQUENCE], strict=False):
             self._moved[sequence] = _Position(start, is_called=True)
             self.generated_ids[f"{sequence.schema}.{sequence.name}"] = range(start, start + IDS_PER_SEQUENCE)
+
+    def drawn_ids(self) -> frozenset[int]:
+        """Return the ids that the moved sequences have passed since they were rewound."""
+        drawn: set[int] = set()
+        for name, last_value in self._client.query(_MOVED) if self.generated_ids else ():
+            if ids := self.generated_ids.get(name):
+                drawn.update(range(ids.start + 1, min(last_value + 1, ids.stop)))
+        return frozenset(drawn)
 
     def rewind(self) -> None:
         """Put each sequence where an execution begins."""

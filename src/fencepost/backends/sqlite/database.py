@@ -76,6 +76,9 @@ class _Seed(Seed):
     def generated_ids(self) -> range:
         return range(0)  # a rowid follows the largest one in its table
 
+    def drawn_ids(self) -> frozenset[int]:
+        return frozenset()
+
     def read(self, tables: Collection[str]) -> Contents:
         self._unseen.require_none_used()
         self._backend.leftovers.release_locks()  # a transaction that was left open may keep readers out
