@@ -14,11 +14,12 @@ from itertools import groupby
 from typing import NamedTuple
 
 from fencepost.races.values import Leaf
-from fencepost.races.volatility import Place, may_hold_id
+from fencepost.races.volatility import Place
 
 ANY_ENTRY = "[*]"
 
 _STEP = re.compile(r"(?:[.\[][^.\[]*)?")
+_GENERATED_ID = re.compile(r"7\d{8}")
 _KEY = "[0]"
 _VALUE = "[1]"
 
@@ -143,7 +144,7 @@ def _keys_vary(one: list[list[_Entry]], other: list[list[_Entry]]) -> bool:
     second = Counter(entry.key for entries in other for entry in entries)
     if first.total() != second.total():
         return False
-    return first != second or any(may_hold_id(key) for key in first if key)
+    return first != second or any(_GENERATED_ID.search(key) for key in first if key)
 
 
 def _order_varies(one: list[list[_Entry]], other: list[list[_Entry]]) -> bool:

@@ -176,10 +176,6 @@ class Volatility:
         return Counter(self.masked(sample, anonymous) for sample in samples)
 
 
-def may_hold_id(text: str) -> bool:
-    return _ID.search(text) is not None
-
-
 def anonymous(_identifier: str) -> str:
     """The ``Namer`` that makes all identifiers equal."""
     return "<new>"
