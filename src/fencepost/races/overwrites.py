@@ -59,13 +59,15 @@ def _common_tables(one: Regions, other: Regions) -> set[str]:
 
 
 def _assigned_columns(write: Statement, table: str, catalog: Catalog) -> set[str]:
-    return set(_assignment_names(write, catalog)).intersection(catalog.tables[table].stored_columns)
+    names = _assignment_names(write, catalog)
+    return {column for column in catalog.tables[table].stored_columns if catalog.dialect.fold(column) in names}
 
 
 def _replaced_columns(write: Statement, table: str, catalog: Catalog) -> set[str]:
     """Leave out those whose old value the statement uses itself, as ``SET log = log || 'entry'`` does."""
     names = _assignment_names(write, catalog)
-    return {column for column in _assigned_columns(write, table, catalog) if names.count(column) == 1}
+    assigned = _assigned_columns(write, table, catalog)
+    return {column for column in assigned if names.count(catalog.dialect.fold(column)) == 1}
 
 
 def _assignment_names(write: Statement, catalog: Catalog) -> list[str]:
@@ -85,8 +87,9 @@ def _assignment_names(write: Statement, catalog: Catalog) -> list[str]:
 
 def _selects(read: Statement, column: str, catalog: Catalog) -> bool:
     selected = _clause(_tokens(read, catalog), "select", ends=("from",))
+    name = catalog.dialect.fold(column)
     return any(
-        (token.is_identifier and token.text == column) or (token == _STAR and before != _OPENING)  # not count(*)
+        (token.is_identifier and token.text == name) or (token == _STAR and before != _OPENING)  # not count(*)
         for before, token in zip([None, *selected], selected, strict=False)
     )
 
