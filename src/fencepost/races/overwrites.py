@@ -15,7 +15,6 @@ from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement, statements_of
 from fencepost.races.volatility import Place
 
-_NO_ROWS = "0 rows"
 _STAR = Token(Kind.SYMBOL, "*")
 _OPENING = Token(Kind.SYMBOL, "(")
 _CLOSING = Token(Kind.SYMBOL, ")")
@@ -39,8 +38,7 @@ def overwrites_in(observation: Observation, catalog: Catalog) -> Iterator[Overwr
 
 
 def _has_updated(statement: Statement) -> bool:
-    has_rows = bool(statement.effects.updates) and statement.response.summary != _NO_ROWS
-    return has_rows and statement.has_committed_writes
+    return bool(statement.effects.updates) and statement.has_changed_rows
 
 
 def _overwrites(write: Statement, earlier: Statement, own: list[Statement], catalog: Catalog) -> Iterator[Overwrite]:

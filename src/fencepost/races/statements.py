@@ -29,6 +29,11 @@ class Statement:
     def has_committed_writes(self) -> bool:
         return bool(self.effects.writes) and self.committed < math.inf
 
+    @property
+    def has_changed_rows(self) -> bool:
+        """Whether it has committed writes, and its condition has matched any row."""
+        return self.has_committed_writes and self.response.summary != "0 rows"
+
 
 def statements_of(execution: Execution, actor: int) -> list[Statement]:
     """Return the statements of an actor that have completed, assuming that it has one transaction open at a time."""

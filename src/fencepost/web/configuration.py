@@ -11,7 +11,7 @@ from fencepost.report.paths import DEFAULT_RESULTS
 from fencepost.web.options import DEFAULT_BUDGET, Declarations, Options, parse_effects
 from fencepost.web.reporting.report import ReportOptions
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.settings import parse_settings, shown_value
+from fencepost.web.settings import add_secret_settings, parse_settings, shown_value
 
 _FLAGS_FOR_RERUN = ("--nomigrations", "--no-migrations", "--migrations")
 _OPTIONS_FOR_RERUN = ("--ds", "--dc", "-c", "--config-file", "--rootdir", "--fencepost-budget")
@@ -19,10 +19,12 @@ _FILTERS = ("keyword", "markexpr", "deselect", "lf", "stepwise")
 
 
 def options_of(config: pytest.Config) -> Options:
+    settings = parse_settings([*config.getini("fencepost_settings"), *config.getoption("fencepost_settings")])
+    add_secret_settings(settings)
     return Options(
         processes=_positive(config, "--fencepost-processes") or usable_cpus(),
         budget=_positive(config, "--fencepost-budget") or DEFAULT_BUDGET,
-        settings=parse_settings([*config.getini("fencepost_settings"), *config.getoption("fencepost_settings")]),
+        settings=settings,
         effects=parse_effects(config.getini("fencepost_effects")),
         declarations=Declarations(
             logs=config.getini("fencepost_logs"), statistics=config.getini("fencepost_statistics")

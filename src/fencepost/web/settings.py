@@ -7,7 +7,8 @@ import sys
 from collections.abc import Iterable, Mapping
 
 from fencepost.errors import ConfigError
-from fencepost.text import MASK, one_line
+from fencepost.races.values import leaves_of
+from fencepost.text import MASK, add_secret, one_line
 from fencepost.web.records import OrmName
 
 DJANGO_DATABASE_SETTINGS = ("ATOMIC_REQUESTS", "AUTOCOMMIT")
@@ -17,6 +18,7 @@ ISOLATION_LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
 
 _READ_AT_STARTUP = ("AUTH_USER_MODEL", "CACHES", "DATABASES", "DATABASE_ROUTERS", "INSTALLED_APPS", "MIDDLEWARE")
 _SECRET_NAME = re.compile(r"API|AUTH|TOKEN|KEY|SECRET|PASS|SIGNATURE|CREDENTIAL|DSN")
+_NUMBER_OR_CONSTANT = re.compile(r"-?[\d.]{1,5}|True|False|None|\[]|\(\)|{}")
 _BOOLEANS = {"true": True, "false": False}
 _MIN_SIMILARITY_OF_TYPO = 0.9
 
@@ -39,6 +41,14 @@ def shown_value(name: str, value: object) -> str:
 
 def is_secret(name: str, value: object) -> bool:
     return bool(_SECRET_NAME.search(name) and not isinstance(value, bool | None)) or _has_secret_key(value)
+
+
+def add_secret_settings(settings: Mapping[str, object]) -> None:
+    """Keep their values out of all output of this process. A request may store one, or pass it on."""
+    for name, value in settings.items():
+        for leaf in leaves_of(value):
+            if _SECRET_NAME.search(name + leaf.path.upper()) and not _NUMBER_OR_CONSTANT.fullmatch(leaf.text):
+                add_secret(leaf.text)
 
 
 def ineffective_settings(settings: Mapping[str, object], orm: OrmName) -> list[str]:

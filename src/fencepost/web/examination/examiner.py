@@ -11,6 +11,7 @@ from pathlib import Path
 from fencepost.backends.postgres.client import Client, QueryFailed
 from fencepost.errors import ConfigError
 from fencepost.host.orphans import end_with_parent
+from fencepost.races.secrets import Secrets
 from fencepost.races.servers import Server
 from fencepost.storage.directory import remove_tree
 from fencepost.text import add_secret
@@ -24,6 +25,7 @@ from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Options
 from fencepost.web.replay import kernel
 from fencepost.web.results import Results
+from fencepost.web.settings import add_secret_settings
 
 
 @dataclass(frozen=True)
@@ -35,6 +37,7 @@ class Examiner:
     def serve(self, channel: Channel) -> None:
         """Raise ``EOFError`` when the channel is closed."""
         add_secret(self.server.url.password)
+        add_secret_settings(self.options.settings)
         with contextlib.closing(Copies(self.server, self.directory)) as copies:
             while True:
                 job, checkpoints = channel.receive_with_attachments()
@@ -56,9 +59,10 @@ class Examiner:
                         done.unexamined.append(task)
                 except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
                     done.fail(job, task, as_obstacle(error))
-        has_obstacles = any(endpoint.obstacles for endpoint in done.results.endpoints.values())
-        if has_obstacles and (outage := self._outage()):
-            _blame_server(done.results, outage)
+        if any(endpoint.obstacles for endpoint in done.results.endpoints.values()):
+            _conceal_secrets(done.results, job)
+            if outage := self._outage():
+                _blame_server(done.results, outage)
         return done
 
     def _run(self, replayers: Sequence[Replayer], workspace: Workspace, results: Results) -> bool:
@@ -82,6 +86,15 @@ class Examiner:
             except (QueryFailed, ConfigError) as error:
                 return str(error)
         return None
+
+
+def _conceal_secrets(results: Results, job: Job) -> None:
+    """An obstacle may quote an error, and that a row."""
+    snapshots = [recording.snapshot for recording in job.recordings.values()]
+    secrets = Secrets((name, *table) for snapshot in snapshots for name, table in snapshot.tables.items())
+    for endpoint in results.endpoints.values():
+        for obstacle in endpoint.obstacles:
+            obstacle.args = (secrets.conceal(str(obstacle)),)
 
 
 def _blame_server(results: Results, outage: str) -> None:

@@ -7,6 +7,7 @@ from fencepost.kinds import Kind, Trigger
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
 from fencepost.races.anomalies import Anomaly, Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
+from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
@@ -93,7 +94,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
         help=remedy_for(harm, conclusion.anomaly, recordings[0].orm),
     )
-    return _finding(harm, scenario, recordings, diagnostic, run)
+    return _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
 
 
 def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
@@ -111,12 +112,15 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
         ),
         help=remedy_for(harm, None, recording.orm),
     )
-    return _finding(harm, Scenario.CRASH, [recording], diagnostic, run)
+    return _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
 
 
 def _finding(
-    harm: Harm, scenario: Scenario, recordings: Sequence[Recording], diagnostic: Diagnostic, run: Run
+    harm: Harm, scenario: Scenario, recordings: Sequence[Recording], diagnostic: Diagnostic, runs: Sequence[Run]
 ) -> Finding:
+    """The harmful run comes first. The diagnostic may also have values of the others."""
+    run = runs[0]
+    secrets = Secrets.of(run.stage.seed, [each.observation for each in runs])
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
@@ -124,7 +128,7 @@ def _finding(
         rule=harm.rule,
         endpoints=list(dict.fromkeys(recording.endpoint for recording in recordings)),
         test=recordings[0].test,
-        diagnostic=diagnostic.printable(),
+        diagnostic=secrets.conceal_in(diagnostic).printable(),
         schedule=run.execution.schedule,
     )
 

@@ -14,6 +14,7 @@ from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
 from fencepost.races.normalization import Normalizer, State
 from fencepost.races.observations import Observation
+from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
@@ -149,6 +150,10 @@ class Run:
 
     def _is_logged(self, change: Change) -> bool:
         return not self.includes_logs and change.verb is Verb.INSERT and self.stage.is_log(change.table)
+
+    @cached_property
+    def secrets(self) -> Secrets:
+        return Secrets.of(self.stage.seed, [self.observation])
 
     @cached_property
     def statements(self) -> list[Statement]:

@@ -44,7 +44,7 @@ class RequestTimeline(Timeline):
         if LATER_REQUEST in self._results:
             result = self.result_of(LATER_REQUEST)
             entries.append(replace(result, text=f"a later request {result.text}", actor=None))
-        return entries
+        return [replace(entry, text=self._run.secrets.conceal(entry.text)) for entry in entries]
 
     def choose(self, evidence: Collection[int]) -> set[int]:
         statements = self._run.statements
@@ -65,7 +65,7 @@ class RequestTimeline(Timeline):
         return chosen
 
     def describe_request(self, text: str) -> str:
-        text = " ".join(text.split()).removesuffix(";")
+        text = " ".join(self._run.secrets.conceal(text).split()).removesuffix(";")
         if _SQL.match(text) and not _JOIN.search(text) and text.count("SELECT") <= 1:
             text = _QUALIFIER.sub(lambda match: match["string"] or "", text)
         text = _NOISE.sub(lambda match: match["string"] or "", text)

@@ -19,7 +19,6 @@ from fencepost.web.records import SESSION_TABLES
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+|\b\d\d?:\d\d(?::\d\d)?\b|\b7\d{8}\b")
 """A time, or one of ``GENERATED_IDS``. Two responses that differ only in these say the same."""
 _WORD = re.compile(r"\w+")
-_NO_ROW = "0 rows"
 
 Words = frozenset[str]
 
@@ -104,6 +103,5 @@ def _writes_nothing(alone: Run, other: Run, serial: Run, actor: int) -> bool:
 
 
 def _count_writes(run: Run, actor: int) -> int:
-    writes = [each for each in run.statements if each.actor == actor and each.has_committed_writes]
-    writes = [each for each in writes if each.effects.written_tables - SESSION_TABLES]
-    return sum(each.response.summary != _NO_ROW for each in writes)
+    writes = [each for each in run.statements if each.actor == actor and each.has_changed_rows]
+    return sum(bool(each.effects.written_tables - SESSION_TABLES) for each in writes)
