@@ -78,5 +78,5 @@ def show(regions: Iterable[Region]) -> str:
 
 def _show(region: Region) -> str:
     name = region.name.strip("()").removeprefix("sequence ")
-    where = ",".join(f"{column}={value}" for column, value in sorted(region.where))
+    where = ",".join(f"{column}={value}" for column, value in sorted(region.where) if column != "(mode)")
     return f"{name}[{where}]" if where else name

@@ -181,3 +181,30 @@ def test_a_successful_insert_races_only_with_changes_of_its_key(sql, has_failed,
     insert, _ = execute(Session(), "INSERT INTO sale (code) VALUES ('a')", failed=has_failed)
     other, _ = execute(Session(), sql, "COMMIT", in_transaction=False)
     assert Independence().are_dependent(insert, other) == expected
+
+
+SAVE_LINE = "UPDATE line SET amount = 1 WHERE id = 1"
+LOCK_ITEM = "SELECT * FROM item WHERE id = 1 FOR UPDATE"
+
+
+@pytest.mark.parametrize(
+    ("statements", "other", "expected"),
+    [
+        ([SAVE_LINE], LOCK_ITEM, False),
+        ([SAVE_LINE, SAVE_LINE], LOCK_ITEM, True),
+        ([SAVE_LINE, SAVE_LINE], "UPDATE item SET id = 2 WHERE id = 1", True),
+        ([SAVE_LINE, SAVE_LINE], "DELETE FROM item WHERE id = 1", True),
+        ([SAVE_LINE, SAVE_LINE], UPDATE, False),
+        ([SAVE_LINE, SAVE_LINE], "INSERT INTO item (id) VALUES (1)", False),
+        ([f"{SAVE_LINE}; {SAVE_LINE}"], LOCK_ITEM, True),
+        ([SAVE_LINE, "INSERT INTO line VALUES (1, 2, 2) ON CONFLICT (id) DO UPDATE SET amount = 2"], LOCK_ITEM, True),
+        ([SAVE_LINE, "DELETE FROM sale WHERE id = 1"], LOCK_ITEM, True),
+        (["SELECT restock(1)", SAVE_LINE], LOCK_ITEM, True),
+        (["UPDATE line SET amount = 1 WHERE id = 2", SAVE_LINE], LOCK_ITEM, False),
+        ([SAVE_LINE, "COMMIT AND CHAIN", SAVE_LINE], LOCK_ITEM, False),
+    ],
+)
+def test_the_second_update_of_a_row_locks_the_keys_of_its_parents(statements, other, expected):
+    update, _ = execute(Session(), "BEGIN", *statements)
+    rival, _ = execute(Session(), "BEGIN", other)
+    assert Independence().are_dependent(update, rival) == expected

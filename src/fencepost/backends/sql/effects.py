@@ -73,6 +73,11 @@ class Effects:
     """What its queries read. A write also reads the rows that it locks and writes, which are not repeated here."""
     shared_locks: Regions = frozenset()
     """``FOR SHARE``, and the rows at the other end of a foreign key."""
+    rechecked_parents: Regions = frozenset()
+    """The tables to which the rows that it updates refer, through foreign keys that it leaves alone.
+
+    PostgreSQL locks those parents, ``FOR KEY SHARE``, only if the transaction has written the same row before.
+    """
     locks: Regions = frozenset()
     """``FOR UPDATE``, and the rows with which a unique key may collide."""
     writes: Regions = frozenset()
@@ -154,6 +159,7 @@ def combine(parts: Sequence[Effects]) -> Effects:
     ends_transaction = script.has(Verb.COMMIT, Verb.ROLLBACK, Verb.ROLLBACK_TO)
     return replace(
         script,
+        shared_locks=script.shared_locks | script.rechecked_parents,  # it may update a row twice
         order_reads=script.order_reads | script.result_order,  # only the row count of the last statement is known
         is_introspection=script.is_introspection and all(part.is_introspection for part in parts if part.is_query),
         is_single_row=False,

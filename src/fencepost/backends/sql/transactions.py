@@ -14,6 +14,8 @@ _WAIT_FOR_GRAPH = Access(Space.WAITS, EVERYWHERE, writes=True)
 _SERIALIZATION_GRAPH = Access(Space.SERIALIZATION, EVERYWHERE, writes=True)
 _SNAPSHOT = Access(Space.DATA, EVERYWHERE, writes=False)
 _ANY_ADVISORY_LOCK = Access(Space.LOCK, Region(ADVISORY_LOCKS), writes=True)
+_MODE = "(mode)"
+"""A column that keeps two row locks apart whose modes are compatible. A lock without it conflicts with both."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,6 +46,9 @@ class _Transaction:
     @property
     def awaits_snapshot(self) -> bool:
         return self.isolation.keeps_snapshot and not self.has_snapshot
+
+    def may_have_written(self, regions: Iterable[Region]) -> bool:
+        return OPAQUE in self.locks or any(rows.overlaps(written) for rows in regions for written in self.written)
 
 
 class Session:
@@ -136,9 +141,7 @@ class Session:
         """Record the locks and writes of a step. Return what it touches whether it completes or waits."""
         transaction = self._transaction
         advisory_locks = _accesses(Space.LOCK, effects.advisory_locks, writes=True)
-        locks = advisory_locks | _accesses(Space.LOCK, effects.shared_locks, writes=False)
-        locks |= _accesses(Space.LOCK, effects.locks | effects.writes, writes=True)
-        locks |= {Access(Space.LOCK, Region(f"(keys of {name})", where), writes=True) for name, where in effects.keys}
+        locks = advisory_locks | self._row_locks(effects)
         accesses = _accesses(Space.DATA, effects.regions | self._rows_of_others(effects), writes=False)
         accesses |= _accesses(Space.ORDER, effects.order_writes, writes=True)
         accesses |= _accesses(Space.ORDER, effects.order_reads, writes=False)
@@ -161,6 +164,15 @@ class Session:
         transaction.written |= effects.writes | {_as_new(rows) for rows in effects.inserts}
         self._tables_with_own_rows |= {rows.name for rows in effects.inserts}
         return accesses | locks
+
+    def _row_locks(self, effects: Effects) -> set[Access]:
+        keeping_keys = (effects.writes - effects.keys) | effects.inserts  # no row refers to a new one yet
+        exclusive = effects.locks | (effects.writes - keeping_keys) | _in_mode("no key update", keeping_keys)
+        exclusive |= {Region(f"(keys of {name})", where) for name, where in effects.keys}
+        shared = effects.shared_locks
+        if effects.rechecked_parents and self._transaction.may_have_written(effects.writes):
+            shared |= _in_mode("key share", effects.rechecked_parents)
+        return _accesses(Space.LOCK, exclusive, writes=True) | _accesses(Space.LOCK, shared, writes=False)
 
     def _rows_of_others(self, effects: Effects) -> set[Region]:
         """Return the new rows that a statement names although this session has not inserted any.
@@ -225,6 +237,10 @@ def _in_hindsight(effects: Effects, completion: Completion) -> Effects:
 
 def _accesses(space: Space, regions: Iterable[Region], *, writes: bool) -> set[Access]:
     return {Access(space, region, writes) for region in regions}
+
+
+def _in_mode(mode: str, regions: Iterable[Region]) -> set[Region]:
+    return {Region(name, where | {(_MODE, mode)}) for name, where in regions}
 
 
 def _as_new(rows: Region) -> Region:

@@ -56,6 +56,7 @@ def plan_query(template: str, schema: Schema) -> tuple[Plan, set[tuple[str, str]
     effects = Effects(
         reads=frozenset(reads),
         shared_locks=frozenset(shared_locks | writes.shared_locks),
+        rechecked_parents=frozenset(writes.rechecked_parents),
         locks=frozenset(locks),
         writes=frozenset(writes.writes),
         inserts=frozenset(writes.inserts),

@@ -24,6 +24,7 @@ class Writes:
         self._blanks = blanks
         self._cascaded: set[tuple[str, ForeignKey]] = set()
         self.shared_locks: set[Region] = set()
+        self.rechecked_parents: set[Region] = set()
         self.locks: set[Region] = set()
         self.writes: set[Region] = set()
         self.inserts: set[Region] = set()
@@ -60,7 +61,7 @@ class Writes:
         self.writes.add(region(key, new_row))
         self.inserts.add(region(key, new_row))
         self.order_writes.add(region(key, values))
-        self._lock_parents(table, table.foreign_keys, values)
+        self.shared_locks.update(self._parents(table, table.foreign_keys, values))
 
         conflict = insert.args.get("conflict")
         for unique_key in table.unique_keys:
@@ -91,7 +92,7 @@ class Writes:
                 rival = region(key, restrict(after, unique_key.columns))
                 self.locks.add(rival)
                 self.keys |= {rival, region(key, before)}
-        self._lock_parents(table, _involving(table.foreign_keys, changed), after)
+        self._check_foreign_keys(table, table.foreign_keys, changed, after)
         self._visit_children(key, table, before, changed)
 
     def _delete(self, key: str, table: Table, where: Where) -> None:
@@ -113,12 +114,22 @@ class Writes:
         # An explicit id within the range of the generated ones may collide with a fresh one.
         return value_of(node, column, self._blanks, self._schema.generated_ids.get(column.sequence or "", range(0)))
 
-    def _lock_parents(self, table: Table, foreign_keys: Iterable[ForeignKey], row: Where) -> None:
+    def _check_foreign_keys(
+        self, table: Table, keys: Iterable[ForeignKey], changed: Collection[str], row: Where
+    ) -> None:
+        """Account for the parents of an updated row."""
+        for key in keys:
+            if set(key.columns).isdisjoint(changed):
+                self.rechecked_parents.add(Region(key.parent))
+            else:
+                self.shared_locks.update(self._parents(table, [key], row))
+
+    def _parents(self, table: Table, foreign_keys: Iterable[ForeignKey], row: Where) -> Iterator[Region]:
         for foreign_key in foreign_keys:
             if NULL not in restrict(row, foreign_key.columns).values():
                 parent = self._schema.readable(foreign_key.parent)
                 where = _translate(row, table, foreign_key.columns, parent, foreign_key.parent_columns)
-                self.shared_locks.add(region(foreign_key.parent, where))
+                yield region(foreign_key.parent, where)
 
     def _visit_children(self, key: str, table: Table, where: Where, changed: Collection[str]) -> None:
         for child_key, foreign_key in self._schema.children(key):
@@ -140,12 +151,8 @@ class Writes:
         self.reassigned.update((key, column) for column in foreign_key.columns)
         self.order_writes.add(Region(key))
         others = [other for other in table.foreign_keys if other != foreign_key]
-        self._lock_parents(table, _involving(others, foreign_key.columns), {})
+        self._check_foreign_keys(table, others, foreign_key.columns, {})
         self._delete(key, table, {})
-
-
-def _involving(foreign_keys: Iterable[ForeignKey], columns: Collection[str]) -> list[ForeignKey]:
-    return [key for key in foreign_keys if not set(key.columns).isdisjoint(columns)]
 
 
 def _translate(where: Where, table: Table, names: tuple[str, ...], other: Table, other_names: tuple[str, ...]) -> Where:
