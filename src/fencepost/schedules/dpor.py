@@ -1,7 +1,8 @@
 """Dynamic partial-order reduction: one execution for each class of equivalent schedules, and few more.
 
 This is source-set DPOR with sleep sets, from "Optimal Dynamic Partial Order Reduction" (Abdulla, Aronis, Jonsson and
-Sagonas, 2014). It requires that no actor disables another, which holds because beginning to wait is a step.
+Sagonas, 2014). It requires that no actor disables another, which holds because beginning to wait is a step. The
+exception is an actor that gives up on a lock, and so ends the waits of others. There, all enabled actors are tried.
 
 The search is stateless: it reaches a state by repeating the steps before it. So it keeps only the current path.
 """

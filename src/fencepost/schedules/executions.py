@@ -20,7 +20,7 @@ class Refusal(Enum):
     SERIALIZATION_FAILURE = "serialization failure"
     """The transaction conflicts with another one at its isolation level."""
     DEADLOCK = "deadlock"
-    """The statement would close a cycle of lock waits."""
+    """The statement was a part of a cycle of lock waits."""
     UNIQUE_VIOLATION = "unique violation"
     """The statement would violate a unique or an exclusion constraint."""
     LOCK_NOT_AVAILABLE = "lock not available"
@@ -88,7 +88,7 @@ class Step:
     """The waiting actors that continued because of it, in order. Each repeats the request for which it waited."""
     footprint: Footprint = frozenset()
     timed_out: bool = False
-    """Whether all actors were waiting, so that this one had to give up on its lock."""
+    """Whether the actor gave up on its lock, as the victim of a deadlock or because all actors were waiting."""
 
     @property
     def actor(self) -> int:

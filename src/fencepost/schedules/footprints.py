@@ -54,8 +54,6 @@ class Space(Enum):
 
     Two writes conflict only if one read could see both rows; see ``Independence``. A read conflicts with nothing.
     """
-    WAITS = auto()
-    """The server's wait-for graph, which decides who is the victim of a deadlock."""
     SERIALIZATION = auto()
     """The dependencies that the server tracks between serializable transactions."""
     UNKNOWN = auto()

@@ -2,11 +2,14 @@
 
 A step ends only when every actor is paused, has finished, or is known to wait for another one. Timers decide when the
 scheduler looks for such a wait, but never whether there is one. So the same choices lead to the same execution.
+
+A server aborts that statement of a deadlock whose timer expires first, which can be any of them. So each actor on a
+cycle of waits is enabled, and its step is to be the victim. The other actors may continue in the meantime.
 """
 
 import contextlib
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 
 from fencepost.schedules.actor import Backend, scheduling
 from fencepost.schedules.executions import Action, Execution, HiddenWait, Inconclusive, Step, Wait
@@ -15,6 +18,7 @@ from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Command, InServer, LockBusy, Paused, Stop, Woken
 from fencepost.schedules.participant import LONGEST_LOOK_INTERVAL_S, STALL_TIMEOUT_S, Participant
 from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.wait_graphs import is_on_cycle
 
 MAX_STEPS = 5_000
 """Ends an execution whose loop was not recognized as polling. Even a large web request has only hundreds of steps."""
@@ -67,10 +71,10 @@ class _Run:
         while any(actor.outcome is None for actor in self._actors):
             if len(steps) >= MAX_STEPS:
                 raise Inconclusive(f"the actors have taken {MAX_STEPS} steps without finishing")
-            if enabled := [actor for actor in self._actors if actor.is_enabled]:
-                self._take_step(choose, enabled, timed_out=False)
+            if enabled := self._enabled():
+                self._take_step(choose, enabled)
             elif impatient := [actor for actor in self._waiting(Wait.FOR_LOCK) if actor.can_time_out]:
-                self._take_step(choose, impatient, timed_out=True)
+                self._take_step(choose, impatient)
             elif not self._wakes_by_itself():
                 self._break_deadlock()
             self._settle()
@@ -84,13 +88,22 @@ class _Run:
     def _waiting(self, wait: Wait) -> list[Participant]:
         return [actor for actor in self._actors if actor.wait is wait]
 
+    def _enabled(self) -> list[Participant]:
+        """Return the actors that can continue, and those that can be the victim of a deadlock."""
+        blocked = self._waiting(Wait.IN_SERVER)
+        graph = {actor.session: actor.blockers for actor in blocked}
+        victims = [actor for actor in blocked if is_on_cycle(graph, actor.session)]
+        return [actor for actor in self._actors if actor.is_enabled or actor in victims]
+
     # Letting one actor run
 
-    def _take_step(self, choose: Chooser, candidates: Sequence[Participant], *, timed_out: bool) -> None:
+    def _take_step(self, choose: Chooser, candidates: Sequence[Participant]) -> None:
+        """Let the chosen actor continue. If it waits, its request fails."""
         by_number = {actor.number: actor for actor in candidates}
         enabled = tuple(by_number)
         actor = by_number[choose(self._execution.steps, enabled)]
         action = Action(actor.number, actor.request)
+        timed_out = actor.wait is not None
         footprint = frozenset({OPAQUE} if timed_out else ())
         self._execution.steps.append(Step(enabled, action, footprint=footprint, timed_out=timed_out))
 
@@ -101,7 +114,11 @@ class _Run:
             if not isinstance(self._await_stop(actor, action), Paused):
                 return
             action.request = actor.request
-        self._advance(actor, action, Command.GIVE_UP if timed_out else Command.GO)
+        if actor.wait is Wait.IN_SERVER:
+            self._ask(actor, Command.GIVE_UP)
+            if actor.outcome is not None:  # its process has exited
+                return
+        self._advance(actor, action, Command.GIVE_UP if actor.wait is Wait.FOR_LOCK else Command.GO)
 
     def _resume(self, actor: Participant, command: Command = Command.GO) -> Stop | None:
         """Let a waiting actor continue as a part of the current step."""
@@ -160,17 +177,12 @@ class _Run:
         return False
 
     def _look_into_server(self) -> None:
-        """Find out which statements still wait, and resolve their deadlocks as the server would after its timeout."""
+        """Find out which statements still wait, and for whom."""
         while blocked := [actor for actor in self._waiting(Wait.IN_SERVER) if actor.blockers]:
             changes = [self._ask(actor, Command.LOOK) for actor in blocked]
-            if any(changes) and len(blocked) > 1:
-                continue  # the looks are not one snapshot, so they must be repeated until they agree
-            graph = {actor.session: actor.blockers for actor in blocked}
-            cycle = [actor for actor in blocked if _is_on_cycle(graph, actor.session)]
-            if not cycle:
+            # The looks are not one snapshot, so they must be repeated until they agree.
+            if not any(changes) or len(blocked) == 1:
                 return
-            closers = [actor for actor in cycle if actor.number == self._step.actor]
-            self._ask((closers or cycle)[-1], Command.GIVE_UP)
 
     def _ask(self, actor: Participant, command: Command) -> bool:
         """Send a command to an actor that waits in the server. Return whether its blockers have changed."""
@@ -203,7 +215,7 @@ class _Run:
 
     def _retry_locks(self) -> bool:
         """Before all actors count as blocked, try each lock again: it may have been released without a trace."""
-        if any(actor.is_enabled for actor in self._actors):
+        if self._enabled():
             return False
         for actor in self._waiting(Wait.FOR_LOCK):
             if not isinstance(self._resume(actor), LockBusy):
@@ -217,7 +229,7 @@ class _Run:
         deadline = time.monotonic() + STALL_TIMEOUT_S
         polls = 0
         while pollers := self._waiting(Wait.POLLING):
-            if any(actor.is_enabled and actor.has_started for actor in self._actors):
+            if any(actor.has_started for actor in self._enabled()):
                 return polls > 0
             has_impatient = any(actor.can_time_out for actor in self._waiting(Wait.FOR_LOCK))
             if has_impatient and polls >= POLLS_BEFORE_TIMEOUT:
@@ -271,14 +283,3 @@ class _Run:
             raise Inconclusive("the actors wait for each other's locks in memory, and a thread cannot be interrupted")
         if len(self._step.resumed) > MAX_STEPS:
             raise Inconclusive("the actors keep waiting for each other, even after their requests were made to fail")
-
-
-def _is_on_cycle(graph: Mapping[int, Collection[int]], start: int) -> bool:
-    reached: set[int] = set()
-    pending = list(graph[start])
-    while pending:
-        session = pending.pop()
-        if session not in reached:
-            reached.add(session)
-            pending += graph.get(session, ())
-    return start in reached

@@ -106,8 +106,8 @@ def test_a_slow_statement_is_not_taken_for_a_wait(script):
     assert not any(action.wait for action in execution.actions)
 
 
-@pytest.mark.parametrize(("schedule", "victim"), [("ABAB", 1), ("ABBA", 0)])
-def test_the_statement_that_closes_a_cycle_is_its_victim(script, schedule, victim):
+@pytest.mark.parametrize(("schedule", "victim"), [("ABABB", 1), ("ABABA", 0), ("ABBAA", 0), ("ABBAB", 1)])
+def test_any_statement_on_a_cycle_can_be_its_victim(script, schedule, victim):
     no_detection = "SET deadlock_timeout = '1h'"
     execution = execute(
         script(no_detection, "BEGIN", LOCK_FIRST, LOCK_SECOND, "COMMIT"),
@@ -117,6 +117,51 @@ def test_the_statement_that_closes_a_cycle_is_its_victim(script, schedule, victi
     assert isinstance(execution.outcomes[victim].error, psycopg.errors.DeadlockDetected)
     assert execution.outcomes[1 - victim].error is None
     assert Refusal.DEADLOCK in [action.response.refusal for action in execution.actions if action.response]
+    assert not execution.deadlocked
+
+
+def test_a_statement_that_only_waits_for_a_cycle_is_no_victim(script):
+    execution = execute(
+        script("BEGIN", LOCK_FIRST, LOCK_SECOND, "COMMIT"),
+        script("BEGIN", LOCK_SECOND, LOCK_FIRST, "COMMIT"),
+        script(LOCK_SECOND),
+        schedule="ABACB",
+    )
+    assert execution.steps[5].enabled == (0, 1)
+
+
+def test_a_statement_that_can_never_close_a_cycle_is_tried_as_its_victim(connect, script):
+    def transfer(connection):
+        with contextlib.suppress(psycopg.errors.DeadlockDetected), connection.transaction():
+            connection.execute(LOCK_SECOND)
+            connection.execute(LOCK_FIRST)
+
+    def check(_transfer, bulk_update):
+        return bulk_update is None
+
+    with pytest.raises(fencepost.RaceFound, match="deadlock"):
+        fencepost.race(partial(transfer, connect()), script("UPDATE account SET balance = 1"), check=check)
+
+
+@pytest.mark.parametrize(
+    ("shared", "exclusive"),
+    [
+        ("SELECT pg_advisory_xact_lock_shared(1)", "SELECT pg_advisory_xact_lock(1)"),
+        ("SELECT * FROM account", "LOCK account"),
+    ],
+)
+@pytest.mark.parametrize("schedule", ["ABCCA", "ABCAC"])
+def test_a_cycle_through_the_queue_of_a_lock_has_no_victim(script, shared, exclusive, schedule):
+    begin = ("SET deadlock_timeout = '100ms'", "BEGIN")
+    other = "SELECT pg_advisory_xact_lock(2)"
+    execution = execute(
+        script(*begin, shared, other, "COMMIT"),
+        script(*begin, exclusive, "COMMIT"),
+        script(*begin, other, shared, "COMMIT"),
+        schedule=schedule,
+    )
+    assert [outcome.error for outcome in execution.outcomes.values()] == [None] * 3
+    assert all(step.enabled != (0, 1, 2) for step in execution.steps[2:])
     assert not execution.deadlocked
 
 

@@ -69,11 +69,6 @@ NEEDS = {
             ),
         ],
     ),
-    "the victim of a deadlock": (
-        Space.WAITS,
-        # A search finishes even an execution that it deems redundant. So the loss shows only in a race that follows.
-        [transaction(update(1), update(2)), autocommit("BEGIN", update(2), update(1), "COMMIT", read(1))],
-    ),
     "the victim of a write skew": (
         Space.SERIALIZATION,
         [
@@ -96,6 +91,28 @@ def test_the_comparison_catches_a_relation_that_overlooks(lab, space, programs):
 
 def test_each_space_is_shown_to_be_needed():
     assert {space for space, _ in NEEDS.values()} == set(Space)
+
+
+DEADLOCKS = {
+    "before another race": [
+        transaction(update(1), update(2)),
+        autocommit("BEGIN", update(2), update(1), "COMMIT", read(1)),
+    ],
+    "of a bulk update, with a bystander": [
+        autocommit("UPDATE item SET value = 0"),
+        transaction(update(2), update(1)),
+        autocommit(read(1)),
+    ],
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("programs", DEADLOCKS.values(), ids=DEADLOCKS)
+def test_each_victim_of_a_deadlock_is_tried(lab, programs):
+    expected = lab.explore(programs, Independence(reduces=False)).outcomes
+    assert lab.explore(programs, Independence()).outcomes == expected
+    victims = {actor for results, _ in expected for actor, result in enumerate(results) if "DeadlockDetected" in result}
+    assert victims == {0, 1}
 
 
 def test_a_row_can_be_named_before_its_commit(lab):

@@ -132,7 +132,7 @@ def test_the_end_of_an_opaque_transaction_is_opaque():
 def test_after_a_wait_a_row_may_be_locked_that_no_longer_matches(sql, rows, expected):
     session = Session()
     execute(session, "BEGIN")
-    assert touched(session.block(ANALYZER.effects(sql)), Space.WAITS) == "*"
+    assert touched(session.block(ANALYZER.effects(sql)), Space.LOCK).endswith(expected.split()[-1])
     execute(session, sql, waited=True, rows=rows)
     assert touched(session.close(), Space.LOCK) == expected
 

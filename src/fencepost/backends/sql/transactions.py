@@ -10,7 +10,6 @@ from dataclasses import dataclass, field, replace
 from fencepost.backends.sql.effects import ADVISORY_LOCKS, NEW, Control, Effects, Isolation, StatementDetails, Verb
 from fencepost.schedules.footprints import EVERYWHERE, FRESH, OPAQUE, Access, Footprint, Region, Space
 
-_WAIT_FOR_GRAPH = Access(Space.WAITS, EVERYWHERE, writes=True)
 _SERIALIZATION_GRAPH = Access(Space.SERIALIZATION, EVERYWHERE, writes=True)
 _SNAPSHOT = Access(Space.DATA, EVERYWHERE, writes=False)
 _ANY_ADVISORY_LOCK = Access(Space.LOCK, Region(ADVISORY_LOCKS), writes=True)
@@ -84,7 +83,7 @@ class Session:
 
     def block(self, effects: Effects) -> Footprint:
         """Return what a statement has touched that now waits for a lock."""
-        accesses = {_WAIT_FOR_GRAPH, *self._touch(effects)}
+        accesses = self._touch(effects)
         if not effects.is_single_row:
             accesses |= self._lock_whole_tables(effects)
         if effects.has(Verb.COMMIT):  # it checks a deferred constraint
@@ -101,10 +100,8 @@ class Session:
         accesses = self._touch(_in_hindsight(effects, completion)) if is_step else set()
         if completion.rows is None or completion.rows > 1:
             accesses |= _accesses(Space.ORDER, effects.result_order, writes=False)
-        if completion.waited:
-            accesses.add(_WAIT_FOR_GRAPH)
-            if not effects.is_single_row or completion.rows == 0:
-                accesses |= self._lock_whole_tables(effects)
+        if completion.waited and (not effects.is_single_row or completion.rows == 0):
+            accesses |= self._lock_whole_tables(effects)
 
         if completion.failed:  # the locks are released now, not at the ROLLBACK
             transaction.has_failed = True
