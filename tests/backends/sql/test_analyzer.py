@@ -381,6 +381,13 @@ def test_advisory_locks(sql, expected, is_kept):
         ("SELECT * FROM item FOR SHARE", False),
         ("SELECT pg_try_advisory_xact_lock(1)", False),
         ("VACUUM", True),
+        ("MERGE INTO item USING line ON false WHEN NOT MATCHED THEN DO NOTHING", False),
+        ("DO $$ BEGIN DELETE FROM item; END $$", False),
+        ("DO $$ BEGIN DELETE FROM item; COMMIT; END $$", True),
+        ("CALL unknown()", True),
+        ("SELECT 1; DELETE FROM item", False),
+        ("SELECT 1; SELECT * FROM item", True),
+        ("BEGIN; DELETE FROM item", True),
     ],
 )
 def test_the_automatic_commit_is_a_step_if_others_can_tell_it_from_its_statement(sql, is_atomic):

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from fencepost.backends.postgres.client import Query
 from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
 from fencepost.backends.sql.dialects import POSTGRES
+from fencepost.backends.sql.routines import may_commit
 
 # ruff: noqa: S608 - the queries are built from the constants of this module
 
@@ -92,6 +93,7 @@ _FUNCTIONS = f"SELECT proname FROM pg_proc WHERE oid IN ({_IMPURE_FUNCTIONS})"
 _OPERATORS = f"""{_CALLERS}
 SELECT oprname FROM pg_operator WHERE oprcode::oid IN (TABLE impure)
 UNION SELECT typname FROM pg_type WHERE oid IN (TABLE impure_types)"""
+_PROCEDURES = "SELECT proname, prosrc, probin IS NOT NULL FROM pg_proc WHERE prokind = 'p'"
 _SCHEMAS = f"SELECT nspname FROM pg_namespace WHERE oid IN ({USER_SCHEMAS})"
 _COLUMN_NAMES = f"""
 SELECT nspname, relname, ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid)
@@ -161,7 +163,14 @@ class _Reader:
             schemas=self._names(_SCHEMAS),
             functions=self._names(_FUNCTIONS),
             operators=self._names(_OPERATORS),
+            atomic_procedures=self._atomic_procedures(),
         )
+
+    def _atomic_procedures(self) -> frozenset[str]:
+        """Several procedures may share a name."""
+        procedures = self._query(_PROCEDURES)
+        committing = {name for name, source, is_compiled in procedures if is_compiled or may_commit(source)}
+        return frozenset(name for name, _, _ in procedures) - committing
 
     def _names(self, sql: str) -> frozenset[str]:
         return frozenset(name for (name,) in self._query(sql))

@@ -9,15 +9,18 @@ from fencepost.backends.sql.catalog import Catalog
 from fencepost.backends.sql.commands import command_effects, configuration_effects
 from fencepost.backends.sql.definitions import redundant_definition
 from fencepost.backends.sql.effects import Effects, combine
+from fencepost.backends.sql.routines import calls_one_of, may_commit
 from fencepost.backends.sql.schema import Schema
 from fencepost.backends.sql.templates import Blanks, Plan, make_template
 from fencepost.backends.sql.tokens import Kind, NotUnderstood, Token, split_statements
 
 _QUERY_VERBS = frozenset({"select", "with", "values", "insert", "replace", "update", "delete", "("})
-_SCHEMA_VERBS = frozenset({"alter", "attach", "create", "detach", "do", "drop", "import", "truncate"})
+_OPAQUE_QUERY_VERBS = frozenset({"copy", "execute", "explain", "merge"})
+_SCHEMA_VERBS = frozenset({"alter", "attach", "create", "detach", "drop", "import", "truncate"})
 _INTO = Token(Kind.WORD, "into")
 _BEFORE_INSERT_INTO = frozenset({"insert", "merge", "replace", "ignore", "abort", "fail", "rollback"})
 _OPAQUE_QUERY = Effects(is_opaque=True, is_query=True, is_atomic=False)
+_MAY_COMMIT = Effects(is_opaque=True, is_query=True, may_commit=True)
 _CACHED_STATEMENTS = 2_000
 _CACHED_PLANS = 500
 
@@ -62,15 +65,21 @@ class Analyzer:
         try:
             statements = split_statements(sql, self.catalog.dialect)
         except NotUnderstood:
-            return Effects(is_opaque=True)
-        return combine([self._analyze_statement(tokens) for tokens in statements])
+            return Effects(is_opaque=True, may_commit=True)
+        return combine([self._analyze_statement(tokens, sql) for tokens in statements])
 
-    def _analyze_statement(self, tokens: Sequence[Token]) -> Effects:
+    def _analyze_statement(self, tokens: Sequence[Token], script: str) -> Effects:
         verb = tokens[0].text
         if effects := command_effects(tokens):
             return effects
         if verb in _QUERY_VERBS:
             return self._analyze_query(tokens)
+        if verb in _OPAQUE_QUERY_VERBS:
+            return _OPAQUE_QUERY
+        if verb == "call":
+            return _OPAQUE_QUERY if calls_one_of(self.catalog.atomic_procedures, tokens) else _MAY_COMMIT
+        if verb == "do":  # no token has the text of its block
+            return replace(_MAY_COMMIT if may_commit(script) else _OPAQUE_QUERY, changes_schema=True)
         if verb == "declare":
             return self._analyze_cursor(tokens)
         if effects := redundant_definition(tokens, self._schema, self.catalog.schemas):

@@ -93,3 +93,5 @@ class Catalog:
     """The names of the user's and the extensions' functions and aggregates that may access the database."""
     operators: frozenset[str] = frozenset()
     """The symbols of the operators, and the names of the types with casts or constraints, that call such a function."""
+    atomic_procedures: frozenset[str] = frozenset()
+    """The names of the procedures that never end their transaction."""

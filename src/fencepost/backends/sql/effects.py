@@ -115,6 +115,8 @@ class Effects:
 
     They may wait for its locks in between, or draw a later id and commit that first.
     """
+    may_commit: bool = False
+    """Whether it may both write and commit, as a procedure or a script can. That commit cannot be held back."""
     is_opaque: bool = False
     """Whether it may do anything: it involves a trigger, a function or a view, or is not understood."""
     changes_schema: bool = False
@@ -157,6 +159,9 @@ def combine(parts: Sequence[Effects]) -> Effects:
             united[field.name] = reduce(or_, (getattr(part, field.name) for part in parts), field.default)
     script = Effects(controls=tuple(control for part in parts for control in part.controls), **united)
     ends_transaction = script.has(Verb.COMMIT, Verb.ROLLBACK, Verb.ROLLBACK_TO)
+    # The server runs a script as one transaction, unless the script says otherwise.
+    controls_transaction = ends_transaction or script.has(Verb.BEGIN, Verb.SAVEPOINT, Verb.RELEASE)
+    is_atomic = all(part.is_atomic and not part.may_commit for part in parts)
     return replace(
         script,
         shared_locks=script.shared_locks | script.rechecked_parents,  # it may update a row twice
@@ -164,7 +169,8 @@ def combine(parts: Sequence[Effects]) -> Effects:
         is_introspection=script.is_introspection and all(part.is_introspection for part in parts if part.is_query),
         is_single_row=False,
         only_inserts=False,
-        is_atomic=True,  # its commit cannot be held back
+        is_atomic=is_atomic or controls_transaction,
+        may_commit=not is_atomic and script.has(Verb.COMMIT, Verb.ROLLBACK),
         is_opaque=script.is_opaque or (ends_transaction and not script.is_local),
     )
 
