@@ -1,14 +1,15 @@
 """Runs each serial order until it repeats itself, and makes sure that the actors are fit for a race."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import permutations
+from itertools import pairwise, permutations
 
 from fencepost.races.executor import Executor
 from fencepost.races.observations import Observation, mirrored
 from fencepost.races.oracle import Order, describe_order
 from fencepost.races.statements import statements_of
 from fencepost.races.values import error_text
-from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Inconclusive
+from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Execution, Gap, Inconclusive
 from fencepost.schedules.strategies import require_repeated
 from fencepost.text import listed, one_line
 
@@ -19,6 +20,9 @@ STEADY_RUNS = 5
 
 REPETITION_HELP = (
     "only the database is reset between runs, so clear any state in memory with reset=, and seed random choices"
+)
+ORDER_HELP = (
+    "run them one after the other, and neither at once (as asyncio.gather and threads do) nor in the order of a set"
 )
 
 
@@ -51,8 +55,9 @@ class Calibration:
         for order in self.pairs:
             first = self._executor.observe_serially(order, checks=False)
             for _ in range(STEADY_RUNS - 1):
-                if divergence := _divergence(first, self._executor.observe_serially(order, checks=False)):
-                    raise not_repeated(f"as {describe_order(order)}, {divergence}")
+                later = self._executor.observe_serially(order, checks=False)
+                if divergence := _divergence(first, later):
+                    raise not_repeated(f"as {describe_order(order)}, {divergence}", first.execution, later.execution)
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each write that no race can involve, because it is not repeated or not committed."""
@@ -73,7 +78,7 @@ class Calibration:
             if divergence is None and (warm_ups or _outline(earlier) == _outline(later)):
                 return earlier, later
             if warm_ups == MAX_WARM_UPS:
-                raise not_repeated(f"as {describe_order(order)}, {divergence}")
+                raise not_repeated(f"as {describe_order(order)}, {divergence}", earlier.execution, later.execution)
             earlier = self._executor.observe_serially(order)
             warm_ups += 1
             self._has_diverged = True
@@ -99,8 +104,24 @@ class Calibration:
         )
 
 
-def not_repeated(detail: str) -> Inconclusive:
-    return Diverged(f"the actors do not repeat themselves: {one_line(detail)}; {REPETITION_HELP}")
+def not_repeated(detail: str, *executions: Execution) -> Inconclusive:
+    """Return the error for a divergence, with the advice that fits the executions in which it showed."""
+    advice = REPETITION_HELP
+    if actors := _unordered_actors(executions):
+        advice = f"actor {ACTOR_NAMES[min(actors)]} sends its statements in a changing order: {ORDER_HELP}"
+    return Diverged(f"the actors do not repeat themselves: {one_line(detail)}; {advice}")
+
+
+def _unordered_actors(executions: Sequence[Execution]) -> set[int]:
+    """Return the actors that have run statements at once, or have taken the same steps in different orders."""
+    actors = {each.gaps[Gap.PARALLEL_REQUESTS].actor for each in executions if Gap.PARALLEL_REQUESTS in each.gaps}
+    for one, other in pairwise(executions):
+        for actor in one.outcomes:
+            before = [step.shape for step in one.steps if step.actor == actor]
+            after = [step.shape for step in other.steps if step.actor == actor]
+            if before != after and Counter(before) == Counter(after):
+                actors.add(actor)
+    return actors
 
 
 def _divergence(one: Observation, other: Observation) -> str | None:

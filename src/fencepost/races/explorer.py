@@ -79,7 +79,7 @@ class _Explorer:
                 return self._search(list(calibration.warnings()))
             except Diverged as error:
                 if restarts == MAX_RESTARTS:
-                    raise not_repeated(str(error)) from None
+                    raise not_repeated(str(error), self._executor.latest.execution) from None
             restarts += 1
             calibration.require_steady()
 

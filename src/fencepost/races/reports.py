@@ -6,10 +6,22 @@ from typing import Self
 
 from fencepost.diagnostics import Diagnostic
 from fencepost.races.oracle import Reason, describe_reason
+from fencepost.schedules.executions import ACTOR_NAMES, Action, Gap, Request
 from fencepost.schedules.search import Coverage
 from fencepost.text import counted, one_line, shorten
 
 REQUEST_WIDTH = 80
+
+_GAPS = {
+    Gap.HIDDEN_COMMIT: (
+        "`{request}` of actor {actor} is one step and possibly commits by itself, so no other actor could run between "
+        "its writes and their commit (send the statements and the COMMIT separately)"
+    ),
+    Gap.PARALLEL_REQUESTS: (
+        "actor {actor} runs several statements at once, which were explored only in the order in which they arrived "
+        "(run them one after the other)"
+    ),
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -28,7 +40,7 @@ class Report:
     schedules: int
     """The number of schedules that were run."""
     complete: bool
-    """Whether every possible schedule is equivalent to one of those."""
+    """Whether every possible schedule is equivalent to one of those. If not, the first warning says why."""
     preemption_bound: int | None
     """In an incomplete exploration, all schedules with up to this many preemptions were still covered."""
     refusals: Mapping[Reason, int]
@@ -44,15 +56,16 @@ class Report:
     def of(
         cls, coverage: Coverage, *, refusals: Mapping[Reason, int], masked: Sequence[str], warnings: Sequence[str]
     ) -> Self:
-        if not coverage.complete:
+        is_complete = coverage.complete and not coverage.gaps
+        if not is_complete:
             warnings = [_incomplete(coverage), *warnings]
         return cls(
             schedules=coverage.schedules,
-            complete=coverage.complete,
+            complete=is_complete,
             preemption_bound=coverage.preemption_bound,
             refusals=dict(refusals),
             masked=tuple(map(one_line, masked)),
-            polled=one_line(shorten(coverage.polled.text, REQUEST_WIDTH)) if coverage.polled else None,
+            polled=_describe_request(coverage.polled) if coverage.polled else None,
             warnings=tuple(map(one_line, warnings)),
         )
 
@@ -72,4 +85,16 @@ def _incomplete(coverage: Coverage) -> str:
     text = f"not complete: no race in {counted(coverage.schedules, 'schedule')}"
     if coverage.preemption_bound is not None:
         text += f", which cover all with up to {counted(coverage.preemption_bound, 'preemption')}"
-    return f"{text} (raise budget= or max_preemptions= to explore more)"
+    if not coverage.complete:
+        text += " (raise budget= or max_preemptions= to explore more)"
+    gaps = [_describe_gap(gap, coverage.gaps[gap]) for gap in Gap if gap in coverage.gaps]
+    return f"{text}, but {', and '.join(gaps)}" if gaps else text
+
+
+def _describe_gap(gap: Gap, action: Action) -> str:
+    request = _describe_request(action.request) if action.request else ""
+    return _GAPS[gap].format(actor=ACTOR_NAMES[action.actor], request=request)
+
+
+def _describe_request(request: Request) -> str:
+    return one_line(shorten(request.text, REQUEST_WIDTH))

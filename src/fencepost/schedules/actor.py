@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Protocol
 
 from fencepost.program.call_sites import CallStack, awaiting_stack, call_stack, current_frames
-from fencepost.schedules.executions import Outcome, Request, Response
+from fencepost.schedules.executions import Gap, Outcome, Request, Response
 from fencepost.schedules.footprints import Access
 from fencepost.schedules.messages import Command, Finished, InServer, Link, LockBusy, Paused, Stop, Woken, Work
 
@@ -67,6 +67,8 @@ class Actor:
         """Where the code is, if the actor's function only relays what another process does."""
         self.is_in_step = False
         self.step_count = 0
+        self.has_parallel_requests = False
+        self._requesting_threads: list[int] = []
         self._link = link
         self._backends = backends
         self._work = Work()
@@ -87,9 +89,9 @@ class Actor:
     # For backends
 
     @contextlib.contextmanager
-    def step(self, text: str) -> Iterator[None]:
+    def step(self, text: str, *, is_request: bool = True) -> Iterator[None]:
         """Pause until the scheduler chooses this actor. Execute the request within the context."""
-        with self._lock:
+        with self._requesting() if is_request else contextlib.nullcontext(), self._lock:
             self._catch_up(finished=False)
             self._stop(Paused(self._take_work(), Request(text, self.stack())))
             self.step_count += 1
@@ -135,6 +137,10 @@ class Actor:
     def note_sleep(self) -> None:
         """Record that the actor sleeps, which is a sign that it polls."""
         self._work.slept = True
+
+    def note_gap(self, gap: Gap) -> None:
+        """Record that the latest request can interleave with others in a way that no schedule covers."""
+        self._work.gaps.add(gap)
 
     def mark(self, name: str) -> None:
         """Record that the actor passes a point at which a reproducer can pause it, such as a ``statement``.
@@ -188,6 +194,17 @@ class Actor:
         with self._lock:
             self._stop(Woken(self._take_work()))
 
+    @contextlib.contextmanager
+    def _requesting(self) -> Iterator[None]:
+        thread = threading.get_ident()
+        self._requesting_threads.append(thread)
+        if set(self._requesting_threads) != {thread}:
+            self.has_parallel_requests = True
+        try:
+            yield
+        finally:
+            self._requesting_threads.remove(thread)
+
     def _catch_up(self, *, finished: bool) -> None:
         if self._is_catching_up:
             return
@@ -199,6 +216,8 @@ class Actor:
             self._is_catching_up = False
 
     def _take_work(self) -> Work:
+        if self.has_parallel_requests:  # the thread that has noticed it does not hold the lock
+            self.note_gap(Gap.PARALLEL_REQUESTS)
         work = self._work
         self._work = Work()
         return work

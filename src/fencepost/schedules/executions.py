@@ -1,5 +1,6 @@
 """The record of one execution: which actor took which step, and what each returned. All of it can be pickled."""
 
+from collections.abc import Hashable
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from itertools import pairwise
@@ -62,6 +63,15 @@ class Wait(Enum):
     """Its thread sleeps in a lock that no backend sees, such as a ``threading.Lock`` or an exhausted pool."""
 
 
+class Gap(Enum):
+    """Why there are interleavings that no schedule stands for."""
+
+    HIDDEN_COMMIT = auto()
+    """A request writes and commits within one step, although a real server lets others run in between."""
+    PARALLEL_REQUESTS = auto()
+    """An actor has several requests under way, which become steps in the order of their arrival only."""
+
+
 @dataclass(slots=True)
 class Action:
     """What one actor did without a pause: a request, and the code up to the next one."""
@@ -95,12 +105,12 @@ class Step:
         return self.action.actor
 
     @property
-    def shape(self) -> object:
+    def shape(self) -> Hashable:
         """What must stay the same when the step is repeated. Values are left out, since they may be random."""
         request = self.action.request
-        verb = request.text.split(maxsplit=1)[:1] if request else None
+        verb = tuple(request.text.split(maxsplit=1)[:1]) if request else None
         regions = {(access.space, access.region.name, access.writes) for access in self.footprint}
-        return (self.actor, verb, regions)
+        return (self.actor, verb, frozenset(regions))
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,6 +130,8 @@ class Execution:
     """The actors that would have waited for each other forever. The scheduler then made their requests fail."""
     polled: Request | None = None
     """The first request at which a loop was taken for a wait, so that its further rounds were not interleaved."""
+    gaps: dict[Gap, Action] = field(default_factory=dict)
+    """Each with the first action that showed it."""
 
     @property
     def schedule(self) -> Schedule:

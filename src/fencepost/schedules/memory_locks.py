@@ -62,7 +62,7 @@ class MemoryLocks:
 
         def trace_line(frame: FrameType, event: str, _argument: object) -> Any:
             if event == "line" and not actor.is_in_backend and self._must_pause(frame):
-                with actor.step(PAUSE_TEXT):
+                with actor.step(PAUSE_TEXT, is_request=False):
                     pass
             return trace_line
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Protocol
 
-from fencepost.schedules.executions import Outcome, Request, Response
+from fencepost.schedules.executions import Gap, Outcome, Request, Response
 from fencepost.schedules.footprints import Access
 
 
@@ -29,6 +29,7 @@ class Work:
     response: Response | None = None
     slept: bool = False
     marks: list[str] = field(default_factory=list)
+    gaps: set[Gap] = field(default_factory=set)
 
 
 @dataclass(frozen=True, slots=True)

@@ -153,6 +153,8 @@ class _Run:
             return
         action.response = response or action.response
         action.marks += stop.work.marks
+        for gap in stop.work.gaps:
+            self._execution.gaps.setdefault(gap, action)
         self._step.footprint |= stop.work.accesses
         writes = frozenset(access for access in stop.work.accesses if access.writes)
         if not writes or isinstance(stop, LockBusy):

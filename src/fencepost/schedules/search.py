@@ -7,7 +7,7 @@ from itertools import islice
 
 from fencepost.schedules.bounding import PreemptionBounding
 from fencepost.schedules.dpor import Dpor
-from fencepost.schedules.executions import Execution, HiddenWait, Request
+from fencepost.schedules.executions import Action, Execution, Gap, HiddenWait, Request
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, Run
 from fencepost.schedules.symmetry import without_mirror_images
@@ -27,6 +27,8 @@ class Coverage:
     """If not ``complete``: that still holds for the schedules with up to this many preemptions."""
     polled: Request | None = None
     """A request that an actor repeated in a loop. Both claims assume that such loops do nothing but wait."""
+    gaps: dict[Gap, Action] = field(default_factory=dict)
+    """Both claims are about schedules, and so say nothing about these."""
 
 
 @dataclass
@@ -87,6 +89,7 @@ class Search:
         for execution in executions:
             self.coverage.schedules += 1
             self.coverage.polled = self.coverage.polled or execution.polled
+            self.coverage.gaps = execution.gaps | self.coverage.gaps
             yield execution
             if is_enough():
                 return False

@@ -18,7 +18,7 @@ from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_session import ProxySession, TransactionStatus
 from fencepost.schedules.actor import Actor, current_actor
-from fencepost.schedules.executions import Refusal, Response
+from fencepost.schedules.executions import Gap, Refusal, Response
 from fencepost.schedules.footprints import OPAQUE
 
 Around = AbstractContextManager[Callable[[], None]]
@@ -182,6 +182,8 @@ class PostgresBackend(ProxyObserver):
         actor = connection.owner
         effects = self._effects(exchange)  # only now, since another actor may have changed the schema
         connection.prepared = None
+        # Within a transaction block, only a script can commit. A procedure that tries to fails.
+        hides_commit = effects.may_commit and (bool(effects.controls) or not exchange.session.in_transaction)
         with around as poll:
             self._send(exchange, connection, effects, poll)
 
@@ -191,6 +193,8 @@ class PostgresBackend(ProxyObserver):
         if not exchange.executes and result.error is None:
             connection.prepared = exchange.sql
             return
+        if hides_commit:
+            actor.note_gap(Gap.HIDDEN_COMMIT)
         details = self._complete(exchange, connection, effects, waited=connection.has_waited)
         refusal = _REFUSALS.get(result.sqlstate or "")
         actor.respond(Response(result.summary, result.error, refusal, details, text=_label(exchange)))
