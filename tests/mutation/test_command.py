@@ -2,8 +2,14 @@
 
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
+
+from fencepost.runner import Check, Result, Status
+from tests.mutation.__main__ import Tally, account_for, summary
+from tests.mutation.corpus import find_implementation
+from tests.mutation.tester import MutationTester, Options
 
 MUTANT = "a quantity of 0 is accepted"
 EQUIVALENT_MUTANT = "no index is made"
@@ -18,10 +24,44 @@ def last_line(run):
     return run.stdout.splitlines()[-1]
 
 
+def summary_if_found_by(monkeypatch, *finders):
+    """Test the mutant with two checks, of which the first is on record. Only these pairs of part and seed find it."""
+    runner = SimpleNamespace(
+        checks=[Check("replay", "1"), Check("replay", "2")],
+        run=lambda check: Result(Status.FAILED if (check.part, check.seed) in finders else Status.PASSED),
+    )
+    monkeypatch.setattr(MutationTester, "_runner", lambda *_: runner)
+    mutant = find_implementation("worker", MUTANT)
+    options = Options(seed=0, effort=1, techniques=(), quick=True, full=False)
+    record = {mutant.title: {"replay": "1"}}
+    tally = Tally()
+    account_for(MutationTester(options, record).test(mutant), record, tally, options)
+    return list(summary(tally, options))
+
+
 def test_a_mutant_is_found_by_its_recorded_check():
-    run = run_mutation_tests(MUTANT)
+    run = run_mutation_tests(MUTANT, "--quick")
     assert (run.returncode, run.stderr) == (0, "")
-    assert last_line(run) == "1 passed, 0 failed (1 check run)"
+    assert run.stdout.splitlines() == [
+        "mutation tests: 1 selected, seed 0",
+        "mutants found with the first seed: 1 of 1",
+        "1 passed, 0 failed (1 check run)",
+    ]
+
+
+def test_every_check_gets_the_first_seed_before_any_gets_the_second(monkeypatch):
+    assert summary_if_found_by(monkeypatch, ("1", 1), ("2", 0)) == [
+        "mutants found with the first seed: 1 of 1",
+        "1 passed, 0 failed (2 checks run)",
+    ]
+
+
+def test_a_mutant_that_needs_a_later_seed_is_listed_and_has_not_passed(monkeypatch):
+    assert summary_if_found_by(monkeypatch, ("1", 1)) == [
+        f"worker: {MUTANT}: missed with seed 0, found by replay[1] with seed 1",
+        "mutants found with the first seed: 0 of 1",
+        "0 passed, 1 found only with a later seed, 0 failed (3 checks run)",
+    ]
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from tests.mutation.corpus import Expectation, Implementation, shipped_file
 from tests.mutation.record import Findings, Record
 
 MAX_SEEDS = 6
-"""A mutant that survives is tried again with other seeds, because most techniques sample at random."""
+"""A mutant that survives the first seed gets further ones, to tell whether Fencepost finds it rarely or never."""
 
 # With --quick, a correct implementation gets only a random sample of the checks, at a fraction of the effort.
 QUICK_CHECKS = 10
@@ -56,6 +56,12 @@ class Outcome:
         if self.status is Status.WARNING and self.implementation.is_alternative:
             return True
         return self.status is EXPECTED_STATUS[self.implementation.expectation]
+
+    @property
+    def last_check(self) -> Check:
+        """The check that ended the test. If the implementation is a mutant that was found, this check found it."""
+        check, _result = self.results[-1]
+        return check
 
     @property
     def explanation(self) -> str:
@@ -126,14 +132,14 @@ class MutationTester:
             effort *= QUICK_EFFORT
 
         seeds = 1 if options.full or is_correct else MAX_SEEDS
-        for group in _most_promising_first(checks, recorded):
-            for seed in range(options.seed, options.seed + seeds):
-                for check in group:
-                    yield replace(check, seed=seed, effort=effort)
+        # A user's run has all checks and one seed, so no check gets the next seed before all have had this one.
+        for seed in range(options.seed, options.seed + seeds):
+            for check in _most_promising_first(checks, recorded):
+                yield replace(check, seed=seed, effort=effort)
 
 
-def _most_promising_first(checks: Sequence[Check], recorded: Findings) -> list[list[Check]]:
-    """Group the checks: those that found the mutant before, the other parts of their techniques, and the rest."""
+def _most_promising_first(checks: Sequence[Check], recorded: Findings) -> list[Check]:
+    """Order the checks: those that found the mutant before, the other parts of their techniques, and the rest."""
     found_before = []
     same_technique = []
     rest = []
@@ -147,7 +153,7 @@ def _most_promising_first(checks: Sequence[Check], recorded: Findings) -> list[l
             rest.append(check)
     # Only ``clauses`` can tell a warning from a failure, so it goes first.
     found_before.sort(key=lambda check: check.technique != "clauses")
-    return [found_before, same_technique, rest]
+    return [*found_before, *same_technique, *rest]
 
 
 def _is_found(implementation: Implementation, result: Result) -> bool:
