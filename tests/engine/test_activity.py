@@ -11,6 +11,7 @@ from fencepost.runner import Status
 from tests.engine.counter import check_counter
 
 MIN_READINGS = 200_000  # enough to see records that are half written
+MAX_READINGS = 25 * MIN_READINGS  # on a busy machine, the fork may run only now and then
 
 HANGS_IF_ANOTHER_CALL_IS_RUNNING = """
 if not q["con"].execute("PRAGMA user_version").fetchone()[0]:
@@ -54,10 +55,12 @@ def test_the_calls_of_a_fork_can_be_read_at_any_moment():
                 with monitor.running(call):
                     pass
 
+    expected = {"", "take", "put("}
     beginnings = set()
     readings = 0
     with Fork(make_calls):
-        while readings < MIN_READINGS or not {"", "take", "put("} <= beginnings:  # or until the test times out
+        while readings < MIN_READINGS or not expected <= beginnings:
+            assert readings < MAX_READINGS, f"never read {expected - beginnings}"
             beginnings.add(monitor.current().call[:4])
             readings += 1
 
