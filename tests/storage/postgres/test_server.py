@@ -12,6 +12,7 @@ from fencepost.drivers.postgres_clock import _is_blocked
 from fencepost.errors import ConfigError
 from fencepost.runner import Check, Runner, RunSettings, Status
 from fencepost.storage.postgres.databases import Databases
+from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 
 COUNTER = """
 import psycopg
@@ -49,6 +50,18 @@ def test_a_connection_that_leads_to_another_database_is_not_used(server, url):
         pytest.raises(ConfigError, match="refusing to change database fencepost_test"),
     ):
         Databases(server).require_ours(connection, f"{server.run_name}_check")
+
+
+def test_the_planner_expects_one_row_however_many_an_earlier_trial_wrote(url):
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute("CREATE TABLE lists (id int PRIMARY KEY); CREATE TABLE items (list int REFERENCES lists)")
+        connection.execute("INSERT INTO lists VALUES (1); INSERT INTO items VALUES (1)")
+        snapshot = read_snapshot(connection, read_schema(connection))
+        connection.execute("INSERT INTO lists SELECT generate_series(2, 1000)")
+        write_snapshot(connection, snapshot, expect_one_row=True)
+        (([plan],),) = connection.execute("EXPLAIN (FORMAT JSON) TABLE lists").fetchall()
+        assert plan["Plan"]["Plan Rows"] == 1
+        assert read_snapshot(connection, snapshot.schema) == snapshot
 
 
 def test_a_backend_that_has_sent_its_result_is_not_blocked(url):

@@ -12,6 +12,7 @@ from fencepost.storage.postgres.server import AdminConnection
 # ruff: noqa: S608 - `relation_names` returns quoted names
 
 SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
+SMALL_TABLE_BYTES = 512  # in the format of COPY; so few rows fit into one page
 
 Schema = tuple[str, ...]
 """A description of everything in a database except the rows of its tables and the positions of its sequences.
@@ -66,6 +67,8 @@ def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, e
     """Replace the rows and sequences of a database that already has the snapshot's schema."""
     with connection.transaction():
         connection.execute("SET LOCAL session_replication_role = replica")  # disables triggers and foreign keys
+        if expect_one_row and _has_outgrown_its_page(connection, snapshot):
+            connection.execute(f"TRUNCATE {', '.join(snapshot.tables)}")  # all, since foreign keys may connect them
         for table, rows in snapshot.tables.items():
             connection.execute(f"DELETE FROM ONLY {table}")
             if rows:
@@ -75,6 +78,16 @@ def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, e
             connection.execute(EXPECT_ONE_ROW)
         for sequence, position in snapshot.sequences.items():
             connection.execute("SELECT setval(%s::regclass, %s, %s)", (sequence, *position))
+
+
+def _has_outgrown_its_page(connection: AdminConnection, snapshot: PostgresSnapshot) -> bool:
+    """Return whether the rows that earlier trials deleted have made a small table longer than one page.
+
+    The planner scales its statistics by the number of pages, so it would no longer expect one row.
+    """
+    small_tables = [table for table, rows in snapshot.tables.items() if len(rows) <= SMALL_TABLE_BYTES]
+    query = "SELECT 1 FROM unnest(%s::regclass[]) t WHERE pg_relation_size(t) > current_setting('block_size')::int"
+    return connection.execute(query, [small_tables]).fetchone() is not None
 
 
 def read_rows_as_text(connection: AdminConnection) -> set[tuple[str, str]]:
