@@ -70,21 +70,14 @@ def test_declared_logs_and_statistics_are_counted_as_dismissed(project):
 @pytest.mark.slow
 @pytest.mark.parametrize("names", ["meaningless", "misleading"])
 @pytest.mark.parametrize(
-    ("name", "tests", "pattern"),
-    [
-        ("django_shop", "wrong", r"/wrong/(buy|redeem|set_price|sign_up|tag|welcome)"),
-        ("django_market", "wrong", r"/wrong/(book|checkout|join|redeem|restock|sample|seat|withdraw)"),
-        ("sqlalchemy_bank", "wrong", r"/(fastapi|flask)/wrong"),
-        ("sqlalchemy_tickets", "wrong", r"/wrong/(book|buy|rush)"),
-    ],
-    ids=["shop", "market", "bank", "tickets"],
+    ("name", "bugs"), [("django_shop", 6), ("django_market", 8), ("sqlalchemy_bank", 2), ("sqlalchemy_tickets", 3)]
 )
-def test_no_bug_disappears_unannounced_with_other_names(project, name, tests, pattern, names):
+def test_no_bug_disappears_unannounced_with_other_names(project, name, bugs, names):
     demo = project(name)
     shutil.copy(PROJECTS / "renaming.py", demo.directory)
-    report = demo.run("-p", "renaming", f"--names={names}", "-k", tests).report
-    faulty = {endpoint for endpoint in report["endpoints"] if re.search(pattern, endpoint)}
-    assert len(faulty) == pattern.count("|") + 1
+    report = demo.run("-p", "renaming", f"--names={names}", "-k", "not right").report
+    faulty = {endpoint for endpoint in report["endpoints"] if "/wrong" in endpoint}
+    assert len(faulty) == bugs
     subjects = {each["subject"] for each in report["findings"]} - {"send mail"}
     assert subjects
     assert all(re.match(r"t\d", subject) for subject in subjects)

@@ -29,7 +29,7 @@ def test_harm_is_told_from_noise(project):
     }
     assert outcome.symptoms(harmful=False) == {
         "POST /harmless/append": {"not-serializable"},
-        "POST /harmless/rename": {"accepted-twice"},
+        "POST /harmless/rename": {"accepted-twice", "half-done"},
         "POST /harmless/view": {"lost-update"},
     }
     assert len(outcome.examined) == 17

@@ -90,7 +90,7 @@ def _claimed_twice(race: Run, baseline: Baseline) -> Judgment | None:
     changes = race.changes
     updates = Counter(change for change in changes if change.verb is Verb.UPDATE)
     # Moving a time, as a cooldown does, is not among the changes.
-    tables = tables_of(without_times(updates) or changes) or race.data_tables
+    tables = tables_of(without_times(updates) or updates or changes) or race.data_tables
     refusal = baseline.serial[0].results[1].response
     if not tables or refusal is None:
         return None
