@@ -28,17 +28,44 @@ def normalize(value: object, depth: int = MAX_DEPTH) -> object:
 
 
 def _normalize_object(value: object, depth: int) -> object:
-    attributes = {}
-    if depth:
-        for name in (*getattr(value, "__slots__", ()), *getattr(value, "__dict__", ())):
-            if isinstance(name, str):
-                attributes[name] = normalize(getattr(value, name, None), depth - 1)
-    if attributes:
-        return Instance((type(value).__name__, attributes))
+    names = _attribute_names(value) if depth else []
+    if not names or _is_opaque(value, names):
+        return _readable_repr(value) or type(value).__name__  # as for a date, whose fields are hidden in C
+    attributes = {name: normalize(getattr(value, name, None), depth - 1) for name in names}
+    return Instance((type(value).__name__, attributes))
+
+
+def _attribute_names(value: object) -> list[str]:
+    """Return the slots that are set, beginning with those of the base classes, and then the keys of ``__dict__``."""
+    classes = reversed(value.__class__.__mro__)  # unlike ``type``, this sees through a proxy
+    slots = [name for cls in classes for name in _declared_slots(cls) if hasattr(value, name)]
+    keys = [name for name in getattr(value, "__dict__", ()) if isinstance(name, str)]
+    return list(dict.fromkeys([*slots, *keys]))
+
+
+def _declared_slots(cls: type) -> Iterator[str]:
+    """Yield the attributes for which this class itself has slots."""
+    declared = vars(cls).get("__slots__", ())
+    for name in [declared] if isinstance(declared, str) else declared:
+        if name.startswith("__") and not name.endswith("__"):
+            yield f"_{cls.__name__.lstrip('_')}{name}"  # Python mangles a private name
+        elif name not in ("__dict__", "__weakref__"):
+            yield name
+
+
+def _is_opaque(value: object, names: list[str]) -> bool:
+    """Return whether ``repr`` describes the object better than these attributes do.
+
+    That is so if all are internals of a base class. Those of a path, for example, are caches that fill as it is used.
+    """
+    if getattr(value, "__slots__", ()) or getattr(value, "__dict__", None):
+        return False
+    return all(name.startswith("_") for name in names) and _readable_repr(value) is not None
+
+
+def _readable_repr(value: object) -> str | None:
     text = repr(value)
-    if text.startswith("<"):  # it may hold a memory address
-        return type(value).__name__
-    return text  # as for a date, whose fields are hidden in C
+    return None if text.startswith("<") else text  # it may hold a memory address
 
 
 def generalize(first: object, second: object) -> object:
