@@ -27,7 +27,7 @@ ROOT = Path(__file__).parents[3]
 SHIPPED = ROOT / "worker_postgres.py"
 NOW_MS = 1000
 DEADLINE_MS = 60_000
-SEEDS = range(3, 8)  # with the first of these, `programs` usually finds its fault at once
+SEED = 3  # with it, the planner expects one row in the first part of `programs`, whose fault needs that
 FAULTS = {
     "replay": (" AND token = %(token)s\n", "\n"),
     "programs": ("WHERE seq = (\n", "WHERE seq IN (\n"),  # a server that expects one job may lease one after another
@@ -39,7 +39,8 @@ FAULTS = {
             con.execute("UPDATE jobs SET reason = 'mine' WHERE status = 'leased'")
         for hook in hooks if row else ():""",
     ),
-    "crowd": (" LIMIT 1 FOR UPDATE SKIP LOCKED)", " LIMIT 1)"),
+    # Real processes seldom meet within one statement. With the sleep, any two claims of a round choose the same job.
+    "crowd": (" LIMIT 1 FOR UPDATE SKIP LOCKED)", " LIMIT 1) AND pg_sleep(0.1) IS NOT NULL"),
     "server": (
         "    return psycopg.connect(url, autocommit=True)\n",
         "    con = psycopg.connect(url, autocommit=True, options='-csynchronous_commit=off')\n    return con\n",
@@ -86,7 +87,7 @@ def test_a_fault_is_found(technique, tmp_path):
     assert source.count(old) == 1
     (tmp_path / "wrong.py").write_text(source.replace(old, new))
     with Runner(tmp_path / "wrong.py") as runner:
-        results = (result for seed in SEEDS for result in run_technique(runner, technique, effort=1, seed=seed))
+        results = run_technique(runner, technique, effort=1, seed=SEED)
         assert any(result.status is Status.FAILED for result in results)
 
 
