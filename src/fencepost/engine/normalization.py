@@ -40,7 +40,8 @@ def _attribute_names(value: object) -> list[str]:
     classes = reversed(value.__class__.__mro__)  # unlike ``type``, this sees through a proxy
     slots = [name for cls in classes for name in _declared_slots(cls) if hasattr(value, name)]
     keys = [name for name in getattr(value, "__dict__", ()) if isinstance(name, str)]
-    return list(dict.fromkeys([*slots, *keys]))
+    # A long result is shown only in part, so the bookkeeping of a library such as Pydantic goes last.
+    return sorted(dict.fromkeys([*slots, *keys]), key=lambda name: name in slots and name.startswith("__"))
 
 
 def _declared_slots(cls: type) -> Iterator[str]:
