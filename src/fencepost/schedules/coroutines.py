@@ -13,10 +13,10 @@ from collections.abc import Callable, Coroutine, Generator
 from typing import Any
 
 from fencepost.program.call_sites import CallSite
-from fencepost.schedules.clock import real_monotonic
 from fencepost.schedules.executions import HiddenWait
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.memory_locks import PAUSE_TEXT
+from fencepost.schedules.real_time import real_monotonic
 from fencepost.schedules.threads import ActorThread, ThreadHost
 
 BLOCKED_LOOP_S = 0.5

@@ -5,12 +5,12 @@ from dataclasses import dataclass, field
 from typing import assert_never
 
 from fencepost.program.host import IS_LINUX
-from fencepost.schedules.clock import real_monotonic
 from fencepost.schedules.executions import ACTOR_NAMES, Outcome, Request, Stalled, Wait
 from fencepost.schedules.footprints import Footprint, conflict
 from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Finished, InServer, LockBusy, Paused, Stop, Woken
 from fencepost.schedules.polling import LoopDetector
+from fencepost.schedules.real_time import real_monotonic
 
 STALL_TIMEOUT_S = 30.0
 """After this long without progress, there is no verdict at all."""

@@ -8,7 +8,6 @@ cycle of waits is enabled, and its step is to be the victim. The other actors ma
 """
 
 import contextlib
-import time
 from collections.abc import Collection, Sequence
 
 from fencepost.schedules.actor import Backend, scheduling
@@ -17,6 +16,7 @@ from fencepost.schedules.footprints import OPAQUE
 from fencepost.schedules.hosts import Host, Sleep
 from fencepost.schedules.messages import Command, InServer, LockBusy, Paused, Stop, Woken
 from fencepost.schedules.participant import LONGEST_LOOK_INTERVAL_S, STALL_TIMEOUT_S, Participant
+from fencepost.schedules.real_time import real_monotonic
 from fencepost.schedules.strategies import Chooser
 from fencepost.schedules.wait_graphs import is_on_cycle
 
@@ -228,7 +228,7 @@ class _Run:
 
     def _keep_polling(self) -> bool:
         """If no actor in progress could end the loops, let them run. Return whether one of them has ended."""
-        deadline = time.monotonic() + STALL_TIMEOUT_S
+        deadline = real_monotonic() + STALL_TIMEOUT_S
         polls = 0
         while pollers := self._waiting(Wait.POLLING):
             if any(actor.has_started for actor in self._enabled()):
@@ -237,7 +237,7 @@ class _Run:
             if has_impatient and polls >= POLLS_BEFORE_TIMEOUT:
                 return False
             actor = pollers[polls % len(pollers)]
-            if time.monotonic() > deadline:
+            if real_monotonic() > deadline:
                 raise actor.stalled("has repeated the same requests")
             self._resume(actor)
             if actor.wait is not Wait.POLLING:
@@ -262,8 +262,8 @@ class _Run:
         """Wait for a hidden sleep that may end without the help of another actor. Return whether one did."""
         sleepers = self._waiting(Wait.HIDDEN)
         uncertain = [actor for actor in sleepers if actor.sleep is not Sleep.FOREVER]
-        deadline = time.monotonic() + (STALL_TIMEOUT_S if uncertain else LOCK_GRACE_S)
-        while sleepers and time.monotonic() < deadline:
+        deadline = real_monotonic() + (STALL_TIMEOUT_S if uncertain else LOCK_GRACE_S)
+        while sleepers and real_monotonic() < deadline:
             for actor in sleepers:
                 if stop := actor.host.receive(LONGEST_LOOK_INTERVAL_S):
                     self._wake(actor, stop)
