@@ -21,12 +21,12 @@ from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.workspace import Workspace
-from fencepost.web.obstacles import NotExamined
+from fencepost.web.obstacles import Blocked, NotExamined
 from fencepost.web.options import Options
 from fencepost.web.orms.alembic import NOT_MIGRATED, alembic_caveats
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
 from fencepost.web.recording.snapshots import take_snapshot
-from fencepost.web.schemas.base import THE_COPY, Declarations
+from fencepost.web.schemas.base import THE_COPY, Declarations, TableName
 
 
 @pytest.fixture(scope="module")
@@ -332,6 +332,34 @@ def test_a_table_that_a_migration_has_reflected_does_not_hide_the_declared_one()
         reflected = sa.Table("link", sa.MetaData(), autoload_with=connection)
         schema = take_snapshot(connection.connection, "sqlite").schema
     assert declarations_for(schema).column_types[("public", reflected.name), "id"] == "UUID"
+
+
+def test_a_type_that_only_the_models_have_is_created_or_else_reported(copy_of):
+    snapshot = sqlite_snapshot("CREATE TABLE person (name TEXT UNIQUE, born DATETIME); CREATE TABLE home (place TEXT)")
+    person, home = TableName("public", "person"), TableName("public", "home")
+    types = {(person, "name"): "CITEXT", (person, "born"): "DATETIME", (home, "place"): "no_such_type(2)"}
+    copy = copy_of(snapshot, lambda _address: Declarations(column_types=types))
+    assert copy.wrong_types == {"home": "home.place (no_such_type(2))"}
+    assert refuses(copy, "INSERT INTO person (name) VALUES ('Ann'), ('ann')")
+
+
+def test_a_type_of_the_test_database_is_created_or_else_reported(server, source, copy_of):
+    with engine_for(server, source).connect() as connection:
+        connection.exec_driver_sql("""
+            CREATE TYPE price AS (amount int, state shop.state); CREATE TABLE offer (price price);
+            CREATE DOMAIN sku text CHECK (VALUE IS NOT NULL); CREATE TABLE product (code sku);
+            CREATE TYPE span AS RANGE (subtype = time); CREATE TABLE shift (hours span)""")
+        copy = copy_of(take_snapshot(connection.connection, "postgresql"))
+    assert copy.query("INSERT INTO offer VALUES ((3, 'paid')) RETURNING (price).amount") == [(3,)]
+    assert copy.wrong_types == {"shift": "shift.hours (span)"}
+
+
+def test_the_types_of_sqlite_never_stand_in_for_those_of_the_models(copy_of):
+    def fail(_address):
+        raise Blocked("starts a program")
+
+    with pytest.raises(Blocked):
+        copy_of(sqlite_snapshot("CREATE TABLE ticket (token CHAR(32))"), fail)
 
 
 def test_a_copy_that_lacks_a_column_is_not_used(copy_of):

@@ -1,5 +1,7 @@
 """Django's migrations, asynchronous views and databases."""
 
+import pytest
+
 
 def test_migrations_async_views_isolation_levels_and_several_databases(project):
     outcome = project("django_migrations").run("--fencepost-setting=isolation_level=SERIALIZABLE")
@@ -36,3 +38,15 @@ def test_without_migrations_the_index_is_missing_and_the_output_says_so(project)
     assert outcome.symptoms() == {"POST /join": {"broken-from-then-on"}}
     (caveat,) = outcome.report["caveats"]
     assert "because the tests run without migrations" in caveat
+
+
+@pytest.mark.slow
+def test_a_blocked_migration_leaves_the_types_of_the_models_and_a_missing_type_is_an_error(project):
+    outcome = project("django_types").run()
+    assert outcome.symptoms() == {"POST /fill/<uuid:key>": {"lost-update"}}
+    assert outcome.obstacles("POST /fill/<uuid:key>") == []
+    assert "the migrations fail on PostgreSQL (one of them starts the program" in outcome.output
+    (error,) = outcome.report["errors"]
+    assert "right types: POST /park may depend on the column depot_truck.place (no_such_type)" in error
+    assert f"===\nerror: {error}\n" in outcome.output
+    assert outcome.exit_status == 2

@@ -8,7 +8,7 @@ import os
 import pickle
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, QueryFailed, literal
@@ -20,7 +20,7 @@ from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.servers import Server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.literals import literal_for
-from fencepost.web.examination.templates import complete_schema
+from fencepost.web.examination.templates import Shortcomings, complete_schema
 from fencepost.web.obstacles import InternalFailure, Mismatch, NotExamined, UnsupportedStack
 from fencepost.web.orms.base import Address
 from fencepost.web.records import Snapshot, TableRows
@@ -82,24 +82,24 @@ class Copies:
         key = hashlib.blake2b(repr(schema).encode(), digest_size=6).hexdigest()
         if key not in self._copies:
             template = f"{self._server.run_name}_{key}"
-            caveats = self._provide_template(template, schema, create_tables)
+            shortcomings = self._provide_template(template, schema, create_tables)
             name = f"{template}_{os.getpid()}"
             self._databases.create(name, template=template)
-            self._copies[key] = self._stack.enter_context(self._open(name, schema, caveats))
+            self._copies[key] = self._stack.enter_context(self._open(name, schema, shortcomings))
         return self._copies[key]
 
-    def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> list[str]:
-        """The first examiner that needs the template creates it, and leaves the caveats for the others."""
+    def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> Shortcomings:
+        """The first examiner that needs the template creates it, and leaves its shortcomings for the others."""
         with (self._directory / name).open("a+b") as record:
             fcntl.flock(record, fcntl.LOCK_EX)
             record.seek(0)
             if content := record.read():
-                return list(pickle.loads(content))  # noqa: S301 - the directory is private
+                return cast("Shortcomings", pickle.loads(content))  # noqa: S301 - the directory is private
             declarations = self._let_orm_begin(name, schema, create_tables)
             with self._client(name, schema) as client:
-                caveats = complete_schema(client, schema, declarations)
-            pickle.dump(caveats, record)
-            return caveats
+                shortcomings = complete_schema(client, schema, declarations)
+            pickle.dump(shortcomings, record)
+            return shortcomings
 
     def _let_orm_begin(self, name: str, schema: Schema, create_tables: CreateTables) -> Declarations:
         self._databases.create(name, template=EMPTY_TEMPLATE)
@@ -111,17 +111,19 @@ class Copies:
                 return create_tables(self._address(proxy, name))
         except (UnsupportedStack, InternalFailure):
             raise
-        except NotExamined as obstacle:  # a migration may write a file, for example
+        except NotExamined as obstacle:
+            if isinstance(schema, SqliteSchema):  # only the models know that a CHAR(32) is a UUID
+                raise
             self._databases.create(name, template=EMPTY_TEMPLATE)
             caveat = f"{THE_COPY} has only the schema of the test database, because the project {obstacle}"
             return Declarations([caveat])
 
     @contextlib.contextmanager
-    def _open(self, name: str, schema: Schema, caveats: list[str]) -> Iterator["Copy"]:
+    def _open(self, name: str, schema: Schema, shortcomings: Shortcomings) -> Iterator["Copy"]:
         connect = functools.partial(self._server.connect, name)
         with self._proxy() as proxy, self._client(name, schema) as client:
             database = PostgresDatabase(proxy, connect, commits_rows_at_once=True)
-            copy = Copy(database, self._address(proxy, name), client, caveats)
+            copy = Copy(database, self._address(proxy, name), client, shortcomings)
             if isinstance(schema, SqliteSchema) and not schema.enforces_foreign_keys:
                 copy.tolerate_missing_parents()
             yield copy
@@ -147,10 +149,13 @@ class Copies:
 
 
 class Copy:
-    def __init__(self, database: PostgresDatabase, address: Address, client: Client, caveats: list[str]) -> None:
+    def __init__(
+        self, database: PostgresDatabase, address: Address, client: Client, shortcomings: Shortcomings
+    ) -> None:
         self.database = database
         self.address = address
-        self.caveats = caveats
+        self.caveats = shortcomings.caveats
+        self.wrong_types = shortcomings.wrong_types
         self._client = client
         columns: dict[TableName, dict[str, _Column]] = {}
         for schema, table, column, column_type, sequence in client.query(_COLUMNS):

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, cast
 
 from fencepost.web.channel import Channel
-from fencepost.web.obstacles import Aborted, NotExamined
+from fencepost.web.obstacles import Aborted, Blocked, NotExamined
 from fencepost.web.records import Recording
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
@@ -40,10 +40,12 @@ class Replayer:
             lifeline.close()
 
     def create_tables(self, setup: ReplaySetup) -> Declarations:
-        with self._fork(CreateTables(setup, self.recording.snapshot)) as fork:
-            while isinstance(message := _receive_in_time(fork), Executing):
-                fork.send(None)
-            return cast("Declarations", message)
+        """A migration that writes a file, hangs or exits ends its fork, so the ORM gets a second one to do without."""
+        snapshot = self.recording.snapshot
+        try:
+            return self._create_tables(CreateTables(setup, snapshot))
+        except (Blocked, Aborted) as obstacle:
+            return self._create_tables(CreateTables(setup, snapshot, migration_failure=f"one of them {obstacle}"))
 
     def prepare(self, setup: ReplaySetup) -> None:
         """Point the checkpoint at a copy. That is possible only once."""
@@ -68,6 +70,12 @@ class Replayer:
 
     def note_loaded(self, loadables: Sequence[Loadable]) -> None:
         self._warm_up += loadables
+
+    def _create_tables(self, request: CreateTables) -> Declarations:
+        with self._fork(request) as fork:
+            while isinstance(message := _receive_in_time(fork), Executing):
+                fork.send(None)
+            return cast("Declarations", message)
 
     @contextlib.contextmanager
     def _fork(self, message: object) -> Iterator[Channel]:

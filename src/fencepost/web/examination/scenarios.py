@@ -17,7 +17,7 @@ from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.agenda import Agenda
 from fencepost.web.examination.rivals.contests import Contest, UnfitContest, staged_contest
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage
+from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage, wrong_types_of
 from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
@@ -41,6 +41,8 @@ class Examination:
             self._results.caveats.update(stage.declarations.unmatched(columns))
             if omission := omission_of(once, part):
                 self._add_obstacle(part, omission)
+            if wrong_types := wrong_types_of(once, self._copy):
+                self._add_obstacle(part, wrong_types)
             baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
             self._report(races, Scenario.DOUBLE_SUBMIT, Lineup([part, part], replayer))
             self._crash(stage, part, once, baseline.serial[0])

@@ -8,7 +8,7 @@ from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
 from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable
+from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.options import Declarations
 from fencepost.web.records import TableRows
 from fencepost.web.replay.messages import EffectKind
@@ -28,7 +28,7 @@ def usual_stage(copy: Copy, part: Part, declarations: Declarations) -> Iterator[
     with stage_with(copy, rows, declarations) as stage:
         once = stage.run(part)
         if obstacle := obstacle_of(once, part):
-            raise obstacle
+            raise wrong_types_of(once, copy) or obstacle
         singletons = first_use_rows(once, part)
         if not singletons:
             yield stage, once
@@ -72,6 +72,15 @@ def omission_of(alone: Run, part: Part) -> NotExamined | None:
     }
     tables = recording.written_tables - _written_tables(alone) - created_beforehand
     return _unwritten(tables) if tables else None
+
+
+def wrong_types_of(alone: Run, copy: Copy) -> WrongTypes | None:
+    """A column that has become text compares and sorts differently, which can both hide a bug and feign one."""
+    effects = [statement.effects for statement in alone.statements]
+    for table, column in sorted(copy.wrong_types.items()):
+        if any(each.is_opaque or table in each.tables for each in effects):
+            return WrongTypes(f"may depend on the column {column}, whose type the copy lacks")
+    return None
 
 
 def _written_tables(run: Run) -> set[str]:

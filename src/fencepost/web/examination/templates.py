@@ -1,14 +1,17 @@
 """Gives a database the schema of a snapshot, as far as the ORM has not, and says what it could not carry over."""
 
 import itertools
+import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 
 from fencepost.backends.postgres.catalog import USER_SCHEMAS
 from fencepost.backends.postgres.client import Client, literal
+from fencepost.backends.sql.quoting import identifier
 from fencepost.web.obstacles import Mismatch
-from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName
-from fencepost.web.schemas.sqlite_to_postgres import translate
+from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName, table_keys
+from fencepost.web.schemas.sqlite_to_postgres import special_types, translate
 
 # ruff: noqa: S608 - all names and values are quoted
 
@@ -48,16 +51,45 @@ WHERE relkind = 'r' AND relnamespace IN ({USER_SCHEMAS}) AND typname = 'varchar'
 GROUP BY attrelid"""
 
 
-def complete_schema(client: Client, schema: Schema, declarations: Declarations) -> list[str]:
-    """Return the caveats for the summary. Raise ``Mismatch`` if a table or a column is still missing."""
+@dataclass(frozen=True)
+class Shortcomings:
+    caveats: list[str]
+    """For the summary."""
+    wrong_types: dict[str, str]
+    """For the key of each table that has one, a column that lacks its type, as in ``item.place (geometry)``."""
+
+
+def complete_schema(client: Client, schema: Schema, declarations: Declarations) -> Shortcomings:
+    """Raise ``Mismatch`` if a table or a column is still missing."""
     client.query(_DEFINE)
     if isinstance(schema, SqliteSchema):
+        types = special_types(schema, declarations)
+        _create_extensions(client, types.values())
         failures = list(_define(client, translate(schema, declarations, _columns(client))))
         _lift_length_limits(client)
     else:
+        types = dict(schema.special_types)
         failures = list(_define(client, schema.definitions))
     _require_columns(client, schema)
-    return [*declarations.caveats, *(f"{THE_COPY} lacks {failure}" for failure in failures)]
+    caveats = [*declarations.caveats, *(f"{THE_COPY} lacks {failure}" for failure in failures)]
+    return Shortcomings(caveats, _wrong_types(client, schema, types))
+
+
+def _create_extensions(client: Client, types: Iterable[str]) -> None:
+    """Only a migration would do so. Most extensions have the name of their type, as citext, hstore and vector do."""
+    names = {word for each in types for word in re.findall(r"\w+", each.lower())}
+    available = {name for (name,) in client.query("SELECT name::text FROM pg_available_extensions")}
+    statements = [f"CREATE EXTENSION {identifier(name)} CASCADE" for name in sorted(names & available)]
+    list(_define(client, [Definition("", (statement,)) for statement in statements]))
+
+
+def _wrong_types(client: Client, schema: Schema, types: Mapping[tuple[TableName, str], str]) -> dict[str, str]:
+    probes = {each: Definition("", (f"SELECT NULL::{each} WHERE false",)) for each in types.values()}
+    missing = {each for each, probe in probes.items() if list(_define(client, [probe]))}
+    keys = table_keys(schema.columns)
+    return {
+        keys[table]: f"{table.name}.{column} ({each})" for (table, column), each in types.items() if each in missing
+    }
 
 
 def _define(client: Client, definitions: Iterable[Definition]) -> Iterator[str]:

@@ -64,7 +64,7 @@ class Redirection(Protocol):
     def load_drivers() -> None:
         """Called before the sandbox is in force: without its binary package, psycopg starts a program to find libpq."""
 
-    def create_tables(self, snapshot: Snapshot) -> Declarations:
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:
         """Create those tables of the snapshot that the ORM knows better than the test's database does."""
 
     async def commit_injected(self) -> None:

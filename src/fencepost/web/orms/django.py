@@ -83,8 +83,8 @@ class DjangoRedirection:
             reason = f"needs a PostgreSQL driver for Django ({error}); run pip install psycopg2-binary"
             raise UnsupportedStack(reason) from None
 
-    def create_tables(self, snapshot: Snapshot) -> Declarations:
-        return create_tables(django_module("db").connections[ALIAS], snapshot)
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:
+        return create_tables(django_module("db").connections[ALIAS], snapshot, migration_failure)
 
     async def commit_injected(self) -> None:
         """Do nothing: Django ends its transactions itself."""

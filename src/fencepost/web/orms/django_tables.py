@@ -1,7 +1,7 @@
 """Creates the tables of a Django project in the copy: by its migrations if possible, and else from its models."""
 
 import contextlib
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 import pytest
@@ -10,7 +10,7 @@ from fencepost.races.values import error_text
 from fencepost.web.instances import active_patchers
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import Snapshot
-from fencepost.web.schemas.base import THE_COPY, Declarations
+from fencepost.web.schemas.base import THE_COPY, Declarations, Schema, TableName, table_keys
 
 # ruff: noqa: SLF001 - only an override itself has a public way to undo it
 
@@ -18,14 +18,17 @@ FROM_MODELS = f"{THE_COPY} lacks any constraint that only a migration creates"
 FROM_TESTS = f"{THE_COPY} has only the constraints of the models and of the test database"
 
 
-def create_tables(connection: Any, snapshot: Snapshot) -> Declarations:
-    models = django_module("apps").apps.get_models(include_swapped=True)  # a test may have installed further apps
+def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -> Declarations:
+    # A test may have installed further apps.
+    models = django_module("apps").apps.get_models(include_auto_created=True, include_swapped=True)
     _undo_overrides()
     _undo_mocks()
-    declarations = _migrate(connection)
+    declarations = _start_over(connection, migration_failure) if migration_failure else _migrate(connection)
     missing = snapshot.tables.keys() - set(connection.introspection.table_names())
     if missing:
-        _create_from_models(connection, models, missing)
+        by_table = _models_by_table(models, missing)
+        _create_from_models(connection, by_table.values())
+        declarations.column_types = _column_types(connection, by_table, snapshot.schema)
         declarations.has_migrated = False  # so that these get the unique indexes of the test database
     return declarations
 
@@ -61,14 +64,18 @@ def _migrate(connection: Any) -> Declarations:
             command, run_syncdb=True, interactive=False, skip_checks=True, verbosity=0
         )
     except Exception as error:  # noqa: BLE001 - a migration may have been written for SQLite only
-        connection.close()
-        connection.connect()  # a failed schema editor may have left its atomic block open
-        with connection.cursor() as cursor:
-            cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
-        return Declarations([f"{FROM_TESTS}, because the migrations fail on PostgreSQL ({error_text(error)})"])
+        return _start_over(connection, error_text(error))
     if _skips_migrations():
         return Declarations([f"{FROM_MODELS}, because the tests run without migrations"])
     return Declarations(has_migrated=True)
+
+
+def _start_over(connection: Any, failure: str) -> Declarations:
+    connection.close()
+    connection.connect()  # a failed schema editor may have left its atomic block open
+    with connection.cursor() as cursor:
+        cursor.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+    return Declarations([f"{FROM_TESTS}, because the migrations fail on PostgreSQL ({failure})"])
 
 
 def _skips_migrations() -> bool:
@@ -78,14 +85,29 @@ def _skips_migrations() -> bool:
     return any(loader.migrations_module(app.label)[0] is None for app in apps)
 
 
-def _create_from_models(connection: Any, models: Iterable[Any], tables: Collection[str]) -> None:
-    """Tests also create tables for themselves, as for unmanaged models."""
+def _models_by_table(models: Iterable[Any], tables: Collection[str]) -> dict[str, Any]:
     by_table: dict[str, Any] = {}
     for model in models:
         meta = model._meta
         if meta.db_table in tables and not meta.proxy:
             by_table.setdefault(meta.db_table, model)
-    # If a model does not suit PostgreSQL, the tables are created from their definitions in the test database.
+    return by_table
+
+
+def _create_from_models(connection: Any, models: Iterable[Any]) -> None:
+    """Tests also create tables for themselves, as for unmanaged models."""
+    # If a model does not suit PostgreSQL, the tables are created from the test database and the types of the fields.
     with contextlib.suppress(django_module("db").Error), connection.schema_editor() as editor:
-        for model in by_table.values():
-            editor.create_model(model)
+        for model in models:
+            if not model._meta.auto_created:  # the table of a many-to-many field comes with its model
+                editor.create_model(model)
+
+
+def _column_types(connection: Any, models: Mapping[str, Any], schema: Schema) -> dict[tuple[TableName, str], str]:
+    names = {key: table for table, key in table_keys(schema.columns).items()}
+    types = {}
+    for key, model in models.items():
+        for field in model._meta.local_concrete_fields:
+            if column_type := field.db_type(connection):
+                types[names[key], field.column] = column_type
+    return types

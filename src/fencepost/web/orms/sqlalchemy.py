@@ -79,7 +79,7 @@ class SqlAlchemyRedirection:
     def load_drivers() -> None:
         load_drivers()
 
-    def create_tables(self, snapshot: Snapshot) -> Declarations:
+    def create_tables(self, snapshot: Snapshot, migration_failure: str) -> Declarations:  # noqa: ARG002 - it runs none
         """Create none: the metadata may differ from the tables that migrations have made."""
         return declarations_for(snapshot.schema)
 

@@ -35,6 +35,8 @@ class CreateTables:
 
     setup: ReplaySetup
     snapshot: Snapshot
+    migration_failure: str = ""
+    """If so, why an earlier attempt was ended. This one then does without the migrations."""
 
 
 @dataclass(frozen=True)

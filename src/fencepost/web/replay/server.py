@@ -127,7 +127,7 @@ class ForkServer:
     def _create_tables(self, message: CreateTables) -> object:
         def create(setup: ReplaySetup) -> Declarations:
             self._redirect(setup, lambda _stack: self._link.ask(Executing(())))  # a sign of life
-            return self._orm.create_tables(message.snapshot)
+            return self._orm.create_tables(message.snapshot, message.migration_failure)
 
         gc.enable()  # migrations leave a lot of garbage
         return _attempt("has tables that cannot be created in PostgreSQL", create, message.setup)

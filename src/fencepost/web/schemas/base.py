@@ -41,6 +41,8 @@ class PostgresSchema:
     columns: Mapping[TableName, tuple[str, ...]] = field(default_factory=dict)
     search_path: str = "public"
     definitions: Sequence[Definition] = ()
+    special_types: Mapping[tuple[TableName, str], str] = field(default_factory=dict)
+    """By table and column, the types that are not built into PostgreSQL."""
 
 
 class SqliteColumn(NamedTuple):

@@ -44,7 +44,8 @@ _WITH = f"""
 WITH relations AS ({_RELATIONS}),
 tables AS (SELECT * FROM relations WHERE relkind IN ('r', 'p') AND has_table_privilege(oid, 'SELECT')),
 columns AS (
-  SELECT t.*, attname, attnum, attidentity, attgenerated, attnotnull, format_type(atttypid, atttypmod) AS type,
+  SELECT t.*, attname, attnum, attidentity, attgenerated, attnotnull, atttypid,
+         format_type(atttypid, atttypmod) AS type,
          (SELECT ' COLLATE ' || oid::regcollation FROM pg_collation
           WHERE oid = attcollation AND oid >= 16384) AS collated,
          (SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef WHERE (adrelid, adnum) = (t.oid, attnum)) AS expression
@@ -56,6 +57,10 @@ _COLUMNS = f"""{_WITH}
 SELECT json_agg(json_build_array(
   nspname, relname, ARRAY(SELECT attname FROM columns c WHERE c.oid = t.oid ORDER BY attnum)
 ) ORDER BY name)::text FROM tables t"""
+
+_SPECIAL_TYPES = f"""{_WITH}
+SELECT json_agg(json_build_array(nspname, relname, attname, type) ORDER BY name, attnum)::text
+FROM columns WHERE atttypid >= 16384"""
 
 # Each returns the subject of a definition, its statements, and its rank among those of its kind.
 _KINDS = (
@@ -70,6 +75,10 @@ _KINDS = (
     """SELECT 'the domain ' || name, ARRAY[format('CREATE DOMAIN %s %s %s', name, format_type(typbasetype, typtypmod), (
       SELECT string_agg(pg_get_constraintdef(oid), ' ') FROM pg_constraint WHERE contypid = t.oid
     ))], 0 FROM types t WHERE typtype = 'd'""",
+    """SELECT 'the type ' || t.name, ARRAY[format('CREATE TYPE %s AS (%s)', t.name, (
+      SELECT string_agg(format('%I %s', attname, format_type(atttypid, atttypmod)), ', ' ORDER BY attnum)
+      FROM pg_attribute WHERE attrelid = typrelid AND NOT attisdropped
+    ))], rank() OVER (ORDER BY t.oid) FROM types t JOIN relations r ON r.oid = typrelid WHERE relkind = 'c'""",
     """SELECT 'the sequence ' || relname, ARRAY['CREATE SEQUENCE ' || name], 0 FROM relations r
     WHERE relkind = 'S' AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = r.oid AND deptype = 'i')""",
     "SELECT 'the table ' || relname, ARRAY[format('CREATE TABLE %s ()', name)], 0 FROM tables",
@@ -114,7 +123,8 @@ def read_schema(query: Query) -> PostgresSchema:
             _cache.clear()
         _, search_path, _ = version
         columns = {TableName(schema, name): tuple(names) for schema, name, names in _json(query, _COLUMNS)}
-        _cache[version] = PostgresSchema(columns, search_path or "public", _definitions(query))
+        types = {(TableName(schema, name), column): sql for schema, name, column, sql in _json(query, _SPECIAL_TYPES)}
+        _cache[version] = PostgresSchema(columns, search_path or "public", _definitions(query), types)
     return _cache[version]
 
 

@@ -56,6 +56,17 @@ def translate(schema: SqliteSchema, declarations: Declarations, existing: Collec
     return definitions
 
 
+def special_types(schema: SqliteSchema, declarations: Declarations) -> dict[tuple[TableName, str], str]:
+    """Return the types that the models have in PostgreSQL, but not in SQLite. A DATETIME is not among them."""
+    types = {}
+    for name, table in schema.tables.items():
+        for column in table.columns:
+            declared = declarations.column_types.get((name, column.name), column.type)
+            if declared.upper() != column.type.upper():
+                types[name, column.name] = declared
+    return types
+
+
 def _namespace(name: str) -> Definition:
     return Definition(f"the schema {name}", (f"CREATE SCHEMA {identifier(name)}",))
 
