@@ -7,7 +7,6 @@ import pytest
 from fencepost.backends.sql.catalog import Column, Table
 from fencepost.web.examination.changes import Change, Verb, distance
 from fencepost.web.examination.names import is_named_like_log, is_statistic
-from fencepost.web.recording.traces import accesses_of
 from fencepost.web.records import Response
 
 
@@ -51,24 +50,6 @@ def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
     (finding,) = project("django_triage").run("test_tab.py::test_printing").report["findings"]
     assert "an update of club_member is lost" in finding["message"]
     assert "reads club_member" in finding["notes"][0]
-
-
-@pytest.mark.parametrize(
-    ("sql", "expected"),
-    [
-        ('SELECT "a"."id" FROM "a" INNER JOIN "b" ON (1) FOR UPDATE OF "a"', {("SELECT", "a"), ("SELECT", "b")}),
-        ('/* view */ UPDATE "shop"."a" SET x = (SELECT x FROM b)', {("UPDATE", "a"), ("SELECT", "b")}),
-        ("INSERT OR IGNORE INTO a (x) VALUES (?)", {("INSERT", "a")}),
-        ("INSERT INTO a (x) VALUES (1) ON CONFLICT (x) DO UPDATE SET x = 2", {("INSERT", "a")}),
-        ("WITH gone AS (DELETE FROM a RETURNING x) INSERT INTO b SELECT 1", {("DELETE", "a"), ("INSERT", "b")}),
-        ("SELECT (REPLACE(x, 'a', 'b')) FROM `a`", {("SELECT", "a")}),
-        ("MERGE INTO a USING b ON a.x = b.x WHEN MATCHED THEN DO NOTHING", {("MERGE", "a")}),
-        ("SET LOCAL lock_timeout = 1; DELETE FROM a", {("DELETE", "a")}),
-        ('SAVEPOINT "s1"', set()),
-    ],
-)
-def test_the_tables_of_a_statement_are_recognized(sql, expected):
-    assert accesses_of(sql) == expected
 
 
 @pytest.mark.parametrize(

@@ -26,27 +26,46 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
     def tracing(execute: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(execute)
         def traced(cursor: Any, sql: Any, *arguments: Any) -> Any:
-            wrapper = cursor.db
-            is_default = _is_default(wrapper.alias, django_module("db").connections.settings)
-            statement = OrmStatement(
-                sql=str(sql),
-                orm=OrmName.DJANGO,
-                database=ALIAS if is_default else wrapper.alias,
-                vendor=wrapper.vendor,
-                connection=wrapper.connection,
-                obstacle=None if is_default else _other_database(wrapper.alias),
-            )
-            trace(statement)
+            trace(_statement(cursor.db, _text_of(sql, cursor)))
             return execute(cursor, sql, *arguments)
 
         return traced
 
     cursors = module.CursorWrapper
+    call = cursors.callproc
+
+    @functools.wraps(call)
+    def traced_call(cursor: Any, procname: Any, *arguments: Any, **options: Any) -> Any:
+        trace(_statement(cursor.db, f"SELECT {_text_of(procname, cursor)}()"))
+        return call(cursor, procname, *arguments, **options)
+
     with (
         patched(cursors, "_execute", tracing(cursors._execute)),  # noqa: SLF001 - `execute_wrapper` is per connection
         patched(cursors, "_executemany", tracing(cursors._executemany)),  # noqa: SLF001 - as above
+        patched(cursors, "callproc", traced_call),
     ):
         yield
+
+
+def _statement(wrapper: Any, sql: str) -> OrmStatement:
+    is_default = _is_default(wrapper.alias, django_module("db").connections.settings)
+    return OrmStatement(
+        sql=sql,
+        orm=OrmName.DJANGO,
+        database=ALIAS if is_default else wrapper.alias,
+        vendor=wrapper.vendor,
+        connection=wrapper.connection,
+        obstacle=None if is_default else _other_database(wrapper.alias),
+    )
+
+
+def _text_of(sql: Any, cursor: Any) -> str:
+    """The drivers of PostgreSQL also take bytes, and the objects of their module ``sql``."""
+    if isinstance(sql, bytes):
+        return sql.decode(errors="replace")
+    if hasattr(sql, "as_string"):
+        return str(sql.as_string(cursor.cursor))
+    return str(sql)
 
 
 class DjangoRedirection:
@@ -71,7 +90,8 @@ class DjangoRedirection:
         if "sqlite" in databases[ALIAS]["ENGINE"] and not django_module("conf").settings.USE_TZ:
             wrappers.timezone_name = "UTC"  # in which the naive times of the snapshot have been loaded
         cursors = django_module("db.backends.utils").CursorWrapper
-        _call_before(cursors, "_execute_with_wrappers", lambda cursor: self._announce(cursor.db))
+        for method in ("_execute_with_wrappers", "callproc"):
+            _call_before(cursors, method, lambda cursor: self._announce(cursor.db))
         _call_before(wrappers, "_commit", self._announce)
         _call_before(wrappers, "_rollback", self._announce)
 

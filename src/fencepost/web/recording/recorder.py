@@ -161,7 +161,7 @@ class Recorder:
             status=int(request.status),  # the service could not unpickle an enum of the application
             orm=trace.orm,
             snapshot=trace.snapshot,
-            written_tables=frozenset(use.table for use in trace.writes if use.table in trace.snapshot.tables),
+            written_tables=trace.written_tables,
         )
         features: set[Hashable] = set(trace.relevant_uses)
         if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint

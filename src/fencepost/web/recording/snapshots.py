@@ -32,6 +32,21 @@ _POSTGRES_SETTINGS = {
     "extra_float_digits": "3",
 }
 
+# A function that is not volatile cannot write, and those in C belong to extensions. BEGIN ATOMIC leaves no source.
+_VOLATILE_FUNCTIONS = """
+SELECT proname::text, CASE WHEN lanname IN ('sql', 'plpgsql')
+  THEN coalesce(nullif(prosrc, ''), pg_get_functiondef(p.oid)) END
+FROM pg_proc p JOIN pg_language l ON l.oid = prolang
+WHERE p.oid >= 16384 AND provolatile = 'v' AND prokind = 'f' AND lanname NOT IN ('c', 'internal')
+  AND prorettype <> 'trigger'::regtype"""
+
+
+def read_functions(connection: Any) -> list[tuple[str, str | None]]:
+    """Return the name of each function of PostgreSQL that is allowed to write, and its body if that is SQL."""
+    with contextlib.closing(connection.cursor()) as cursor, _unnoticed(connection, cursor):
+        cursor.execute(_VOLATILE_FUNCTIONS)
+        return [(name, body) for name, body in cursor.fetchall()]
+
 
 def take_snapshot(connection: Any, vendor: str) -> Snapshot:
     """Read a DB-API connection. Its transaction is not affected, even if this fails."""

@@ -1,36 +1,25 @@
 """What one request of a test has read and written, and the state of the database before its first write."""
 
-import functools
-import re
 from collections.abc import Hashable
 from typing import NamedTuple
 
+from fencepost.backends.sql.dialects import POSTGRES, SQLITE
 from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import OrmStatement
-from fencepost.web.recording.snapshots import take_snapshot
+from fencepost.web.recording.accesses import Access, Verb, read_sql, writing_functions
+from fencepost.web.recording.snapshots import read_functions, take_snapshot
 from fencepost.web.records import SESSION_TABLES, OrmName, Snapshot
 from fencepost.web.stacks import request_stack
-
-READ = "SELECT"
-UPDATE = "UPDATE"
-
-_TABLE = r"""(?:["`]?\w+["`]?\.)?["`]?(\w+)"""
-_VERB = "(INSERT|REPLACE|UPDATE|DELETE|MERGE)"
-_WRITE = re.compile(
-    rf"(?:^|[();])\s*{_VERB}\s+(?:OR\s+\w+\s+)?(?:IGNORE\s+)?(?:INTO\s+|FROM\s+)?{_TABLE}",
-    re.IGNORECASE,
-)
-_READ = re.compile(rf"\b(?:FROM|JOIN)\s+{_TABLE}", re.IGNORECASE)
-_COMMENT = re.compile(r"/\*.*?\*/|^\s*--.*?$", re.DOTALL | re.MULTILINE)
 
 
 class Use(NamedTuple):
     """A line that reads or writes a table."""
 
-    verb: str
+    verb: Verb
     table: str
+    """As in ``Access.name``."""
     site: CallSite | None
 
 
@@ -41,39 +30,70 @@ class RequestTrace:
         self.obstacle: NotExamined | None = None
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
+        self._dialect = POSTGRES
+        self._writing_functions: dict[Hashable, set[str]] = {}
+        """By database."""
 
     @property
     def writes(self) -> set[Use]:
-        return {use for use in self._uses if use.verb != READ and use.table not in SESSION_TABLES}
+        return {use for use in self._uses if use.verb is not Verb.SELECT and use.table not in SESSION_TABLES}
 
     @property
     def writes_sessions(self) -> bool:
-        return any(use.verb != READ and use.table in SESSION_TABLES for use in self._uses)
+        return any(use.verb is not Verb.SELECT and use.table in SESSION_TABLES for use in self._uses)
 
     @property
     def relevant_uses(self) -> set[Use]:
         """The writes, and the reads of the tables that are written. No other read can race with the same request."""
+        if any(use.verb is Verb.UNKNOWN for use in self.writes):
+            return {use for use in self._uses if use.table not in SESSION_TABLES}
         written = {use.table for use in self.writes}
         return {use for use in self._uses if use.table in written}
 
     @property
     def updated_tables(self) -> set[str]:
-        return {use.table for use in self.writes if use.verb == UPDATE}
+        return {use.table for use in self.writes if use.verb in (Verb.UPDATE, Verb.MERGE)}
+
+    @property
+    def written_tables(self) -> frozenset[str]:
+        """Those of the snapshot that are known to be written, by their keys there."""
+        names = {use.table for use in self.writes if use.verb is not Verb.UNKNOWN}
+        tables = self.snapshot.tables if self.snapshot else ()
+        return frozenset(key for key in tables if self._dialect.fold(key) in names)
 
     def add(self, statement: OrmStatement) -> None:
         """Take note of a statement before it is executed."""
-        accesses = accesses_of(statement.sql)
+        accesses = self._accesses_of(statement)
         if not accesses:
             return
         stack = request_stack()
         self._uses.update(Use(verb, table, stack[0] if stack else None) for verb, table in accesses)
         self._databases.add((statement.orm, statement.database))
         self.obstacle = self._mixture() or self.obstacle or statement.obstacle
-        is_first_write = self.orm is None and any(verb != READ for verb, _ in accesses)
+        is_first_write = self.orm is None and any(verb is not Verb.SELECT for verb, _ in accesses)
         if is_first_write:
             self.orm = statement.orm
             if self.obstacle is None:
                 self._take_snapshot(statement)
+
+    def _accesses_of(self, statement: OrmStatement) -> frozenset[Access]:
+        # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
+        self._dialect = POSTGRES if statement.vendor == "postgresql" else SQLITE
+        reading = read_sql(statement.sql, self._dialect)
+        if not reading.calls or self._dialect is not POSTGRES:
+            return reading.accesses
+        writers = reading.calls & self._writing_functions_of(statement)
+        return reading.accesses | {Access(Verb.UNKNOWN, name) for name in writers}
+
+    def _writing_functions_of(self, statement: OrmStatement) -> set[str]:
+        """Ask once for each request, since any test may define functions."""
+        if statement.database not in self._writing_functions:
+            try:
+                functions = read_functions(statement.connection)
+            except Exception:  # noqa: BLE001 - the transaction has failed, so the statement is about to fail, too
+                return set()
+            self._writing_functions[statement.database] = writing_functions(functions)
+        return self._writing_functions[statement.database]
 
     def _mixture(self) -> UnsupportedStack | None:
         if len({orm for orm, _ in self._databases}) > 1:
@@ -89,12 +109,3 @@ class RequestTrace:
             self.obstacle = obstacle
         except Exception as error:  # noqa: BLE001 - the test must continue
             self.obstacle = NotExamined(f"has a database that cannot be read ({error_text(error)})")
-
-
-@functools.lru_cache(maxsize=4096)
-def accesses_of(sql: str) -> frozenset[tuple[str, str]]:
-    """Return the verb and the table of each access. This only selects requests, so it is quick rather than exact."""
-    sql = _COMMENT.sub("", sql)
-    writes = {(verb.upper(), table) for verb, table in _WRITE.findall(sql)}
-    written = {table for _, table in writes}
-    return frozenset(writes | {(READ, table) for table in _READ.findall(sql) if table not in written})

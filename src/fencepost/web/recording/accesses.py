@@ -1,0 +1,124 @@
+"""The tables that a statement reads and writes. This only selects requests, so it is quick rather than exact."""
+
+import functools
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from enum import StrEnum, auto
+from itertools import pairwise
+from typing import NamedTuple
+
+from fencepost.backends.sql.dialects import POSTGRES, Dialect
+from fencepost.backends.sql.tokens import Kind, NotUnderstood, Token, split_statements
+
+
+class Verb(StrEnum):
+    SELECT = auto()
+    INSERT = auto()
+    REPLACE = auto()
+    UPDATE = auto()
+    DELETE = auto()
+    MERGE = auto()
+    UNKNOWN = auto()
+    """It may write any table, or none. Only a replay can tell."""
+
+
+class Access(NamedTuple):
+    verb: Verb
+    name: str
+    """That of the table, as the dialect folds it. For ``Verb.UNKNOWN``, that of the routine, if it has one."""
+
+
+@dataclass(frozen=True)
+class Reading:
+    accesses: frozenset[Access]
+    calls: frozenset[str] = frozenset()
+    """The names that a parenthesis follows in its queries. Only the database knows which are functions that write."""
+
+
+def _words(*texts: str) -> frozenset[Token]:
+    return frozenset(Token(Kind.WORD, text) for text in texts)
+
+
+_OPEN, _CLOSE, _DOT = (Token(Kind.SYMBOL, text) for text in "().")
+_WRITES = _words(Verb.INSERT, Verb.REPLACE, Verb.UPDATE, Verb.DELETE, Verb.MERGE)
+_QUERIES = _WRITES | _words("select", "with", "values", "declare") | {_OPEN}
+_UNKNOWN_COMMANDS = _words("call", "do", "execute", "truncate")
+_SOURCES = _words("from", "join")
+_MODIFIERS = _words("or", "abort", "fail", "ignore", "replace", "rollback", "into", "from", "only")
+"""What may stand between a verb and its table."""
+
+
+@functools.lru_cache(maxsize=4096)
+def read_sql(sql: str, dialect: Dialect) -> Reading:
+    """Other commands, such as LOCK and those that change the schema, access nothing."""
+    try:
+        statements = split_statements(sql, dialect)
+    except NotUnderstood:
+        return Reading(frozenset({Access(Verb.UNKNOWN, "")}))
+    accesses: set[Access] = set()
+    calls: set[str] = set()
+    for tokens in statements:
+        if tokens[0] in _UNKNOWN_COMMANDS:
+            accesses.add(Access(Verb.UNKNOWN, _name_after(tokens, 0)))
+        elif tokens[0] in _QUERIES:
+            accesses.update(_accesses_of_query(tokens))
+            calls.update(_calls(tokens))
+    written = {name for verb, name in accesses if verb is not Verb.SELECT}
+    accesses -= {Access(Verb.SELECT, name) for name in written}
+    return Reading(frozenset(accesses), frozenset(calls))
+
+
+def writing_functions(functions: Sequence[tuple[str, str | None]]) -> set[str]:
+    """Take the name and the body of each function, or None for a body that is neither SQL nor PL/pgSQL."""
+    writers = set()
+    callees: dict[str, set[str]] = {}
+    for name, body in functions:
+        if body is None or (calls := _calls_unless_writing(body)) is None:
+            writers.add(name)
+        else:
+            callees.setdefault(name, set()).update(calls)
+    while callers := {name for name, calls in callees.items() if calls & writers} - writers:
+        writers |= callers
+    return writers
+
+
+@functools.lru_cache(maxsize=4096)
+def _calls_unless_writing(body: str) -> frozenset[str] | None:
+    """In PL/pgSQL, a statement may begin almost anywhere, so any word that can begin a write counts as one."""
+    try:
+        tokens = [token for statement in split_statements(body, POSTGRES) for token in statement]
+    except NotUnderstood:
+        return None
+    # In PostgreSQL, REPLACE is only a function on text.
+    if not ((_WRITES - _words(Verb.REPLACE)) | _UNKNOWN_COMMANDS).isdisjoint(tokens):
+        return None
+    return frozenset(_calls(tokens))
+
+
+def _accesses_of_query(tokens: Sequence[Token]) -> Iterator[Access]:
+    for place, token in enumerate(tokens):
+        # A write begins a statement, begins a common table expression, or follows one. FOR UPDATE does not.
+        if token in _WRITES and (place == 0 or tokens[place - 1] in (_OPEN, _CLOSE)):
+            verb = Verb(token.text)
+        elif token in _SOURCES:
+            verb = Verb.SELECT
+        else:
+            continue
+        if table := _name_after(tokens, place):
+            yield Access(verb, table)
+
+
+def _name_after(tokens: Sequence[Token], place: int) -> str:
+    """Return the last part of the qualified name that follows a keyword, or nothing."""
+    place += 1
+    while place < len(tokens) and tokens[place] in _MODIFIERS:
+        place += 1
+    if list(tokens[place - 1 : place + 1]) == [Token(Kind.WORD, "only"), _OPEN]:
+        place += 1
+    while place + 2 < len(tokens) and tokens[place + 1] == _DOT:
+        place += 2
+    return tokens[place].text if place < len(tokens) and tokens[place].is_identifier else ""
+
+
+def _calls(tokens: Sequence[Token]) -> Iterator[str]:
+    return (name.text for name, following in pairwise(tokens) if following == _OPEN and name.is_identifier)
