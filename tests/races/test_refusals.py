@@ -83,11 +83,19 @@ def book(db, _who, on_conflict=lambda _: "conflict"):
 
 def test_an_actor_that_carries_on_is_not_excused(clients):
     def book_and_count(db, who):
-        has_conflict = book(db, who) == "conflict"
-        return total(db) - has_conflict
+        return book(db, who), total(db)
 
     with pytest.raises(fencepost.RaceFound):
         clients.race(book_and_count)
+
+
+def test_the_wrong_result_of_a_fallback_is_not_excused(clients):
+    def book_or_count(db, who):
+        answer = book(db, who, on_conflict=lambda db: db.value("SELECT count(*) + 1 FROM seat"))
+        return {"booked": 0, "taken": 1}.get(answer, answer)
+
+    with pytest.raises(fencepost.RaceFound):
+        clients.race(book_or_count)
 
 
 def test_a_crash_while_a_refusal_is_handled_is_not_excused(clients):

@@ -8,21 +8,23 @@ So the last refusal of an actor is taken for its reason in these cases only, of 
 2. It gets over the refusal of the same statement in a serial order: no, since that order shows its usual answer.
 3. It raises anything else: only if no statement has succeeded since.
 4. It returns: only if it has neither retried the statement with success, nor gone on with those of a serial order. It
-   may run others, for instance to tell its caller who has won.
+   may run others, for instance to tell its caller who has won. But if it then returns a usual result with other
+   numbers in it, those statements were a fallback, and the result does not report anything.
 """
 
 import dis
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from fencepost.program.call_sites import CallStack, is_under_test
 from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement, statements_of
-from fencepost.races.values import error_text
+from fencepost.races.values import STATUS_PATH, Leaf, error_text
 from fencepost.schedules.executions import Refusal, Request, Response
 
-_LITERAL = re.compile(r"'(?:[^']|'')*'|-?\b\d[\d.]*")
+_NUMBER = re.compile(r"-?\b\d[\d.]*")
+_LITERAL = re.compile(rf"'(?:[^']|'')*'|{_NUMBER.pattern}")
 
 
 class _Refused(NamedTuple):
@@ -48,7 +50,9 @@ def refusal_behind(observation: Observation, actor: int, serial: Collection[Obse
         return None if later else response.refusal
     usual = {_identity(each.request) for reference in serial for each in _successes(reference, actor)}
     has_carried_on = any(_form(each) == _form(request) or _identity(each) in usual for each in later)
-    return None if has_carried_on else response.refusal
+    result = _outline(observation.results[actor])
+    has_fallen_back = later and any(_outline(each.results[actor]) == result for each in serial)
+    return None if has_carried_on or has_fallen_back else response.refusal
 
 
 def is_routine(observation: Observation, actor: int, serial: Collection[Observation]) -> bool:
@@ -70,6 +74,11 @@ def _successes(observation: Observation, actor: int) -> list[Statement]:
     """Leave out the statements that touch no data, such as ROLLBACK."""
     statements = statements_of(observation.execution, actor)
     return [each for each in statements if each.response.error is None and not each.effects.is_local]
+
+
+def _outline(result: Iterable[Leaf]) -> list[tuple[str, str]]:
+    """Leave out the numbers, except for the status of an HTTP response."""
+    return [(leaf.path, leaf.text if leaf.path == STATUS_PATH else _NUMBER.sub("0", leaf.text)) for leaf in result]
 
 
 def _form(request: Request) -> str:

@@ -14,6 +14,7 @@ MAX_OBJECT_DEPTH = 4
 """An object that lies within this many others is more likely a connection pool or a logger than a part of a result."""
 MAX_KEY_LENGTH = 20
 """A longer key may be a random token, which must not become a part of a path."""
+STATUS_PATH = ".status_code"
 
 _ADDRESS = re.compile(r" at 0x[0-9a-f]+")
 
@@ -163,7 +164,7 @@ def _response_parts(value: object) -> list[tuple[str, object]]:
     for name in ("content", "data", "body"):
         body = _attribute_or_none(value, name)
         if isinstance(body, bytes):
-            return [(".status_code", status), (f".{name}", body), *_redirect_parts(value)]
+            return [(STATUS_PATH, status), (f".{name}", body), *_redirect_parts(value)]
     return []
 
 
