@@ -6,7 +6,7 @@ from enum import Enum, auto
 from itertools import pairwise
 
 from fencepost.program.call_sites import CallSite, CallStack
-from fencepost.schedules.footprints import Footprint
+from fencepost.schedules.footprints import Footprint, Space
 
 ACTOR_NAMES = "ABC"
 """What messages call the actors."""
@@ -109,7 +109,9 @@ class Step:
         """What must stay the same when the step is repeated. Values are left out, since they may be random."""
         request = self.action.request
         verb = tuple(request.text.split(maxsplit=1)[:1]) if request else None
-        regions = {(access.space, access.region.name, access.writes) for access in self.footprint}
+        # A driver begins more transactions on a new connection than on a used one, and each reads the clock.
+        accesses = (access for access in self.footprint if access.space is not Space.CLOCK)
+        regions = {(access.space, access.region.name, access.writes) for access in accesses}
         return (self.actor, verb, frozenset(regions))
 
 

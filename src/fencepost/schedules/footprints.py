@@ -54,6 +54,8 @@ class Space(Enum):
 
     Two writes conflict only if one read could see both rows; see ``Independence``. A read conflicts with nothing.
     """
+    CLOCK = auto()
+    """Readings of the clock, and comparisons of times. None of them writes; see ``ClockOrder`` for their conflicts."""
     SERIALIZATION = auto()
     """The dependencies that the server tracks between serializable transactions."""
     UNKNOWN = auto()

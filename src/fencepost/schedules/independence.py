@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from fencepost.schedules.clock import ClockOrder
 from fencepost.schedules.executions import Execution, Wait
 from fencepost.schedules.footprints import ANY_NAME, FRESH, OPAQUE, Access, Footprint, Region, Space, conflicts
 
@@ -27,17 +28,18 @@ class Independence:
     def __init__(self, *, reduces: bool = True, order_is_read: bool = False) -> None:
         self.reduces = reduces
         self._order_reads = {_ANY_ORDER} if order_is_read else set()
+        self._clock = ClockOrder()
         self._stable_values = {FRESH}
         self._last_values: set[str] = set()
 
     @property
     def revision(self) -> object:
         """Changes whenever steps turn out to be dependent that were not before. A search must then start over."""
-        return (self.reduces, len(self._order_reads))
+        return (self.reduces, len(self._order_reads), self._clock.revision)
 
     def are_dependent(self, one: Footprint, other: Footprint) -> bool:
         """Return False only if two steps of the same execution commute."""
-        if not self.reduces or OPAQUE in one or OPAQUE in other:
+        if not self.reduces or OPAQUE in one or OPAQUE in other or self._clock.are_dependent(one, other):
             return True
         return any(self._is_observable(*pair) for pair in conflicts(one, other))
 
@@ -64,6 +66,7 @@ class Independence:
         their order still reaches that first read.
         """
         for footprint in footprints:
+            self._clock.learn(footprint)
             for access in footprint:
                 if access == OPAQUE or (access.space is Space.ORDER and not access.writes):
                     columns = frozenset(column for column, _ in access.region.where)

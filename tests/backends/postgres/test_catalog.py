@@ -1,5 +1,6 @@
 from fencepost.backends.postgres.catalog import read_catalog
 from fencepost.backends.sql.catalog import Column, Comparison, ForeignKey, UniqueKey
+from fencepost.schedules.clock import TimeUse
 
 IMPURE = "CREATE FUNCTION allowed(int) RETURNS bool LANGUAGE sql STABLE AS 'SELECT true';"
 
@@ -27,6 +28,24 @@ def test_columns(db):
         Column("twice", Comparison.INTEGER, is_computed=True),
     )
     assert not catalog.tables["item"].has_opaque_writes
+
+
+def test_times(db):
+    catalog = catalog_of(
+        db,
+        """CREATE DOMAIN stamp AS timestamptz DEFAULT now();
+           CREATE TABLE event (
+               plain timestamp, keyword timestamptz DEFAULT CURRENT_TIMESTAMP(3), inherited stamp,
+               epoch float8 DEFAULT extract(epoch FROM clock_timestamp()), day date DEFAULT CURRENT_DATE
+           )""",
+    )
+    assert [(column.holds_times, column.default_clock) for column in catalog.tables["event"].columns] == [
+        (True, None),
+        (True, TimeUse.TRANSACTION_TIME),
+        (True, TimeUse.TRANSACTION_TIME),
+        (False, TimeUse.SERVER_READING),
+        (False, None),
+    ]
 
 
 def test_keys_across_schemas(db):

@@ -109,7 +109,7 @@ def test_a_statement_that_no_other_actor_can_notice_is_no_step(sql):
     session = Session()
     execute(session, "BEGIN")
     assert not is_step(session, sql)
-    assert not execute(session, sql)[0]
+    assert not execute(session, sql, in_transaction=sql != "COMMIT")[0]
 
 
 def test_the_end_of_an_opaque_transaction_is_opaque():

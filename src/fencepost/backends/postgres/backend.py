@@ -13,7 +13,7 @@ from fencepost.backends.postgres.waits import LOOK_INTERVAL_S, StatementInServer
 from fencepost.backends.sql.analyzer import load_parser
 from fencepost.backends.sql.catalog import Catalog
 from fencepost.backends.sql.effects import Control, Effects, Isolation, StatementDetails, Verb
-from fencepost.backends.sql.transactions import Completion, Session
+from fencepost.backends.sql.transactions import Completion, Session, before_request
 from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_session import ProxySession, TransactionStatus
@@ -169,6 +169,7 @@ class PostgresBackend(ProxyObserver):
             return
         effects = self._effects(exchange)
         if connection.state.is_step(effects):
+            actor.touch(before_request(effects))
             # Parse takes locks and the snapshot, so the step begins even before a statement that is only prepared.
             with actor.step(_label(exchange)):
                 connection.has_waited = False

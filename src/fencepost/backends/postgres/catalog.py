@@ -3,13 +3,15 @@
 No query here takes a lock on a table of the user's, as ``pg_get_expr`` would. A paused actor may hold that lock.
 """
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 
-from fencepost.backends.postgres.client import Query
-from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
+from fencepost.backends.postgres.client import Query, literal
+from fencepost.backends.sql.catalog import CLOCK_FUNCTIONS, Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
 from fencepost.backends.sql.dialects import POSTGRES
 from fencepost.backends.sql.routines import may_commit
+from fencepost.schedules.clock import TimeUse
 
 # ruff: noqa: S608 - the queries are built from the constants of this module
 
@@ -64,9 +66,12 @@ SELECT refobjid, refobjsubid, s.oid, false
 FROM pg_depend JOIN pg_class s ON classid = 'pg_class'::regclass AND objid = s.oid AND relkind = 'S'
 WHERE deptype = 'i'"""
 
+# Of the types in the category of dates and times, only `date` has no more than four bytes.
 _COLUMNS = f"""
-SELECT attrelid, attnum, attname, atttypid, coalesce(collisdeterministic, true), NOT attnotnull, attgenerated <> ''
-FROM pg_attribute JOIN pg_class c ON c.oid = attrelid LEFT JOIN pg_collation l ON l.oid = attcollation
+SELECT attrelid, attnum, attname, atttypid, coalesce(collisdeterministic, true), NOT attnotnull, attgenerated <> '',
+       typcategory = 'D' AND typlen > 4, coalesce(adbin::text, typdefaultbin::text, '')
+FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_type t ON t.oid = atttypid
+LEFT JOIN pg_collation l ON l.oid = attcollation LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
 WHERE relkind IN ('r', 'p') AND relnamespace IN ({USER_SCHEMAS}) AND attnum > 0 AND NOT attisdropped
 ORDER BY attrelid, attnum"""
 
@@ -93,6 +98,7 @@ _FUNCTIONS = f"SELECT proname FROM pg_proc WHERE oid IN ({_IMPURE_FUNCTIONS})"
 _OPERATORS = f"""{_CALLERS}
 SELECT oprname FROM pg_operator WHERE oprcode::oid IN (TABLE impure)
 UNION SELECT typname FROM pg_type WHERE oid IN (TABLE impure_types)"""
+_CLOCKS = f"SELECT oid, proname FROM pg_proc WHERE proname IN ({', '.join(map(literal, CLOCK_FUNCTIONS))})"
 _PROCEDURES = "SELECT proname, prosrc, probin IS NOT NULL FROM pg_proc WHERE prokind = 'p'"
 _SCHEMAS = f"SELECT nspname FROM pg_namespace WHERE oid IN ({USER_SCHEMAS})"
 _COLUMN_NAMES = f"""
@@ -108,6 +114,7 @@ _COMPARISONS = {  # by the OID of the type
     2950: Comparison.UUID,
 }
 _TABLE_KINDS = ("r", "p")
+_TIME_KEYWORD = re.compile(r"\{SQLVALUEFUNCTION :op [1-8] ")  # from CURRENT_TIME to LOCALTIMESTAMP(n)
 
 
 def intact_tables(query: Query, catalog: Catalog) -> list[str]:
@@ -182,10 +189,14 @@ class _Reader:
 
     def _read_columns(self) -> None:
         sequences = self._read_sequences()
-        for oid, number, name, type_oid, is_deterministic, is_nullable, is_computed in self._query(_COLUMNS):
+        clocks = {oid: CLOCK_FUNCTIONS[name] for oid, name in self._query(_CLOCKS)}
+        for row in self._query(_COLUMNS):
+            oid, number, name, type_oid, is_deterministic, is_nullable, is_computed, holds_times, default = row
             comparison = _COMPARISONS.get(type_oid) if is_deterministic else None
             sequence = sequences.get((oid, number))
-            self._columns[oid][number] = Column(name, comparison, sequence, is_nullable, is_computed)
+            clock = _clock_in(default, clocks)
+            column = Column(name, comparison, sequence, is_nullable, is_computed, holds_times, clock)
+            self._columns[oid][number] = column
 
     def _read_sequences(self) -> dict[tuple[int, int], str]:
         """Return the sequence of each column that has one, by the table's OID and the column's number."""
@@ -210,3 +221,10 @@ class _Reader:
                 columns = tuple(self._columns[oid][number].name for number in numbers)
                 parent_columns = tuple(self._columns[parent][number].name for number in parent_numbers)
                 self._foreign_keys[oid].append(ForeignKey(columns, keys[parent], parent_columns, cascades))
+
+
+def _clock_in(tree: str, clocks: Mapping[int, TimeUse]) -> TimeUse | None:
+    """Return how an expression reads the clock. ``clocks`` has the functions that do, by their OIDs."""
+    if _TIME_KEYWORD.search(tree):
+        return TimeUse.TRANSACTION_TIME
+    return next((use for oid, use in clocks.items() if f":funcid {oid} " in tree), None)

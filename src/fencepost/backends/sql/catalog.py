@@ -8,6 +8,14 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fencepost.backends.sql.dialects import Dialect
+from fencepost.schedules.clock import TimeUse
+
+CLOCK_FUNCTIONS = {
+    **dict.fromkeys(("now", "transaction_timestamp", "current_timestamp", "current_time"), TimeUse.TRANSACTION_TIME),
+    **dict.fromkeys(("localtimestamp", "localtime"), TimeUse.TRANSACTION_TIME),
+    **dict.fromkeys(("statement_timestamp", "clock_timestamp", "timeofday", "uuidv7"), TimeUse.SERVER_READING),
+}
+"""PostgreSQL's built-in functions that tell the time of day."""
 
 
 class Comparison(Enum):
@@ -30,6 +38,10 @@ class Column:
     is_nullable: bool = True
     is_computed: bool = False
     """Whether it is ``GENERATED ALWAYS AS (expression)``."""
+    holds_times: bool = False
+    """Whether its type has a time of day."""
+    default_clock: TimeUse | None = None
+    """How its default reads the clock, if it does."""
 
 
 @dataclass(frozen=True, slots=True)

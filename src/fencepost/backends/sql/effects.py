@@ -100,6 +100,8 @@ class Effects:
     order_reads: Regions = frozenset()
     result_order: Regions = frozenset()
     """The order that it reads only if it returns or changes several rows."""
+    times: Regions = frozenset()
+    """The times that it takes, stores and compares. See ``TimeUse``."""
 
     controls: tuple[Control, ...] = ()
     is_query: bool = False

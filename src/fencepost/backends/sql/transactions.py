@@ -8,11 +8,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from fencepost.backends.sql.effects import ADVISORY_LOCKS, NEW, Control, Effects, Isolation, StatementDetails, Verb
+from fencepost.schedules.clock import TimeUse, clock_accesses
 from fencepost.schedules.footprints import EVERYWHERE, FRESH, OPAQUE, Access, Footprint, Region, Space
 
 _SERIALIZATION_GRAPH = Access(Space.SERIALIZATION, EVERYWHERE, writes=True)
 _SNAPSHOT = Access(Space.DATA, EVERYWHERE, writes=False)
 _ANY_ADVISORY_LOCK = Access(Space.LOCK, Region(ADVISORY_LOCKS), writes=True)
+_BEGINNING = Access(Space.CLOCK, TimeUse.BEGINNING.of(), writes=False)
+_ANY_TIMES = frozenset({TimeUse.TRANSACTION_TIME.of(), TimeUse.SORT.of()})
+"""What a trigger, a function or a view may do, beyond what ``OPAQUE`` says about its own step."""
 _MODE = "(mode)"
 """A column that keeps two row locks apart whose modes are compatible. A lock without it conflicts with both."""
 
@@ -83,7 +87,7 @@ class Session:
 
     def block(self, effects: Effects) -> Footprint:
         """Return what a statement has touched that now waits for a lock."""
-        accesses = self._touch(effects)
+        accesses = self._touch(effects) | self._times(effects)
         if not effects.is_single_row:
             accesses |= self._lock_whole_tables(effects)
         if effects.has(Verb.COMMIT):  # it checks a deferred constraint
@@ -98,6 +102,7 @@ class Session:
         transaction = self._transaction
         rolls_back = completion.failed or transaction.has_failed or effects.has(Verb.ROLLBACK)
         accesses = self._touch(_in_hindsight(effects, completion)) if is_step else set()
+        accesses |= self._times(effects)
         if completion.rows is None or completion.rows > 1:
             accesses |= _accesses(Space.ORDER, effects.result_order, writes=False)
         if completion.waited and (not effects.is_single_row or completion.rows == 0):
@@ -113,6 +118,8 @@ class Session:
                 accesses |= self._touch(effects)  # the script may have run it at another level, or in a new transaction
 
         if completion.in_transaction:
+            if self._transaction is not transaction:  # it has ended one, and begun the next
+                accesses.add(_BEGINNING)
             self._transaction.is_open = True
         else:
             accesses |= self._end(commits=True)
@@ -171,6 +178,17 @@ class Session:
             shared |= _in_mode("key share", effects.rechecked_parents)
         return _accesses(Space.LOCK, exclusive, writes=True) | _accesses(Space.LOCK, shared, writes=False)
 
+    def _times(self, effects: Effects) -> set[Access]:
+        """Return what a statement does with the server's clock, even if it is no step. ``now()`` is that of BEGIN."""
+        times = _ANY_TIMES if effects.is_opaque and effects.is_query else effects.times
+        uses = {use for use in times if use.name != TimeUse.CLIENT_READING}  # see `before_request`
+        if self._transaction.is_open:
+            return clock_accesses(uses)
+        # The transaction begins with this statement.
+        taken_now = {use for use in uses if use.name == TimeUse.TRANSACTION_TIME}
+        uses = (uses - taken_now) | {Region(TimeUse.SERVER_READING, use.where) for use in taken_now}
+        return clock_accesses(uses) | ({_BEGINNING} if effects.has(Verb.BEGIN) else set())
+
     def _rows_of_others(self, effects: Effects) -> set[Region]:
         """Return the new rows that a statement names although this session has not inserted any.
 
@@ -223,6 +241,11 @@ class Session:
             self._default_isolation = transaction.default_after_commit
         self._transaction = _Transaction(self._default_isolation, self._default_isolation)
         return accesses
+
+
+def before_request(effects: Effects) -> set[Access]:
+    """Return what the client has touched to build a statement. That belongs to its previous step."""
+    return clock_accesses(use for use in effects.times if use.name == TimeUse.CLIENT_READING)
 
 
 def _in_hindsight(effects: Effects, completion: Completion) -> Effects:

@@ -1,7 +1,7 @@
-"""Finds out whether a statement can tell in which order rows were written, or ids were drawn.
+"""Finds out whether a statement can tell in which order rows were written, ids were drawn or times were taken.
 
 Two INSERTs commute except for that order. Rows come back in the order in which they were placed unless ORDER BY
-determines it, and ids reveal the order of the draws unless they are only passed on or tested for equality.
+determines it, and ids and times reveal their order unless they are only passed on or tested for equality.
 """
 
 import re
@@ -11,10 +11,12 @@ from sqlglot import exp
 
 from fencepost.backends.sql.catalog import Column, Comparison
 from fencepost.backends.sql.queries.sources import POSITION_COLUMNS, QUERIES, Source
+from fencepost.backends.sql.queries.times import column_name
 from fencepost.backends.sql.queries.values import Node, region, unwrap
 from fencepost.backends.sql.schema import Schema, sequence_region_name
 from fencepost.backends.sql.templates import literal_index
 from fencepost.backends.sql.tokens import NotUnderstood
+from fencepost.schedules.clock import TimeUse
 from fencepost.schedules.footprints import Region
 
 _COMMUTATIVE_AGGREGATES = (exp.Count, exp.Sum, exp.Avg, exp.Min, exp.Max, exp.LogicalAnd, exp.LogicalOr)
@@ -34,6 +36,7 @@ class Ordering:
         self._sort_keys = [key for query in tree.find_all(exp.Query) for key in _sort_keys(query)]
         self.order_reads: set[Region] = set()
         self.result_order: set[Region] = set()
+        self.times: set[Region] = set()
         for node in tree.walk():
             self._visit(node)
 
@@ -53,7 +56,7 @@ class Ordering:
 
     def _visit_query(self, query: exp.Query) -> None:
         for reference in _sort_keys(query):
-            self._read_ids(reference, sorted_by=query)
+            self._compare(reference, sorted_by=query)
         if self._is_totally_ordered(query) or _returns_constants(query):
             return
         limit = query.args.get("limit")
@@ -84,7 +87,7 @@ class Ordering:
             return
         is_extreme = isinstance(parent, exp.Min | exp.Max) and self._is_only_identified(parent)
         is_sorted = is_extreme or isinstance(parent, exp.Group)
-        self._read_ids(reference, sorted_by=reference.find_ancestor(*QUERIES) if is_sorted else None)
+        self._compare(reference, sorted_by=reference.find_ancestor(*QUERIES) if is_sorted else None)
 
     def _is_only_identified(self, node: Node) -> bool:
         """Return whether a value is only returned to the client, or tested for equality."""
@@ -122,9 +125,13 @@ class Ordering:
                 return False
         return True
 
-    def _read_ids(self, reference: Node, sorted_by: Node | None) -> None:
-        """Read the order of the ids that a reference may hold. A query that sorts by it compares only its own rows."""
+    def _compare(self, reference: Node, sorted_by: Node | None) -> None:
+        """Read the order of the ids or times in a column. A query that sorts by it compares only its own rows."""
         for source, column in self._meanings(reference):
+            if source.query is not sorted_by:
+                self.times.add(TimeUse.COMPARISON.of(column_name(source.key, column)))
+            elif not source.is_single_row:
+                self.times.add(TimeUse.SORT.of(column_name(source.key, column)))
             for sequence in self._schema.origins(source.key, column.name):
                 name = sequence_region_name(sequence)
                 if source.query is not sorted_by or sequence != column.sequence:

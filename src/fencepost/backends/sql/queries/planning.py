@@ -11,6 +11,7 @@ from fencepost.backends.sql.dialects import POSTGRES, SQLITE
 from fencepost.backends.sql.effects import ADVISORY_LOCKS, Effects
 from fencepost.backends.sql.queries.ordering import Ordering
 from fencepost.backends.sql.queries.sources import POSITION_COLUMNS, WRITES, Source, ancestors, find_sources
+from fencepost.backends.sql.queries.times import readings
 from fencepost.backends.sql.queries.values import Node, region, restrict, unwrap, value_of
 from fencepost.backends.sql.queries.writes import Writes
 from fencepost.backends.sql.schema import Schema, sequence_region_name
@@ -67,6 +68,7 @@ def plan_query(template: str, schema: Schema) -> tuple[Plan, set[tuple[str, str]
         order_writes=frozenset(writes.order_writes | drawn),
         order_reads=frozenset(ordering.order_reads | writes.order_reads | drawn | inspected),
         result_order=frozenset(ordering.result_order),
+        times=frozenset(readings(tree) | writes.times | ordering.times),
         is_query=True,
         reads_schema=bool(system_tables) and not is_introspection,
         is_introspection=is_introspection,

@@ -6,6 +6,7 @@ from sqlglot import exp
 
 from fencepost.backends.sql.catalog import Column, ForeignKey, Table, UniqueKey
 from fencepost.backends.sql.queries.sources import Source
+from fencepost.backends.sql.queries.times import assigned_times, default_times
 from fencepost.backends.sql.queries.values import MAX_REGIONS, NULL, Node, Where, region, restrict, unwrap, value_of
 from fencepost.backends.sql.schema import Schema, sequence_region_name
 from fencepost.backends.sql.templates import Blanks
@@ -31,6 +32,7 @@ class Writes:
         self.keys: set[Region] = set()
         self.order_writes: set[Region] = set()
         self.order_reads: set[Region] = set()
+        self.times: set[Region] = set()
         self.reassigned: set[tuple[str, str]] = set()
 
     def add(self, target: Source) -> None:
@@ -44,14 +46,17 @@ class Writes:
             raise NotUnderstood
         for where in target.alternatives:
             if isinstance(write, exp.Update):
-                self._update(target.key, table, where, _assignments(write, table))
+                self._update(target.key, table, where, write)
             else:
                 self._delete(target.key, table, where)
 
     def _insert(self, key: str, table: Table, insert: exp.Insert, row: Assignments) -> None:
         values = self._values(table, row)
         new_row = dict(values)
+        self._store_times(key, table, row, insert)
         for column in table.columns:
+            if column.name not in row:
+                self.times |= default_times(key, column)
             if column.sequence and column.name not in values:
                 self._draw(column.sequence, values)
                 if column.name not in row and self._schema.draws_fresh_ids(column):
@@ -73,13 +78,15 @@ class Writes:
             if str(insert.args.get("alternative")).lower() == "replace":
                 self._delete(key, table, rival)
             if conflict and conflict.expressions and _may_be_arbiter(unique_key, conflict):
-                self._update(key, table, rival, _assignments(conflict, table))
+                self._update(key, table, rival, conflict)
 
     def _draw(self, sequence: str, values: Where) -> None:
         where = {} if self._schema.is_shared(sequence) else values
         self.order_writes.add(region(sequence_region_name(sequence), where))
 
-    def _update(self, key: str, table: Table, before: Where, assignments: Assignments) -> None:
+    def _update(self, key: str, table: Table, before: Where, update: Node) -> None:
+        assignments = _assignments(update, table)
+        self._store_times(key, table, assignments, update)
         changed = {*assignments, *(column.name for column in table.columns if column.is_computed)}
         after = restrict(before, before.keys() - changed) | self._values(table, assignments)
         self.reassigned.update((key, column) for column in changed)
@@ -99,6 +106,15 @@ class Writes:
         self.writes.add(region(key, where))
         self.keys.add(region(key, where))
         self._visit_children(key, table, where, [column.name for column in table.columns])
+
+    def _store_times(self, key: str, table: Table, assignments: Assignments, write: Node) -> None:
+        for column in table.columns:
+            if column.name not in assignments:
+                continue
+            node = assignments[column.name]
+            self.times |= assigned_times(key, column, node, write)
+            if any(map(_is_default, (node or write).walk())):
+                self.times |= default_times(key, column)
 
     def _values(self, table: Table, assignments: Assignments) -> Where:
         values = {}
