@@ -62,6 +62,11 @@ class Subject:
         assert search.coverage.complete
         return exploration
 
+    def explore_in_both_orders(self, *functions, host=None):
+        """Yield the outcomes with the actors as given, and reversed. The results stay in the order of the functions."""
+        yield self.explore(*functions, host=host).outcomes
+        yield mirrored(self.explore(*reversed(functions), host=host).outcomes)
+
     def brute_force(self, *functions, host=None):
         with self._running(functions, host) as run:
             return self._collect(every_schedule(run))
@@ -83,6 +88,11 @@ class Subject:
     def _collect(self, executions):
         outcomes = [(_results(execution), self.observe(), bool(execution.deadlocked)) for execution in executions]
         return Exploration(set(outcomes), len(outcomes))
+
+
+def mirrored(outcomes):
+    """Reverse the results of the actors, with which each outcome begins."""
+    return {(results[::-1], *rest) for results, *rest in outcomes}
 
 
 def _results(execution):

@@ -101,11 +101,13 @@ def random_program(files, topic, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("topic", TOPICS)
-def test_the_reduction_loses_no_outcome(files, topic):
+def test_the_reduction_loses_no_outcome_in_either_order_of_the_actors(files, topic):
     host = ProcessHost if topic == "lockf" else None
     for seed in range(3 if host else 12):
         actors = random_program(files, topic, seed)
-        assert files.explore(*actors, host=host).outcomes == files.brute_force(*actors, host=host).outcomes, seed
+        expected = files.brute_force(*actors, host=host).outcomes
+        for outcomes in files.explore_in_both_orders(*actors, host=host):
+            assert outcomes == expected, seed
 
 
 def has_part(part, access):

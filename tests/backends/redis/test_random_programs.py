@@ -68,10 +68,12 @@ def random_program(keys, topic, seed):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("topic", TOPICS)
-def test_the_reduction_loses_no_outcome(keys, topic):
+def test_the_reduction_loses_no_outcome_in_either_order_of_the_actors(keys, topic):
     for seed in range(6):
         actors = random_program(keys, topic, seed)
-        assert keys.explore(*actors).outcomes == keys.brute_force(*actors).outcomes, seed
+        expected = keys.brute_force(*actors).outcomes
+        for outcomes in keys.explore_in_both_orders(*actors):
+            assert outcomes == expected, seed
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,6 @@
-"""Explores programs on PostgreSQL twice, by brute force and with the reduction, to see whether an outcome is lost.
+"""Explores programs on PostgreSQL by brute force and with the reduction, to see whether an outcome is lost.
+
+The reduction runs for both orders of the actors, since that decides which execution it begins with.
 
 For a longer campaign than the tests run::
 
@@ -25,6 +27,7 @@ from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import Search
 from fencepost.schedules.strategies import Chooser
 from fencepost.schedules.threads import ThreadHost
+from tests.backends.brute_force import mirrored
 from tests.backends.sql.programs import SCHEMA, Program, random_programs
 
 BUDGET = 10_000
@@ -46,7 +49,7 @@ class BrokenIndependence(Independence):
 
 @dataclass
 class Exploration:
-    outcomes: set[object]
+    outcomes: set[tuple[tuple[object, ...], object]]
     """Each is what all statements have returned, and the final rows."""
     schedules: int
 
@@ -72,11 +75,17 @@ class Laboratory:
             raise RuntimeError(f"the budget is too small for {programs}")
         return exploration
 
+    def explore_in_both_orders(self, programs: Sequence[Program]) -> Iterator[Exploration]:
+        """Reduce with the actors as given, and reversed. The results stay in the order of the programs."""
+        yield self.explore(programs, Independence())
+        found = self.explore(programs[::-1], Independence())
+        yield Exploration(mirrored(found.outcomes), found.schedules)
+
     def _run(self, hosts: list[ThreadHost], choose: Chooser) -> Execution:
         return Scheduler([self.seed.backend]).run(hosts, choose)
 
-    def _take_outcome(self, execution: Execution) -> object:
-        """Read the rows without their generated ids, and restore them."""
+    def _take_outcome(self, execution: Execution) -> tuple[tuple[object, ...], object]:
+        """Read the rows without their generated ids and their times, and restore them."""
         contents = self.seed.read(self.seed.contents)
         self.seed.restore([key for key, rows in contents.items() if rows != self.seed.contents[key]])
         for outcome in execution.outcomes.values():
@@ -86,7 +95,7 @@ class Laboratory:
         for key, table in self.seed.catalog.tables.items():
             for row in contents[key]:
                 cells = zip(table.columns, row, strict=True)
-                rows[key, *(value for column, value in cells if not column.sequence)] += 1
+                rows[key, *(value for column, value in cells if not (column.sequence or column.holds_times))] += 1
         return tuple(outcome.value for outcome in execution.outcomes.values()), frozenset(rows.items())
 
 
@@ -106,7 +115,8 @@ def compare(lab: Laboratory, programs_of: Callable[[int], Sequence[Any]], seeds:
     for seed in seeds:
         programs = programs_of(seed)
         expected = lab.explore(programs, Independence(reduces=False))
-        found = lab.explore(programs, Independence())
+        explorations = list(lab.explore_in_both_orders(programs))
+        found = next((each for each in explorations if each.outcomes != expected.outcomes), explorations[0])
         totals["programs"] += 1
         totals["with several outcomes"] += len(expected.outcomes) > 1
         totals["schedules by brute force"] += expected.schedules

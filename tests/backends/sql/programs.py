@@ -1,4 +1,4 @@
-"""Random programs for PostgreSQL. No result contains a generated id, but many depend on the order of ids or rows."""
+"""Random programs for PostgreSQL. No result has a generated id or a time, but many depend on their order."""
 
 import itertools
 import random
@@ -21,6 +21,13 @@ CREATE TABLE sale (id serial PRIMARY KEY, total int);
 CREATE TABLE line (id serial PRIMARY KEY, sale_id int REFERENCES sale, item_id int REFERENCES item);
 CREATE TABLE seat (id int PRIMARY KEY, place int, taken int);
 CREATE UNIQUE INDEX ON seat (place) WHERE taken = 1;
+CREATE TABLE customer (id int PRIMARY KEY, value int);
+CREATE TABLE invoice (
+    id int PRIMARY KEY, value int, customer_id int REFERENCES customer,
+    payer_id int REFERENCES customer ON DELETE SET NULL DEFERRABLE INITIALLY DEFERRED
+);
+CREATE TABLE event (value int, created timestamptz DEFAULT now());
+CREATE TABLE mark (id int PRIMARY KEY, since timestamptz);
 CREATE TABLE log (value int);
 CREATE FUNCTION bump() RETURNS trigger LANGUAGE plpgsql
     AS 'BEGIN UPDATE note SET value = value * 2 + NEW.value WHERE id = 1; RETURN NEW; END';
@@ -29,6 +36,9 @@ CREATE VIEW total AS SELECT sum(value) FROM note;
 INSERT INTO item VALUES (1, 1, 10), (2, 1, 21), (3, 2, 30);
 INSERT INTO note VALUES (1, 5), (2, 6);
 INSERT INTO tag VALUES (1, 2, 2);
+INSERT INTO customer VALUES (1, 0), (2, 0);
+INSERT INTO invoice VALUES (1, 0, 1, 2), (2, 0, 1, NULL);
+INSERT INTO mark VALUES (1, '2000-01-01'), (2, '2000-01-01');
 INSERT INTO seat VALUES (1, 1, 0), (2, 1, 0), (3, 2, 1);
 """
 
@@ -117,6 +127,28 @@ PLACEMENT = (
     "SELECT array_agg(id)::text FROM item",
     "UPDATE item SET value = value + 1 RETURNING id",
 )
+FOREIGN_KEYS = (
+    *("UPDATE invoice SET value = value + {unique} WHERE id = {kind}",) * 2,
+    *("UPDATE invoice SET value = value + {unique} WHERE id = 1",) * 4,
+    "UPDATE invoice SET payer_id = {kind} WHERE id = 1",
+    "INSERT INTO invoice VALUES ({key}, 0, 2) ON CONFLICT (id) DO UPDATE SET value = {unique}",
+    *("SELECT value FROM customer WHERE id = {kind} FOR UPDATE NOWAIT",) * 2,
+    "SELECT value FROM customer WHERE id = {kind} FOR UPDATE",
+    "SELECT count(*) FROM (SELECT FROM customer FOR UPDATE SKIP LOCKED) AS free",
+    "UPDATE customer SET value = {unique} WHERE id = {kind}",
+    "DELETE FROM customer WHERE id = 2",
+)
+CLOCK = (
+    *("INSERT INTO event VALUES ({unique})",) * 3,
+    "INSERT INTO event VALUES ({unique}, clock_timestamp())",
+    *("UPDATE mark SET since = now() WHERE id = {kind}",) * 2,
+    "UPDATE mark SET since = statement_timestamp() WHERE id = {kind}",
+    *("SELECT count(*) FROM event, mark WHERE id = {kind} AND created > since",) * 2,
+    "SELECT count(*) FROM event WHERE created < CURRENT_TIMESTAMP",
+    "SELECT count(*) FROM mark WHERE since < (SELECT since FROM mark WHERE id = {kind})",
+    "SELECT value FROM event ORDER BY created, value",
+    "COMMIT AND CHAIN",
+)
 TOPICS = (
     ITEMS,
     ITEMS,
@@ -128,6 +160,8 @@ TOPICS = (
     ORDER,
     ORDER,
     PLACEMENT,
+    FOREIGN_KEYS,
+    CLOCK,
     ITEMS + LOCKS + CONSTRAINTS + OPAQUE,
 )
 LEVELS = (None, None, "read committed", "read committed", "read committed", "repeatable read", "serializable")
@@ -190,10 +224,12 @@ class _Client:
         return True
 
 
-def random_programs(seed: int, lengths: Sequence[tuple[int, ...]] = LENGTHS) -> list[Program]:
+def random_programs(
+    seed: int, lengths: Sequence[tuple[int, ...]] = LENGTHS, topics: Sequence[Sequence[str]] = TOPICS
+) -> list[Program]:
     """Return two or three programs on one topic, so that they are likely to collide."""
     generator = random.Random(seed)
-    topic = generator.choice(TOPICS)
+    topic = generator.choice(topics)
     unique = itertools.count(1)
 
     def statement() -> str:

@@ -6,7 +6,7 @@ from fencepost.backends.database import GENERATED_IDS
 from fencepost.schedules.footprints import Space
 from fencepost.schedules.independence import Independence
 from tests.backends.sql.comparison import BrokenIndependence, laboratory
-from tests.backends.sql.programs import Program, random_programs
+from tests.backends.sql.programs import CLOCK, FOREIGN_KEYS, Program, random_programs
 
 
 @pytest.fixture(scope="module")
@@ -35,16 +35,45 @@ def enqueue(value, queue=1):
     return f"INSERT INTO job (queue, value) VALUES ({queue}, {value}) RETURNING id"
 
 
+def assert_loses_nothing(lab, programs):
+    """Return the outcomes of brute force. The reduction must find them all, whichever actor is the first."""
+    expected = lab.explore(programs, Independence(reduces=False)).outcomes
+    for found in lab.explore_in_both_orders(programs):
+        assert found.outcomes == expected, programs
+    return expected
+
+
 @pytest.mark.parametrize("seed", range(16))
 def test_a_random_program_has_the_outcomes_of_brute_force(lab, seed):
     programs = random_programs(seed, lengths=[(2, 2) if seed else (1, 1, 1)])  # brute force is slow for three actors
-    assert lab.explore(programs, Independence()).outcomes == lab.explore(programs, Independence(reduces=False)).outcomes
+    assert_loses_nothing(lab, programs)
 
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("topic", [FOREIGN_KEYS, CLOCK], ids=["foreign keys", "clock"])
+def test_a_random_program_on_a_topic_has_the_outcomes_of_brute_force(lab, topic, seed):
+    assert_loses_nothing(lab, random_programs(seed, lengths=[(2, 2)], topics=[topic]))
+
+
+SAVE_INVOICE = update(1, "invoice")
+PUBLISH = "INSERT INTO event VALUES (1)"
+SET_MARK = "UPDATE mark SET since = now() WHERE id = 1"
+AFTER_MARK = "SELECT created > since FROM event, mark WHERE id = 1"
 
 NEEDS = {
     "a read and a commit": (Space.DATA, [autocommit(read(1)), transaction(update(1))]),
     "a snapshot": (Space.DATA, [transaction("SELECT 1", read(1), level="repeatable read"), transaction(update(1))]),
     "a row lock": (Space.LOCK, [transaction(f"{read(1)} FOR UPDATE"), autocommit(f"{read(1)} FOR SHARE NOWAIT")]),
+    "the parent of a row that is updated twice": (
+        Space.LOCK,
+        [transaction(SAVE_INVOICE, SAVE_INVOICE), autocommit(f"{read(1, 'customer')} FOR UPDATE NOWAIT")],
+    ),
+    "the time of a statement": (Space.CLOCK, [autocommit(SET_MARK, AFTER_MARK), autocommit(PUBLISH)]),
+    "the time of a transaction": (
+        Space.CLOCK,
+        [transaction(read(1), SET_MARK, AFTER_MARK), transaction(read(2), PUBLISH)],
+    ),
     "an advisory lock": (Space.LOCK, [transaction("SELECT pg_try_advisory_xact_lock(1)")] * 2),
     "the order of ids": (
         Space.ORDER,
@@ -84,8 +113,7 @@ NEEDS = {
 @pytest.mark.slow
 @pytest.mark.parametrize(("space", "programs"), NEEDS.values(), ids=NEEDS)
 def test_the_comparison_catches_a_relation_that_overlooks(lab, space, programs):
-    expected = lab.explore(programs, Independence(reduces=False)).outcomes
-    assert lab.explore(programs, Independence()).outcomes == expected
+    expected = assert_loses_nothing(lab, programs)
     assert lab.explore(programs, BrokenIndependence(space)).outcomes < expected
 
 
@@ -109,8 +137,7 @@ DEADLOCKS = {
 @pytest.mark.slow
 @pytest.mark.parametrize("programs", DEADLOCKS.values(), ids=DEADLOCKS)
 def test_each_victim_of_a_deadlock_is_tried(lab, programs):
-    expected = lab.explore(programs, Independence(reduces=False)).outcomes
-    assert lab.explore(programs, Independence()).outcomes == expected
+    expected = assert_loses_nothing(lab, programs)
     victims = {actor for results, _ in expected for actor, result in enumerate(results) if "DeadlockDetected" in result}
     assert victims == {0, 1}
 
@@ -151,3 +178,18 @@ def checkout(customer, level):
 @pytest.mark.parametrize("level", [None, "read committed"])
 def test_the_number_of_schedules_follows_the_conflicts_and_not_the_length(lab, level):
     assert lab.explore([checkout(1, level), checkout(2, level)], Independence()).schedules <= 8
+
+
+@pytest.mark.parametrize("level", [None, "read committed"])
+def test_times_that_no_query_compares_cost_no_schedules(lab, level):
+    def program(key):
+        return Program(
+            (f"INSERT INTO event VALUES ({key})", f"UPDATE mark SET since = now() WHERE id = {key}") * 2, level
+        )
+
+    assert lab.explore([program(1), program(2)], Independence()).schedules == 1
+
+
+def test_repeated_saves_do_not_race_with_an_update_of_their_parent(lab):
+    programs = [transaction(SAVE_INVOICE, SAVE_INVOICE, SAVE_INVOICE), transaction(update(1, "customer"))]
+    assert lab.explore(programs, Independence()).schedules == 1
