@@ -104,6 +104,16 @@ def test_the_ids_of_two_equal_rows_are_told_apart(clients):
     )
 
 
+def test_an_id_is_recognized_within_a_text_and_a_key(clients):
+    def buy(db, who):
+        number = db.value("SELECT nextval('line_id_seq')")
+        extra = f"jsonb_build_object('line{number}', 1)"
+        db(f"INSERT INTO purchase (who, token, extra) VALUES ('{who}', '2027{number:010}', {extra})")
+        return db.value("UPDATE account SET balance = balance - 1 WHERE id = 1 RETURNING balance")
+
+    assert clients.race(buy, schedule="ABBBAA").complete
+
+
 def test_a_large_number_is_not_taken_for_an_id(clients):
     def deposit(db, _who):
         balance = db.value("SELECT balance FROM account WHERE id = 1")

@@ -45,6 +45,9 @@ class Seed(Protocol):
     def generated_ids(self) -> range:
         """The part of ``GENERATED_IDS`` to which sequences were moved. Any other number is compared as it is."""
 
+    def drawn_ids(self) -> frozenset[int]:
+        """Return those of ``generated_ids`` that sequences have produced since the last ``restore``."""
+
     def read(self, tables: Collection[str]) -> Contents:
         """Return the rows that are now committed in these tables."""
 

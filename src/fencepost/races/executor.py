@@ -57,6 +57,7 @@ class Executor:
             raise
         changed = self._changed(self._written_tables(step.footprint for step in execution.steps))
         observation = observe(execution, self.seed.contents, changed, time.time())
+        observation = replace(observation, drawn_ids=self.seed.drawn_ids())
         if checks and self._invariant is not None and not execution.deadlocked:
             observation = replace(observation, broken_invariant=self._check(self._invariant, execution, changed))
         self.seed.restore(changed)

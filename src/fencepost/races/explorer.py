@@ -103,11 +103,13 @@ class _Explorer:
             if search.coverage.schedules == 1:  # the search may start over
                 refusals.clear()
             observation = executor.latest
+            self._oracle.scrutinize(observation, executor.seed.catalog)
             verdict = self._oracle.verdict(observation)
             if verdict.problem is None:
                 refusals.update(set(verdict.refused.values()))
             elif failure := self._simplest_confirmed(observation):
                 return self._explain(failure)
+        warnings = [*warnings, *self._oracle.warnings()]
         return Report.of(search.coverage, refusals=refusals, masked=self._oracle.masked, warnings=warnings)
 
     def _explain(self, failure: Observation) -> Failure:

@@ -1,10 +1,7 @@
 """A PostgreSQL database under ``fencepost.race``. Whatever ends a race, its rows and sequences are as before."""
 
 import contextlib
-import signal
-import threading
 from collections.abc import Collection, Iterator
-from types import FrameType
 
 from fencepost.backends.database import GENERATED_IDS, Contents, UncommittedSeed
 from fencepost.backends.postgres.backend import ROLL_BACK_UNNOTICED, PostgresBackend
@@ -14,6 +11,7 @@ from fencepost.backends.postgres.restorability import restorable_rows
 from fencepost.backends.postgres.rows import LOCK_TIMEOUT_S, SETTINGS
 from fencepost.backends.postgres.sequences import Sequences
 from fencepost.errors import ConfigError
+from fencepost.host.signals import uninterrupted
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_session import ProxySession
@@ -57,7 +55,7 @@ class PostgresDatabase:
                 seed.begin()
                 yield seed
             finally:
-                with _deferring_ctrl_c():
+                with uninterrupted():
                     seed.end()
 
 
@@ -90,6 +88,10 @@ class PostgresSeed:
     def generated_ids(self) -> range:
         stop = max((ids.stop for ids in self._sequences.generated_ids.values()), default=0)
         return range(GENERATED_IDS.start + 1, stop)
+
+    def drawn_ids(self) -> frozenset[int]:
+        with self._between_executions():
+            return self._sequences.drawn_ids()
 
     def read(self, tables: Collection[str]) -> Contents:
         with self._between_executions():
@@ -176,26 +178,3 @@ def _release_locks(session: ProxySession) -> None:
     session.query("SELECT pg_advisory_unlock_all()")
     if session.in_transaction:
         session.query(ROLL_BACK_UNNOTICED)  # the SELECT has taken a snapshot
-
-
-@contextlib.contextmanager
-def _deferring_ctrl_c() -> Iterator[None]:
-    """Let the first Ctrl-C take effect only at the end of the context. A second one does so at once."""
-    previous = signal.getsignal(signal.SIGINT)
-    if threading.current_thread() is not threading.main_thread() or not callable(previous):
-        yield
-        return
-    is_pending = False
-
-    def defer(_number: int, _frame: FrameType | None) -> None:
-        nonlocal is_pending
-        is_pending = True
-        signal.signal(signal.SIGINT, previous)
-
-    signal.signal(signal.SIGINT, defer)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGINT, previous)
-        if is_pending:
-            signal.raise_signal(signal.SIGINT)
