@@ -6,9 +6,9 @@ import uuid
 
 import pytest
 
+import fencepost
 from fencepost.races.secrets import Secrets
-
-pytestmark = pytest.mark.unit
+from tests.races.clients import sqlite_clients
 
 ACCOUNTS = (
     "oauth2_provider_accesstoken2",
@@ -55,3 +55,19 @@ def test_random_tokens_of_the_usual_forms_are_abbreviated():
         data = generator.randbytes(24)
         for token in (data.hex(), str(uuid.UUID(bytes=data[:16])), base64.urlsafe_b64encode(data).decode()):
             assert Secrets([]).conceal(f"({token})") == f"({token[:4]}...)"
+
+
+def test_the_failure_of_a_race_has_no_secret_but_its_whole_schedule(tmp_path):
+    token = "9944b09199c62bcf9418ad846dd0e4bbdfc6ee4b"  # noqa: S105 - made up
+
+    def use(db, _who):
+        ((_, uses),) = db(f"SELECT password, uses FROM account WHERE id = '{token}'")
+        db(f"UPDATE account SET uses = {uses + 1}")
+
+    with sqlite_clients(tmp_path / "accounts.db") as clients:
+        clients.own(f"CREATE TABLE account AS SELECT '{token}' AS id, 'hunter2' AS password, 0 AS uses")
+        with pytest.raises(fencepost.RaceFound, match=r"(?s)9944\.\.\..*\*\*\*, 0") as found:
+            clients.race(use)
+    assert token not in str(found.value)
+    assert "hunter2" not in str(found.value)
+    assert f'schedule="{found.value.schedule}"' in str(found.value)

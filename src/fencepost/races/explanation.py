@@ -1,6 +1,8 @@
 """Explains a failing execution with a diagnostic, like those of the gate."""
 
-from fencepost.backends.sql.catalog import Catalog
+from dataclasses import replace
+
+from fencepost.backends.database import Seed
 from fencepost.backends.sql.dialects import SQLITE
 from fencepost.diagnostics import Diagnostic, Location
 from fencepost.kinds import Trigger
@@ -11,6 +13,7 @@ from fencepost.races.observations import Observation
 from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
 from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure
+from fencepost.races.secrets import Secrets
 from fencepost.races.timelines import Timeline
 from fencepost.report import layout, styles
 from fencepost.results import Finding
@@ -50,7 +53,8 @@ _HELP_FOR_SQLITE = {
 }
 
 
-def explain(observation: Observation, oracle: Oracle, catalog: Catalog, *, is_retry: bool = False) -> Failure:
+def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: bool = False) -> Failure:
+    catalog = seed.catalog
     execution = observation.execution
     verdict = oracle.verdict(observation)
     conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog)
@@ -67,8 +71,6 @@ def explain(observation: Observation, oracle: Oracle, catalog: Catalog, *, is_re
             notes.append("if the results differ only in who got which new id, this is no race: use check= instead")
         if oracle.masked:
             notes.append(f"masked as volatile: {', '.join(oracle.masked)}")
-    if anomaly not in _SERIAL_TRIGGERS:
-        notes.append(f'to run this schedule first, pass schedule="{schedule}"')
 
     diagnostic = Diagnostic(
         kind=anomaly.kind,
@@ -81,6 +83,11 @@ def explain(observation: Observation, oracle: Oracle, catalog: Catalog, *, is_re
         notes=notes,
         help=(_HELP | _HELP_FOR_SQLITE if catalog.dialect is SQLITE else _HELP)[anomaly],
     )
+    serial = oracle.references(observation.results) if isinstance(oracle, SerialOracle) else []
+    diagnostic = Secrets.of(seed, [observation, *serial]).conceal_in(diagnostic)
+    if anomaly not in _SERIAL_TRIGGERS:  # only now, since a long schedule looks like a token
+        pin = f'to run this schedule first, pass schedule="{schedule}"'
+        diagnostic = replace(diagnostic, notes=[*diagnostic.notes, pin])
     text = styles.plain(layout.finding_lines(Finding(diagnostic=diagnostic)))
     return Failure(anomaly=anomaly.value, diagnostic=diagnostic.printable(), schedule=schedule, text=text)
 

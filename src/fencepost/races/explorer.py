@@ -115,7 +115,7 @@ class _Explorer:
     def _explain(self, failure: Observation) -> Failure:
         from fencepost.races.explanation import explain  # noqa: PLC0415 - slow to import, and most races pass
 
-        return explain(failure, self._oracle, self._executor.seed.catalog, is_retry=self._options.is_retry)
+        return explain(failure, self._oracle, self._executor.seed, is_retry=self._options.is_retry)
 
     def _fails(self, observation: Observation) -> bool:
         return self._oracle.verdict(observation).problem is not None
