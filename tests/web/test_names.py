@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.errors import ConfigError
+from fencepost.web.examination.rivals.contests import NO_USER, PRESUMED_PRIVATE
 from fencepost.web.options import Declarations
 from fencepost.web.rules import Rank, Rule, markdown_table
 from tests.web.conftest import PROJECTS
@@ -83,9 +84,9 @@ def test_no_bug_disappears_unannounced_with_other_names(project, name, bugs, nam
     assert all(re.match(r"t\d", subject) for subject in subjects)
 
     reported = {endpoint for each in report["findings"] for endpoint in each["endpoints"]}
-    # Only a name tells which table has the users, unless that is Django's own.
-    without_second_user = report["skipped"]["two_users"].get("no user or cart was recognized in the queries", [])
-    assert faulty - reported <= (set(without_second_user) if name == "sqlalchemy_tickets" else set())
+    # Only names tell which table has the users, and whether a row that refers to one is open to the others.
+    skipped = report["skipped"]["two_users"]
+    assert faulty <= {*reported, *skipped.get(NO_USER, []), *skipped.get(PRESUMED_PRIVATE, [])}
 
 
 def test_the_manual_has_the_table_of_the_rules():

@@ -16,6 +16,10 @@ from fencepost.web.examination.staging import stage_with
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Competition, Finding, Scenario
 
+NO_USER = "no user or cart was recognized in the queries"
+PRESUMED_PRIVATE = "the rows that it writes refer to the test's user, so they were taken to be private, perhaps wrongly"
+NOTHING_SHARED = "neither user would read a row that the other one writes"
+
 
 @dataclass(frozen=True, kw_only=True)
 class Contest:
@@ -94,9 +98,13 @@ def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Con
 def why_no_second_user(once: Run) -> str:
     """Explain a plan that has no contest of two users."""
     rows = RowGraph.before(once)
-    if requesting_user(rows, Usage.of(once, rows)) is None:
-        return "no user or cart was recognized in the queries"
-    return "neither user would read a row that the other one writes"
+    usage = Usage.of(once, rows)
+    user = requesting_user(rows, usage)
+    if user is None:
+        return NO_USER
+    if make_twin(rows, usage, user, evidently_owns(rows, usage)).contested_tables(rows, usage):
+        return PRESUMED_PRIVATE
+    return NOTHING_SHARED
 
 
 def _twins(rows: RowGraph, usage: Usage) -> Iterator[tuple[Twin, bool]]:
