@@ -61,12 +61,12 @@ def test_the_failure_of_a_race_has_no_secret_but_its_whole_schedule(tmp_path):
     token = "9944b09199c62bcf9418ad846dd0e4bbdfc6ee4b"  # noqa: S105 - made up
 
     def use(db, _who):
-        ((_, uses),) = db(f"SELECT password, uses FROM account WHERE id = '{token}'")
-        db(f"UPDATE account SET uses = {uses + 1}")
+        ((password, uses),) = db(f"SELECT password, uses FROM account WHERE id = '{token}'")
+        db(f"UPDATE account SET uses = {uses + 1}, password = '{password}'")
 
     with sqlite_clients(tmp_path / "accounts.db") as clients:
         clients.own(f"CREATE TABLE account AS SELECT '{token}' AS id, 'hunter2' AS password, 0 AS uses")
-        with pytest.raises(fencepost.RaceFound, match=r"(?s)9944\.\.\..*\*\*\*, 0") as found:
+        with pytest.raises(fencepost.RaceFound, match=r"(?s)id = '9944\.\.\.'.*password = '\*\*\*'") as found:
             clients.race(use)
     assert token not in str(found.value)
     assert "hunter2" not in str(found.value)
