@@ -28,6 +28,7 @@ def rules_of(outcome, scenario="double_submit"):
 def test_what_a_view_does_decides_the_rank(project):
     outcome = project("django_refusals").run("-v")
     assert rules_of(outcome) == {
+        "POST /activate": ("accepted-twice", "account"),
         "POST /cool_down": ("accepted-twice", "harm"),
         "POST /count_scan": ("lost-update", "harm"),
         "POST /discard": ("accepted-twice", "repetition"),
@@ -44,7 +45,7 @@ def test_what_a_view_does_decides_the_rank(project):
         "POST /record_in_log": ("leftovers", "log"),
         "POST /record_in_trail": ("leftovers", "no-lasting-harm"),
     }
-    assert len(outcome.examined) == 14
+    assert len(outcome.examined) == 15
     assert list(outcome.report["dismissed"]["repeated-delete"]) == ["DELETE /discard"]
     assert f"repeated-delete, {Rule.REPEATED_DELETE.description}: DELETE /discard" in outcome.output
 

@@ -29,6 +29,7 @@ class Rule(Enum):
     POSITION = Rank.NOTE, "two new rows only share a value in a column that is named like a position in a list"
     TIME = Rank.NOTE, "only a time is incorrectly set or empty; if its update is lost, it is named like `last_seen`"
     REPETITION = Rank.NOTE, "both are accepted, but only insert or delete the same row, or store a random value"
+    ACCOUNT = Rank.NOTE, "both are accepted, but only set the same values in a row with a column named like `password`"
     NOT_MODIFIED = Rank.NOTE, "both are accepted and set the same values, where a serial run answers one with 304"
     LOOKUP = Rank.NOTE, "a GET only repeats a call or fills a cache differently, or is served as usual after a crash"
 

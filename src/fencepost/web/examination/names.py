@@ -8,6 +8,7 @@ from decimal import Decimal
 from fencepost.backends.sql.catalog import Table
 from fencepost.web.examination.changes import NULL, NUMBER, Change, Changes
 
+_PASSWORD = re.compile(r"(hashed_|encrypted_|_)?password(_hash|_digest)?|pw_?hash", re.IGNORECASE)
 _STATISTIC = re.compile(
     r"(^|[_.])((views?|hits?|visits?|clicks?|impressions?|searches|additions)(_count|_total)?|login_count)$"
 )
@@ -24,6 +25,10 @@ _LOG_TABLE = re.compile(
 def is_named_like_log(table: Table) -> bool:
     is_of_continuum = table.name == "transaction" and table.column("issued_at") is not None  # a versioning library
     return is_of_continuum or bool(_LOG_TABLE.search(table.name))
+
+
+def has_password(table: Table) -> bool:
+    return any(map(_PASSWORD.fullmatch, table.stored_columns))
 
 
 def is_statistic(change: Change) -> bool:

@@ -2,14 +2,15 @@ import datetime as dt
 
 import pytest
 from django.utils import timezone
-from door.models import Ticket
+from door.models import Ticket, Usher
 from door.views import urlpatterns
 
 pytestmark = pytest.mark.django_db
 
 
 @pytest.fixture(autouse=True)
-def ticket():
+def rows():
+    Usher.objects.create()
     Ticket.objects.create(last_seen=timezone.now() - dt.timedelta(days=1))
 
 

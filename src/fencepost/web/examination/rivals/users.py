@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator
 from fencepost.backends.sql.catalog import ForeignKey
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
+from fencepost.web.examination.names import has_password
 from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.records import SESSION_TABLES
 
-_PASSWORD = re.compile(r"(hashed_|encrypted_|_)?password(_hash|_digest)?|pw_?hash", re.IGNORECASE)
 _USERS = re.compile(r"users?$", re.IGNORECASE)
 _PEOPLE = re.compile(
     r"(account|buyer|client|customer|employee|member|patient|people|person|player|profile|student)s?$", re.IGNORECASE
@@ -80,7 +80,7 @@ def _is_looked_up_by(usage: Usage, table: str, key: ForeignKey) -> bool:
 def _user_tables(rows: RowGraph) -> Iterator[set[str]]:
     """Yield the tables with the strongest sign first. Django's user model has a password, whatever its name is."""
     tables = rows.tables
-    with_password = {name for name, table in tables.items() if any(map(_PASSWORD.fullmatch, table.stored_columns))}
+    with_password = {name for name, table in tables.items() if has_password(table)}
     users, people, carts = (set(filter(pattern.search, tables)) for pattern in (_USERS, _PEOPLE, _CARTS))
     for found in (users & with_password, users | with_password, people, carts):
         # What refers to a user, like a table `project_users`, is not one.

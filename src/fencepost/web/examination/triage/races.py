@@ -94,7 +94,7 @@ def _claimed_twice(race: Run, baseline: Baseline) -> Judgment | None:
     refusal = baseline.serial[0].results[1].response
     if not tables or refusal is None:
         return None
-    rule = rule_for_claim(changes, baseline.method, refusal.status)
+    rule = rule_for_claim(race, baseline.method, refusal.status)
     if rule.rank is Rank.DISMISSED:
         return rule
     return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)

@@ -5,9 +5,9 @@ from dataclasses import replace
 from http import HTTPMethod, HTTPStatus
 
 from fencepost.web.examination.changes import Changes, Verb, without_times
-from fencepost.web.examination.names import is_statistic, is_time_of_last_use, without_positions
+from fencepost.web.examination.names import has_password, is_statistic, is_time_of_last_use, without_positions
 from fencepost.web.examination.stage import Run
-from fencepost.web.examination.triage.harm import Harm, Judgment
+from fencepost.web.examination.triage.harm import Harm, Judgment, tables_of
 from fencepost.web.results import Symptom
 from fencepost.web.rules import Rule
 
@@ -47,12 +47,13 @@ def are_statistics(changes: Changes, alone: Sequence[Run]) -> bool:
     return all(change.cell in counters for change in changes)
 
 
-def rule_for_claim(changes: Changes, method: str, refusal_status: int) -> Rule:
+def rule_for_claim(race: Run, method: str, refusal_status: int) -> Rule:
     """Rank two requests that are both accepted, and that leave the rows of a serial run, which refuses one.
 
     If they set a flag, that may admit two people with one ticket. It may also just confirm one address twice, but no
-    behavior tells the two apart.
+    behavior tells the two apart. Only in the row of a user is it nearly always the latter.
     """
+    changes = race.changes
     if refusal_status in _CONFLICTS:
         return Rule.HARM
     if method == HTTPMethod.DELETE:
@@ -61,6 +62,8 @@ def rule_for_claim(changes: Changes, method: str, refusal_status: int) -> Rule:
         return Rule.NOT_MODIFIED
     if any(change.verb is Verb.DELETE for change in changes):
         return Rule.REPETITION
+    if all(has_password(race.stage.seed.catalog.tables[table]) for table in race.data_tables or tables_of(changes)):
+        return Rule.ACCOUNT
     values = without_times(changes)  # if there are no others, a time is the flag
     sets_flag = not values or any(change.verb is Verb.UPDATE and not change.is_random for change in values)
     return Rule.HARM if sets_flag else Rule.REPETITION

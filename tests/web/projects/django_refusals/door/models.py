@@ -9,6 +9,11 @@ class Ticket(models.Model):
     scans = models.IntegerField(default=0)
 
 
+class Usher(models.Model):
+    password = models.CharField(max_length=64, default="")
+    is_active = models.BooleanField(default=False)
+
+
 class SeatHistory(models.Model):
     seat = models.IntegerField()
 

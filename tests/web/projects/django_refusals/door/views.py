@@ -8,7 +8,7 @@ from django.shortcuts import get_object_or_404, redirect
 from django.urls import path
 from django.utils import timezone
 
-from door.models import DoorLog, SeatHistory, Ticket, Trail
+from door.models import DoorLog, SeatHistory, Ticket, Trail, Usher
 
 urlpatterns = []
 
@@ -73,6 +73,14 @@ def set_pin(request):
     if Ticket.objects.get().pin:
         return HttpResponse(status=400)
     Ticket.objects.update(pin=secrets.token_hex())
+    return HttpResponse()
+
+
+@view
+def activate(request):
+    if Usher.objects.get().is_active:
+        return HttpResponse(status=403)
+    Usher.objects.update(is_active=True)
     return HttpResponse()
 
 
