@@ -80,7 +80,7 @@ class RequestRace:
                     if complexity(execution) < complexity(known.run.execution):
                         found[race.harm.cause] = race
         coverage = search.coverage
-        if stage.obstacles:
+        if stage.obstacles or coverage.gaps:
             exploration = Exploration(self._scenario, coverage.schedules, is_complete=False)
         else:
             exploration = Exploration(self._scenario, coverage.schedules, coverage.complete, coverage.preemption_bound)
