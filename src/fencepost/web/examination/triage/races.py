@@ -55,10 +55,11 @@ def _judge(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment | None
         _harm_to_rows(race, baseline, scenario),
     ]
     judgment = worst(ranked(each, baseline.alone, baseline.method) for each in found if each)
-    # Harm to the rows or to the outside says more than a claim, which shows only in the responses.
-    if not accepts_too_many or (isinstance(judgment, Harm) and judgment.is_error):
+    claim = _claimed_twice(race, baseline) if accepts_too_many else None
+    # Other harm of the same rank says more than a claim, which shows only in the responses.
+    if isinstance(claim, Harm) and isinstance(judgment, Harm) and judgment.rule.rank <= claim.rule.rank:
         return judgment
-    return worst([judgment, _claimed_twice(race, baseline)])
+    return worst([judgment, claim])
 
 
 def _allowed_changes(race: Run, baseline: Baseline) -> list[Changes]:
