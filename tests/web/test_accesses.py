@@ -109,4 +109,7 @@ def test_a_race_is_found_however_its_write_is_spelled(project, server, database,
     outcome = project("django_routines").run("--fencepost-budget=1")
     ways = ["call", "callproc", "cte", "do", "function", "merge", "only"]
     assert outcome.symptoms() == {f"POST /{way}": {"applied-twice"} for way in ways}
-    assert outcome.report["not_examined"] == {"does not write to the database in any test": ["POST /look"]}
+    assert outcome.report["not_examined"] == {
+        "does not write to the database in any test": ["POST /look"],
+        "changes no rows when it is replayed on PostgreSQL": ["POST /idle"],
+    }

@@ -54,7 +54,9 @@ def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
         return Mismatch(f"responds {status} in its test, but {response.status} when it is replayed on PostgreSQL")
     # A refusal may have the same status, and still write a session or a log.
     tables = part.replayer.recording.written_tables
-    if tables and tables.isdisjoint(_written_tables(alone)):
+    # If no row has changed, there is no telling which tables a MERGE or a statement with a trigger has tried to write.
+    is_undecided = not alone.observation.changed_tables and any(each.effects.is_opaque for each in alone.statements)
+    if tables and tables.isdisjoint(_written_tables(alone)) and not is_undecided:
         return _unwritten(tables)
     if not alone.observation.changed_tables:  # it has executed the writes of its test, as to save a row unchanged
         return Unsuitable("changes no rows when it is replayed on PostgreSQL")

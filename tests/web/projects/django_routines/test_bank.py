@@ -10,7 +10,7 @@ CREATE FUNCTION total() RETURNS bigint LANGUAGE sql AS 'SELECT sum(balance) FROM
 INSERT INTO wallet VALUES (1, 10)"""
 
 
-@pytest.mark.parametrize("url", [*WRITES, "callproc", "look"])
+@pytest.mark.parametrize("url", [*WRITES, "callproc", "look", "idle"])
 def test_request(client, db, url):
     with connection.cursor() as cursor:
         cursor.execute(SCHEMA)

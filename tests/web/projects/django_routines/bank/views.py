@@ -33,4 +33,10 @@ def look(request):
     return HttpResponse()
 
 
-urlpatterns = [path("look", look), *(path(way, buy, {"way": way}) for way in (*WRITES, "callproc"))]
+def idle(request):
+    with connection.cursor() as cursor:
+        cursor.execute("MERGE INTO wallet USING (SELECT 1) AS one ON false WHEN MATCHED THEN DELETE")
+    return HttpResponse()
+
+
+urlpatterns = [path("look", look), path("idle", idle), *(path(way, buy, {"way": way}) for way in (*WRITES, "callproc"))]
