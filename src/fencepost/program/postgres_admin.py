@@ -14,29 +14,34 @@ Object ids below 16384 belong to PostgreSQL itself.
 """
 
 
+def own_connection(address: str, **options: Any) -> psycopg.Connection[Any]:
+    """Connect in UTF-8. The default is the encoding of the database, and for SQL_ASCII, psycopg would return bytes."""
+    return psycopg.connect(address, client_encoding="UTF8", **options)
+
+
 def while_read(mode: str = "ACCESS SHARE", *, address: str) -> psycopg.Connection[Any]:
     """Lock all tables in this mode from another connection. Use the result as a context, which releases the locks."""
-    connection = psycopg.connect(address)
+    connection = own_connection(address)
     lock_all_tables(connection, f"{mode} MODE")
     return connection
 
 
 def limit_lock_waits(address: str) -> None:
     """Make new connections to this database give up on a lock after a second. By default, they wait forever."""
-    with psycopg.connect(address, autocommit=True) as connection:
+    with own_connection(address, autocommit=True) as connection:
         name = sql.Identifier(connection.info.dbname)
         connection.execute(sql.SQL("ALTER DATABASE {} SET lock_timeout = {}").format(name, LOCK_TIMEOUT_MS))
 
 
 def plan_for_small_tables(address: str) -> None:
     """Make the query planner expect one row in each table, as it does after ANALYZE of nearly empty tables."""
-    with psycopg.connect(address, autocommit=True) as connection:
+    with own_connection(address, autocommit=True) as connection:
         connection.execute(EXPECT_ONE_ROW)
 
 
 def other_sessions(address: str) -> list[tuple[str, str]]:
     """Return the state and the last statement of each session in this database."""
-    with psycopg.connect(address) as connection:
+    with own_connection(address) as connection:
         return connection.execute(
             "SELECT state, query FROM pg_stat_activity"
             " WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type = 'client backend'"

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fencepost.backends.postgres.client import Client, QueryFailed
+from fencepost.backends.postgres.client import Client, QueryFailed, configure
 from fencepost.backends.postgres.database import PostgresDatabase
 from fencepost.errors import ConfigError
 from fencepost.program.postgres_address import url_with_address
@@ -58,6 +58,7 @@ def _new_database(server: Server) -> Iterator[str]:
         with _reporting_failure(f"cannot create a database at {server.address}"):
             databases.create(name, template=EMPTY_TEMPLATE)
         with contextlib.closing(server.connect(name)) as connection:
+            configure(connection)
             databases.require_ours(connection, name)
         yield name
     finally:

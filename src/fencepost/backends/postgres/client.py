@@ -7,8 +7,8 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
-from typing import Any
+from dataclasses import dataclass, replace
+from typing import Any, Self
 
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
@@ -23,20 +23,39 @@ Query = Callable[[str], Sequence[tuple[Any, ...]]]
 INSUFFICIENT_PRIVILEGE = "42501"
 _LIBPQ_DRIVERS = ("psycopg2", "psycopg")
 _PG8000_TLS = {"disable": False, "allow": None, "prefer": None, "require": True}
+_ESCAPES = str.maketrans(
+    {"\\": "\\\\", "'": "''"} | {chr(0xDC00 + byte): f"\\x{byte:x}" for byte in range(0x80, 0x100)}
+)
+
+
+@dataclass(frozen=True)
+class ErrorFields:
+    """What the exception of any driver tells about an error. Only the message depends on the server's language."""
+
+    message: str
+    sqlstate: str | None
+    routine: str | None
+    """The function in the server's source code that has reported the error."""
+
+    @classmethod
+    def of(cls, error: BaseException) -> Self:
+        fields = error.args[0] if error.args else None
+        if isinstance(fields, dict):  # pg8000 passes on the fields of the server's message
+            return cls(fields.get("M", ""), fields.get("C"), fields.get("R"))
+        sqlstate = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+        if diagnostics := getattr(error, "diag", None):  # psycopg and psycopg2
+            return cls(str(error), sqlstate, getattr(diagnostics, "source_function", None))
+        return cls(str(error), sqlstate, getattr(error, "server_source_function", None))
 
 
 class QueryFailed(Exception):
     """One of Fencepost's own statements has failed, or its connection has."""
 
     def __init__(self, error: Exception) -> None:
-        fields = error.args[0] if error.args else None
-        if isinstance(fields, dict):  # pg8000 passes on the fields of the server's message
-            message, sqlstate = fields.get("M", ""), fields.get("C")
-        else:
-            message, sqlstate = str(error), getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
-        first_line, _, _ = message.strip().partition("\n")  # the others quote the statement
+        fields = ErrorFields.of(error)
+        first_line, _, _ = fields.message.strip().partition("\n")  # the others quote the statement
         super().__init__(one_line(first_line))
-        self.sqlstate: str | None = sqlstate
+        self.sqlstate = fields.sqlstate
 
 
 class Client:
@@ -72,7 +91,7 @@ class Client:
     def _execute(self, sql: str) -> list[tuple[Any, ...]]:
         if self._connection is None:
             self._connection = self._connect()
-            self._connection.autocommit = True
+            configure(self._connection)
             if self._setup:
                 self._execute(self._setup)
         with contextlib.closing(self._connection.cursor()) as cursor:
@@ -80,11 +99,27 @@ class Client:
             return [tuple(row) for row in cursor.fetchall()] if cursor.description else []
 
 
+def configure(connection: Any) -> None:
+    """Put a new connection into autocommit mode, and make it use UTF-8.
+
+    The default is the encoding of the database. For SQL_ASCII, a driver would return bytes, or accept only ASCII.
+    """
+    connection.autocommit = True
+    if hasattr(connection, "set_client_encoding"):  # psycopg2 would not notice the statement
+        connection.set_client_encoding("UTF8")
+        return
+    with contextlib.closing(connection.cursor()) as cursor:
+        cursor.execute("SET client_encoding = 'UTF8'")
+
+
 def literal(value: str | None) -> str:
-    """Quote a value, in a way that does not depend on ``standard_conforming_strings``."""
+    """Quote a value, in a way that does not depend on ``standard_conforming_strings``.
+
+    A surrogate stands for a byte that is not UTF-8, as with the error handler ``surrogateescape``.
+    """
     if value is None:
         return "NULL"
-    return "E'" + value.replace("\\", "\\\\").replace("'", "''") + "'"
+    return f"E'{value.translate(_ESCAPES)}'"
 
 
 def open_connection(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:

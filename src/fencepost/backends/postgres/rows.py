@@ -15,7 +15,6 @@ LOCK_TIMEOUT_S = 30
 SETTINGS = "; ".join(
     [
         # The text of each value must be exact, and must be read back as that value.
-        "SET client_encoding = 'UTF8'",
         "SET extra_float_digits = 3",
         "SET DateStyle = 'ISO'",
         "SET IntervalStyle = 'postgres'",
@@ -39,6 +38,9 @@ SETTINGS = "; ".join(
 
 DISABLE_TRIGGERS = "SET LOCAL session_replication_role = replica"
 DEFER_CONSTRAINTS = "SET CONSTRAINTS ALL DEFERRED"
+
+# A database in SQL_ASCII stores whatever bytes its clients send. The server would refuse to return them as UTF-8 text.
+_UTF8_IF_KNOWN = "CASE getdatabaseencoding() WHEN 'SQL_ASCII' THEN 'SQL_ASCII' ELSE 'UTF8' END"
 
 # Deleted rows fill up a page. Once it is full, the server reuses its gaps, and the order of rows is no longer that in
 # which they were written. So a table is truncated before that, or later if other tables must be truncated with it.
@@ -67,7 +69,7 @@ class SavedRows:
             return {}
         selects = [f"({index}, ({_select(self._tables[key])}))" for index, key in enumerate(ordered)]
         found = self._client.query(f"VALUES {', '.join(selects)}")
-        return {ordered[index]: [tuple(row) for row in json.loads(text or "[]")] for index, text in found}
+        return {ordered[index]: _parse_rows(data) for index, data in found}
 
     def changed(self, keys: Collection[str]) -> list[str]:
         """Return those of the tables that no longer have the saved rows, in the same order."""
@@ -145,7 +147,12 @@ def _select(table: Table) -> str:
     # Unlike IS NULL, num_nulls tells a null from a composite value whose fields are all null.
     columns = map(identifier, table.stored_columns)
     values = [f"CASE num_nulls({column}) WHEN 0 THEN format('%s', {column}) END" for column in columns]
-    return f"SELECT json_agg(ARRAY[{', '.join(values)}]::text[])::text FROM ONLY {_name(table)}"
+    rows = f"json_agg(ARRAY[{', '.join(values)}]::text[])::text"
+    return f"SELECT convert_to({rows}, {_UTF8_IF_KNOWN}) FROM ONLY {_name(table)}"
+
+
+def _parse_rows(data: bytes | memoryview | None) -> list[Row]:
+    return [tuple(row) for row in json.loads(str(data or b"[]", "utf-8", "surrogateescape"))]
 
 
 def _insert(table: Table, rows: Collection[Row]) -> str:

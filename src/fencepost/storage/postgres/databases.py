@@ -16,6 +16,7 @@ MAINTENANCE_DATABASE = "postgres"
 EMPTY_TEMPLATE = "template0"  # unlike template1, it cannot have been changed by the user
 SESSION_END_TIMEOUT_S = 2  # a backend exits shortly after it is signaled, or after its client closes the connection
 FIRST_VERSION_WITH_STRATEGY = 150_000  # PostgreSQL 15 added CREATE DATABASE ... STRATEGY
+_TEMPLATE_ENCODING = f"SELECT pg_encoding_to_char(encoding) FROM pg_database WHERE datname = '{EMPTY_TEMPLATE}'"
 
 
 class Server(Protocol):
@@ -51,11 +52,16 @@ class Databases:
         if actual != name or not name.startswith(self._server.run_name):
             raise ConfigError(f"refusing to change database {actual}: this run did not create it")
 
-    def create(self, name: str, *, template: str) -> None:
-        """Create a database as a copy of ``template``, replacing any that has its name."""
+    def create(self, name: str, *, template: str, in_utf8: bool = False) -> None:
+        """Create a database as a copy of ``template``, replacing any that has its name.
+
+        With ``in_utf8``, it can hold any text, whatever the server's encoding is. That needs ``EMPTY_TEMPLATE``.
+        """
         with self._client() as client:
             self._drop(client, name)
             statement = f"CREATE DATABASE {identifier(name)} TEMPLATE {identifier(template)}"
+            if in_utf8 and client.query(_TEMPLATE_ENCODING) != [("UTF8",)]:
+                statement += " ENCODING 'UTF8' LC_COLLATE 'C' LC_CTYPE 'C'"  # no other locale suits every encoding
             ((version,),) = client.query("SHOW server_version_num")
             if int(version) >= FIRST_VERSION_WITH_STRATEGY:
                 statement += " STRATEGY FILE_COPY"  # the default writes every page to the log, which is slower

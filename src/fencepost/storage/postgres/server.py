@@ -9,6 +9,7 @@ import psycopg
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
 from fencepost.guard.rules import guard
+from fencepost.program.postgres_admin import own_connection
 from fencepost.storage.postgres.databases import MAINTENANCE_DATABASE, new_run_name
 from fencepost.storage.server_process import connect_when_ready
 
@@ -27,9 +28,8 @@ class PostgresServer:
     def connect(self, database: str = MAINTENANCE_DATABASE) -> AdminConnection:
         """Open a connection in autocommit mode."""
         url = replace(self.url, database=database)
-        options: dict[str, Any] = {"autocommit": True, "application_name": self.run_name, **self._connection_options}
         with guard.trusted():
-            return AdminConnection.connect(url.text, **options)
+            return own_connection(url.text, autocommit=True, application_name=self.run_name, **self._connection_options)
 
     def wait_until_available(self) -> None:
         """Wait until the server accepts connections. Raise ``ConfigError`` if it never will."""

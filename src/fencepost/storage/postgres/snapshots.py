@@ -13,6 +13,7 @@ from fencepost.storage.postgres.server import AdminConnection
 
 SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
 SMALL_TABLE_BYTES = 512  # in the format of COPY; so few rows fit into one page
+_UNCONVERTED = "(ENCODING 'SQL_ASCII')"  # a database in that encoding may hold bytes that are not UTF-8
 
 Schema = tuple[str, ...]
 """A description of everything in a database except the rows of its tables and the positions of its sequences.
@@ -52,7 +53,7 @@ def read_snapshot(connection: AdminConnection, schema: Schema) -> PostgresSnapsh
     """Read the rows and sequences of a database that has this schema. Raise ``ConfigError`` if it is too large."""
     tables = {}
     for table in relation_names(connection, "r"):
-        with connection.cursor().copy(f"COPY {table} TO STDOUT") as copy:
+        with connection.cursor().copy(f"COPY {table} TO STDOUT {_UNCONVERTED}") as copy:
             tables[table] = b"".join(bytes(block) for block in copy)
     require_small(sum(len(rows) for rows in tables.values()))
 
@@ -72,7 +73,7 @@ def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, e
         for table, rows in snapshot.tables.items():
             connection.execute(f"DELETE FROM ONLY {table}")
             if rows:
-                with connection.cursor().copy(f"COPY {table} FROM STDIN") as copy:
+                with connection.cursor().copy(f"COPY {table} FROM STDIN {_UNCONVERTED}") as copy:
                     copy.write(rows)
         if expect_one_row:
             connection.execute(EXPECT_ONE_ROW)
