@@ -10,6 +10,7 @@ from fencepost.storage.sqlite_files import IntegrityChecker, fingerprint
 pytestmark = pytest.mark.unit
 
 JOURNAL_MAGIC = b"\xd9"  # the first byte of a journal that SQLite would roll back
+SCHEMA_FORMAT_OFFSET = 47  # its last byte, in the header
 
 
 @pytest.fixture
@@ -59,3 +60,19 @@ def test_a_corrupt_database_is_reported_each_time(path, connection):
     connection.executescript("PRAGMA writable_schema = ON; DELETE FROM sqlite_master WHERE name = 'orphan'")
     assert "never used" in checker.find_error(path)
     assert "never used" in checker.find_error(path)
+
+
+@pytest.mark.parametrize("key", ["own(value)", "value COLLATE own"])
+def test_an_index_that_needs_an_extension_is_no_damage(key, path, connection):
+    connection.create_function("own", 1, abs, deterministic=True)
+    connection.create_collation("own", lambda _first, _second: 0)
+    connection.execute(f"CREATE INDEX by_key ON counter ({key})")
+    assert IntegrityChecker().find_error(path) is None
+
+
+@pytest.mark.usefixtures("connection")
+def test_a_damaged_header_is_reported_although_its_error_has_the_generic_code(path):
+    with open(path, "r+b") as file:
+        file.seek(SCHEMA_FORMAT_OFFSET)
+        file.write(b"\x7f")
+    assert IntegrityChecker().find_error(path) == "unsupported file format"

@@ -10,7 +10,7 @@ from pathlib import Path
 from fencepost.engine.normalization import normalize
 from fencepost.errors import ConfigError, exception_chain
 from fencepost.model.base import LOCKED, Call, Raised, Ticket
-from fencepost.storage.base import is_busy_message
+from fencepost.storage.busy import is_busy
 from fencepost.target.functions import Example
 from fencepost.target.operations import operation_error
 from fencepost.target.target import Target
@@ -84,7 +84,7 @@ def error_result(
     for cause in exception_chain(error):
         if cause is unrelated:
             break
-        if is_busy_message(str(cause)):
+        if is_busy(cause):
             return LOCKED
         if not looks_at_causes:
             break

@@ -22,7 +22,7 @@ from fencepost.model.linearizability import ANYTHING, final_states
 from fencepost.model.queries import steps
 from fencepost.problems import NotLinearizable, Problem, UnreadableState, WrongResult, WrongState
 from fencepost.results import StateRow
-from fencepost.storage.base import is_busy_message
+from fencepost.storage.busy import is_busy
 from fencepost.target.target import Target
 from fencepost.timeline import FaultEvent, ProbesBegin, Remark, TimelineStep, operations_in
 from fencepost.traces import CallTrace
@@ -232,7 +232,7 @@ class Trial:
         except ConfigError:
             raise
         except Exception as error:  # noqa: BLE001 - no other client is active, so no error is excusable
-            if may_be_locked and is_busy_message(str(error)):
+            if may_be_locked and is_busy(error):
                 return
             cause = error.__cause__ or error
             raise self.violation(UnreadableState(type(cause).__name__, str(cause))) from None

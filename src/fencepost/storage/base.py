@@ -27,6 +27,7 @@ MAX_STORAGE_BYTES = 32 * MIB
 _BUSY_MESSAGE = re.compile(
     r"database (table |schema )?is locked"  # SQLite
     r"|due to lock timeout|deadlock detected(?! by)"  # PostgreSQL, but not the import lock of Python
+    r"|\b(DeadlockDetected|LockNotAvailable)(Error)?\b|'(40P01|55P03)'"  # the same, as drivers print their SQLSTATE
     r"|used memory > 'maxmemory'"  # Redis
 )
 
@@ -246,7 +247,7 @@ class RestlessStorage(Protocol):
 def is_busy_message(text: str) -> bool:
     """Return whether an error message says that a storage is temporarily unavailable.
 
-    Libraries wrap the errors of their drivers in classes of their own, so the message is more reliable than the class.
+    Use this only if the text is all that is left of the error, as in a log. Otherwise, ``is_busy`` is more reliable.
     """
     return _BUSY_MESSAGE.search(text) is not None
 

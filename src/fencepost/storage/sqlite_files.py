@@ -21,8 +21,12 @@ VERSION_VALID_FOR = slice(92, 96)  # a copy of the change counter
 ROLLBACK_JOURNAL_VERSIONS = b"\1\1"
 
 _DUMPED_ROW = re.compile(r'^INSERT INTO "(.+?)" VALUES(.*)', re.MULTILINE)
-# SQLite cannot check a database whose schema needs something that only the connections of the code under test have.
-_NEEDS_EXTENSION = re.compile(r"(unknown|no such) (function|collation|module|tokenizer)")
+_PRIMARY_CODE = 0xFF  # the other bits of an extended result code refine this one
+
+
+def primary_code(error: BaseException) -> int:
+    """Return the primary result code of an error, or ``SQLITE_OK`` if it does not come from SQLite."""
+    return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_OK) & _PRIMARY_CODE
 
 
 def is_database(path: str) -> bool:
@@ -107,9 +111,15 @@ class IntegrityChecker:
             return None
         with contextlib.closing(connect_unwatched(path)) as connection:
             try:
+                connection.execute("SELECT count(*) FROM sqlite_master")
+            except sqlite3.DatabaseError as error:
+                return str(error)
+            try:
                 findings = connection.execute("PRAGMA integrity_check").fetchall()
             except sqlite3.DatabaseError as error:
-                return None if _NEEDS_EXTENSION.match(str(error)) else str(error)
+                # Damage has codes of its own. With a readable schema, the generic one means that the check needs
+                # something that only the connections of the code under test have, such as a function or a collation.
+                return None if primary_code(error) == sqlite3.SQLITE_ERROR else str(error)
         (first_finding,) = findings[0]
         if first_finding != "ok":
             return str(first_finding)

@@ -33,7 +33,7 @@ RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for 
 # The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
 MAX_WORKERS_PER_RUN = 4
 JUMP_SHARE = 0.1  # a long jump adds at most this share to a wait, so that the first seconds pass in small steps
-ERROR_LINE = re.compile(r"^[\w.]+Error: .*", re.MULTILINE)
+ERROR_LINE = re.compile(r"^[\w.]+(?:Error|\.errors\.\w+): .*", re.MULTILINE)  # such as psycopg.errors.DeadlockDetected
 
 
 @dataclass(frozen=True)
