@@ -47,3 +47,40 @@ def test_a_generated_id_in_an_error_message_is_no_change_but_a_new_word_is(tmp_p
     run_check(write_check_file(tmp_path, source), check, RunSettings(keep=True))
     assert run_check(write_check_file(tmp_path, source), check).status is Status.PASSED
     assert run_check(write_check_file(tmp_path, source.replace("taken", "held")), check).status is Status.WARNING
+
+
+WITH_SLOTS = """
+import dataclasses, uuid
+from pathlib import Path
+@dataclasses.dataclass(slots=True)
+class Account: balance: int
+@dataclasses.dataclass(slots=True)
+class Wallet(Account): owner: str
+class Purse(Account): __slots__ = ()
+def open(path): return Path(path)
+def fill(file): file.touch()
+def wallet(file): return Wallet(int(file.exists()), "ann")
+def purse(file): return Purse(int(file.exists()))
+def name(file): return uuid.uuid4()
+"""
+SAVED_WITH_SLOTS = """\
+fill:
+  None                 after fill()
+wallet:
+  Wallet(owner='ann')  after wallet()
+purse:
+  'Purse(balance=0)'   after purse()
+  'Purse(balance=1)'   after fill(), purse()
+name:
+  UUID(int=some int, is_safe=SafeUUID(_value_=None, _name_='unknown', __... after name()
+"""
+
+
+@pytest.mark.slow
+def test_objects_with_slots_match_what_an_earlier_release_saved_of_them(tmp_path):
+    (tmp_path / "mine.answers.txt").write_text(SAVED_WITH_SLOTS)
+    check = Check("answers", "all")
+    result = run_check(write_check_file(tmp_path, WITH_SLOTS), check)
+    assert result.status is Status.PASSED
+    assert "  Wallet(balance=1, owner='ann') after fill(), wallet()" in result.output
+    assert run_check(write_check_file(tmp_path, WITH_SLOTS.replace("ann", "bob")), check).status is Status.WARNING

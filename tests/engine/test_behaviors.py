@@ -4,7 +4,7 @@ import pytest
 
 from fencepost.engine.exploration import Exploration
 from fencepost.engine.unobserved import unobserved_data_warnings
-from fencepost.report.answers import answer_table, distinct_answers
+from fencepost.report.answers import earlier_answer_tables
 from fencepost.runner import Check, Status
 from fencepost.runner.loading import loaded_target
 from tests.check_files import run_check, write_check_file
@@ -96,7 +96,7 @@ def code(r): return r.get("code")
 def test_results_that_were_kept_without_those_of_the_search_still_match(tmp_path):
     path = write_check_file(tmp_path, OPEN + "\n".join(SHOP))
     with loaded_target(path) as target:
-        earlier = answer_table(distinct_answers(Exploration(target), with_searched=False))
+        earlier = earlier_answer_tables(Exploration(target))[0]
     path.with_suffix(".answers.txt").write_text("\n".join(earlier))
     result = run_check(path, Check("answers", "all"))
     assert result.status is Status.PASSED

@@ -30,9 +30,18 @@ def normalize(value: object, depth: int = MAX_DEPTH) -> object:
 def _normalize_object(value: object, depth: int) -> object:
     names = _attribute_names(value) if depth else []
     if not names or _is_opaque(value, names):
-        return _readable_repr(value) or type(value).__name__  # as for a date, whose fields are hidden in C
+        return _as_text(value)  # as for a date, whose fields are hidden in C
     attributes = {name: normalize(getattr(value, name, None), depth - 1) for name in names}
-    return Instance((type(value).__name__, attributes))
+    if not hasattr(value, "__slots__"):
+        return Instance((type(value).__name__, attributes))
+    return Instance((type(value).__name__, attributes, _earlier_form(value, attributes)))
+
+
+def _earlier_form(value: object, attributes: dict[str, object]) -> object:
+    """Return what releases up to 0.6 saved for an object. They read only the nearest ``__slots__``, as is."""
+    own = {name: attributes[name] for name in getattr(value, "__dict__", ()) if name in attributes}
+    slots = {name: own if name == "__dict__" else attributes.get(name) for name in getattr(value, "__slots__", ())}
+    return Instance((type(value).__name__, slots | own)) if slots or own else _as_text(value)
 
 
 def _attribute_names(value: object) -> list[str]:
@@ -62,6 +71,10 @@ def _is_opaque(value: object, names: list[str]) -> bool:
     if getattr(value, "__slots__", ()) or getattr(value, "__dict__", None):
         return False
     return all(name.startswith("_") for name in names) and _readable_repr(value) is not None
+
+
+def _as_text(value: object) -> str:
+    return _readable_repr(value) or type(value).__name__
 
 
 def _readable_repr(value: object) -> str | None:

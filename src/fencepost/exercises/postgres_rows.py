@@ -8,7 +8,7 @@ import psycopg
 
 from fencepost.exercises.rows import Row, Rows, RowsUnavailable
 from fencepost.guard.rules import guard
-from fencepost.storage.postgres.server import AdminConnection
+from fencepost.program.postgres_admin import own_connection
 from fencepost.storage.postgres.storage import Postgres
 
 # ruff: noqa: S608 - the names of tables and columns come from the exercise
@@ -25,7 +25,7 @@ class PostgresRows(Rows):
         self._columns = columns
         # A query with server-side parameters cannot hold several statements, so let psycopg bind them.
         with guard.trusted():
-            self._connection = AdminConnection.connect(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
+            self._connection = own_connection(url, autocommit=True, cursor_factory=psycopg.ClientCursor)
         self._select_all = "SELECT " + ", ".join(_rows_as_json(table, names) for table, names in columns.items())
 
     def close(self) -> None:

@@ -1,12 +1,12 @@
 """The table of what each operation returns. ``--keep`` saves it as ``*.answers.txt``, so every format stays valid."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from fencepost.engine.exploration import Exploration
 from fencepost.model.base import WAIT, Raised
 from fencepost.model.explore import Scenario
-from fencepost.model.instances import with_plain_pairs
+from fencepost.model.instances import in_earlier_form
 from fencepost.text import ELLIPSIS
 from fencepost.timeline import format_result
 
@@ -15,14 +15,14 @@ MAX_RESULT_WIDTH = 70
 RESULT_COLUMN_WIDTH = 20
 
 
-def distinct_answers(exploration: Exploration, *, with_searched: bool = True) -> dict[str, list[Scenario]]:
-    """Return, for each operation, the shortest scenario for each result that is worth showing.
+def distinct_answers(exploration: Exploration) -> dict[str, list[Scenario]]:
+    """Return, for each operation, the shortest scenario for each result that is worth showing."""
+    return _distinct(chain(_all_scenarios(exploration), exploration.searched_scenarios))
 
-    The tables that earlier releases saved have no results from ``Exploration.searched_scenarios``.
-    """
+
+def _distinct(scenarios: Iterable[Scenario]) -> dict[str, list[Scenario]]:
     answers: dict[str, list[Scenario]] = {}
-    searched = exploration.searched_scenarios if with_searched else ()
-    for scenario in chain(_all_scenarios(exploration), searched):
+    for scenario in scenarios:
         if scenario.call.function != WAIT:
             shown = answers.setdefault(scenario.call.function, [])
             if _is_worth_showing(scenario, shown):
@@ -61,10 +61,18 @@ def answer_table(answers: Mapping[str, Sequence[Scenario]]) -> list[str]:
 
 def earlier_answer_tables(exploration: Exploration) -> list[list[str]]:
     """Return the tables that earlier releases may have saved for the same results."""
+    explored = _with_earlier_results(_all_scenarios(exploration))
+    searched = _with_earlier_results(exploration.searched_scenarios)
+    answers = _distinct(explored + searched)
     return [
-        _table(distinct_answers(exploration, with_searched=with_searched), earlier_result_text)
-        for with_searched in (False, True)
+        _table(_distinct(explored), earlier_result_text),
+        _table(answers, earlier_result_text),
+        _table(answers, result_text),
     ]
+
+
+def _with_earlier_results(scenarios: Iterable[Scenario]) -> list[Scenario]:
+    return [scenario._replace(result=in_earlier_form(scenario.result)) for scenario in scenarios]
 
 
 def result_text(result: object) -> str:
@@ -74,7 +82,7 @@ def result_text(result: object) -> str:
 
 def earlier_result_text(result: object) -> str:
     """Earlier releases wrote an object as a pair, and did not mark where they had cut a result off."""
-    return format_result(with_plain_pairs(result))[:MAX_RESULT_WIDTH]
+    return format_result(in_earlier_form(result, pair=tuple))[:MAX_RESULT_WIDTH]
 
 
 def _table(answers: Mapping[str, Sequence[Scenario]], text_of: Callable[[object], str]) -> list[str]:

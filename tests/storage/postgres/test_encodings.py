@@ -1,6 +1,7 @@
 """The user's server may have any encoding. ``initdb --no-locale`` gives SQL_ASCII, which stores bytes as they come."""
 
 import contextlib
+import shutil
 
 import psycopg2
 import pytest
@@ -8,6 +9,7 @@ import pytest
 import fencepost
 from fencepost.backends.postgres import client
 from fencepost.program.postgres_admin import while_read
+from fencepost.races.servers import SERVER_VARIABLE
 from fencepost.results import Reproduction
 from fencepost.runner import Check, RunSettings, Status
 from fencepost.storage.postgres import cluster
@@ -15,6 +17,7 @@ from fencepost.storage.postgres.server import PostgresServer
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 from fencepost.storage.resources import Resources
 from tests.check_files import run_checks, write_check_file
+from tests.web.conftest import PROJECTS, Project
 
 CHECK_FILE = """
 import asyncpg
@@ -107,3 +110,14 @@ def test_a_race_is_found_and_undone(server_url, own_driver, client_encoding, tab
             fencepost.race(append, append)
         assert all(line.isprintable() for line in str(found.value).splitlines())
         assert execute(url, client_encoding, f"TABLE {table}") == [("Zoë\\'",)]
+
+
+@pytest.mark.slow
+def test_the_plugin_copies_text_that_the_servers_encoding_lacks(server_url, tmp_path, monkeypatch):
+    monkeypatch.setenv(SERVER_VARIABLE, server_url.text)
+    project = Project(shutil.copytree(PROJECTS / "sqlalchemy_bank", tmp_path / "bank"))
+    owner = 'owner: Mapped[str] = mapped_column(default="Zoë €")'
+    project.edit([("bank.py", "balance: Mapped[int]", f"balance: Mapped[int]\n    {owner}")])
+    outcome = project.run("-k", "flask")
+    assert outcome.examined == {"POST /flask/right", "POST /flask/wrong"}
+    assert outcome.symptoms().keys() == {"POST /flask/wrong"}

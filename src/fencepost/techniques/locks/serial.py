@@ -8,6 +8,7 @@ from fencepost.engine.context import CheckContext
 from fencepost.model.base import WAIT
 from fencepost.model.clients import KILL, ClientCall, Script
 from fencepost.model.comparison import same_result
+from fencepost.model.instances import in_earlier_form
 from fencepost.problems import WrongResult
 from fencepost.report.answers import RESULT_COLUMN_WIDTH, earlier_result_text, result_text
 from fencepost.reproducer.names import letter_of
@@ -31,17 +32,19 @@ class HolderAnswers(Technique):
 
     def run(self, context: CheckContext) -> None:
         model = model_of(context.target)
-        earlier_form = []
+        with_pairs: list[str] = []
+        with_earlier_slots: list[str] = []
         for operation, calls in model.calls.items():
-            context.output.append(f"{operation}:")
-            earlier_form.append(f"{operation}:")
+            for table in (context.output, with_pairs, with_earlier_slots):
+                table.append(f"{operation}:")
             for start, call in product(starts(context.target), calls[:1]):
                 script = (*start.script, ClientCall(call, FIRST_CLIENT))
                 result = model.result_of(script)
                 context.output.append(_row(result_text(result), script))
-                earlier_form.append(_row(earlier_result_text(result), script))
+                with_pairs.append(_row(earlier_result_text(result), script))
+                with_earlier_slots.append(_row(result_text(in_earlier_form(result)), script))
                 context.stats[ANSWERS] += 1
-        compare_or_keep(context, lambda: [earlier_form])
+        compare_or_keep(context, lambda: [with_pairs, with_earlier_slots])
 
 
 def _row(result: str, script: Script) -> str:

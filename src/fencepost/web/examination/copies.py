@@ -102,7 +102,7 @@ class Copies:
             return shortcomings
 
     def _let_orm_begin(self, name: str, schema: Schema, create_tables: CreateTables) -> Declarations:
-        self._databases.create(name, template=EMPTY_TEMPLATE)
+        self._databases.create(name, template=EMPTY_TEMPLATE, in_utf8=True)
         with self._client(name, schema) as client:
             for namespace in {table.schema for table in schema.columns}:
                 client.query(f"CREATE SCHEMA IF NOT EXISTS {identifier(namespace)}")
@@ -114,7 +114,7 @@ class Copies:
         except NotExamined as obstacle:
             if isinstance(schema, SqliteSchema):  # only the models know that a CHAR(32) is a UUID
                 raise
-            self._databases.create(name, template=EMPTY_TEMPLATE)
+            self._databases.create(name, template=EMPTY_TEMPLATE, in_utf8=True)
             caveat = f"{THE_COPY} has only the schema of the test database, because the project {obstacle}"
             return Declarations([caveat])
 
