@@ -8,7 +8,8 @@ import pytest
 
 from fencepost.drivers.instruments import Instruments
 from fencepost.errors import ConfigError
-from fencepost.storage.base import MAX_STORAGE_BYTES, LockUnavailable, ServerStorage, is_busy_message
+from fencepost.storage.base import MAX_STORAGE_BYTES, LockUnavailable, ServerStorage
+from fencepost.storage.busy import is_busy
 from fencepost.storage.files import FileStorage
 from fencepost.storage.resources import Resources
 from fencepost.storage.sqlite_files import IntegrityChecker
@@ -138,7 +139,7 @@ def test_committed_rows_are_read_while_a_writer_holds_the_lock(storage, connecti
 def test_a_lock_keeps_writers_out_until_its_context_ends(writes, storage, connection, tmp_path):
     with storage.locked(tmp_path, writes=writes), pytest.raises(sqlite3.OperationalError) as raised:
         connection.execute("INSERT INTO jobs VALUES ('a')")
-    assert is_busy_message(str(raised.value))
+    assert is_busy(raised.value)
     connection.execute("INSERT INTO jobs VALUES ('a')")
 
 

@@ -26,7 +26,7 @@ from fencepost.model.base import LOCKED
 from fencepost.model.generated import masked
 from fencepost.program import versions
 from fencepost.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
-from fencepost.storage.base import is_busy_message
+from fencepost.storage.busy import is_busy
 from fencepost.storage.redis.confinement import Confinement
 
 VARIABLE = "FENCEPOST_RECORDER"
@@ -131,7 +131,7 @@ def _thrown(label: str, error: BaseException) -> Thrown:
     names = [type(error).__name__]
     if error.__cause__ is not None:  # an error of ``observe`` is recorded by its cause
         names.append(type(error.__cause__).__name__)
-    if any(is_busy_message(str(cause)) for cause in exception_chain(error)):
+    if any(map(is_busy, exception_chain(error))):
         names.append(LOCKED.error)
     return Thrown(label, tuple(names), str(error))
 

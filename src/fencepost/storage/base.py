@@ -1,6 +1,5 @@
 """The interface between the engine and the storage in which a target keeps its state."""
 
-import re
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
@@ -23,13 +22,6 @@ SnapshotT = TypeVar("SnapshotT")
 MIB = 2**20
 # Hundreds of snapshots are kept in memory, and one is restored for each trial, so they must be small.
 MAX_STORAGE_BYTES = 32 * MIB
-
-_BUSY_MESSAGE = re.compile(
-    r"database (table |schema )?is locked"  # SQLite
-    r"|due to lock timeout|deadlock detected(?! by)"  # PostgreSQL, but not the import lock of Python
-    r"|\b(DeadlockDetected|LockNotAvailable)(Error)?\b|'(40P01|55P03)'"  # the same, as drivers print their SQLSTATE
-    r"|used memory > 'maxmemory'"  # Redis
-)
 
 
 class LockUnavailable(Exception):
@@ -242,14 +234,6 @@ class RestlessStorage(Protocol):
 
     def settle(self, directory: Path) -> None:
         """Make sure that no lock is released from now until the next request, however late that comes."""
-
-
-def is_busy_message(text: str) -> bool:
-    """Return whether an error message says that a storage is temporarily unavailable.
-
-    Use this only if the text is all that is left of the error, as in a log. Otherwise, ``is_busy`` is more reliable.
-    """
-    return _BUSY_MESSAGE.search(text) is not None
 
 
 def require_small(size: int) -> None:

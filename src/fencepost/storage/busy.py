@@ -4,15 +4,21 @@ The error code decides, because a PostgreSQL server may word its messages in any
 quote data. The text counts only if there is no code.
 """
 
+import re
 import sqlite3
 
 from fencepost.backends.postgres.client import ErrorFields
 from fencepost.drivers.postgres import LOCK_NOT_AVAILABLE
 from fencepost.errors import exception_chain
 from fencepost.program.postgres_exchange import DEADLOCK_DETECTED
-from fencepost.storage.base import is_busy_message
 from fencepost.storage.sqlite_files import primary_code
 
+_BUSY_MESSAGE = re.compile(
+    r"database (table |schema )?is locked"  # SQLite
+    r"|due to lock timeout|deadlock detected(?! by)"  # PostgreSQL, but not the import lock of Python
+    r"|\b(DeadlockDetected|LockNotAvailable)(Error)?\b|'(40P01|55P03)'"  # the same, as drivers print their SQLSTATE
+    r"|used memory > 'maxmemory'"  # Redis
+)
 # NOWAIT has the SQLSTATE of a lock timeout, but it is an answer that the caller has asked for. Only the routine that
 # reports the error tells them apart. The timeouts that the proxy simulates name none.
 _TIMEOUT_ROUTINES = ("ProcessInterrupts", None)
@@ -31,6 +37,14 @@ def is_busy(error: BaseException) -> bool:
         if verdict is not None and ErrorFields.of(cause).message in text:
             return verdict
     return is_busy_message(text)
+
+
+def is_busy_message(text: str) -> bool:
+    """Return whether an error message says that a storage is temporarily unavailable.
+
+    Use this only if the text is all that is left of the error, as in a log. Otherwise, ``is_busy`` is more reliable.
+    """
+    return _BUSY_MESSAGE.search(text) is not None
 
 
 def _verdict_of_code(error: BaseException) -> bool | None:

@@ -10,7 +10,7 @@ from fencepost.errors import Unsupported
 from fencepost.program import worker_events
 from fencepost.program.deployment import PausedWorker
 from fencepost.program.worker_protocol import JOB_NAMES
-from fencepost.storage.base import is_busy_message
+from fencepost.storage.busy import is_busy_message
 from fencepost.workers import messages
 from fencepost.workers.baseline import UNSEEN_STORAGE, Baseline
 from fencepost.workers.config import Guarantee

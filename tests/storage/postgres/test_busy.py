@@ -15,8 +15,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from fencepost.errors import ConfigError
 from fencepost.guard.addresses import ServerURL
-from fencepost.storage.base import is_busy_message
-from fencepost.storage.busy import is_busy
+from fencepost.storage.busy import is_busy, is_busy_message
 from fencepost.storage.postgres.external_server import ExternalPostgresServer
 from fencepost.storage.postgres.server import PostgresServer
 
