@@ -285,7 +285,7 @@ def _make_tables(con: _Connection) -> None:
 def _connect(url: str) -> _Connection:
     if type(url) is not str or not url:
         raise ValueError("url must be a non-empty str, such as postgresql://user@host/name")
-    return psycopg.connect(url, autocommit=True)
+    return psycopg.connect(url, autocommit=True, client_encoding="UTF8")  # in SQL_ASCII, text would arrive as bytes
 
 
 def enqueue(con: _Connection, event: dict[str, Any], now_ms: int, ttl_ms: int, max_attempts: int = 3) -> bool:

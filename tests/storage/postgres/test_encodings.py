@@ -7,6 +7,7 @@ import psycopg2
 import pytest
 
 import fencepost
+from fencepost import worker_postgres
 from fencepost.backends.postgres import client
 from fencepost.program.postgres_admin import while_read
 from fencepost.races.servers import SERVER_VARIABLE
@@ -81,6 +82,14 @@ def test_a_snapshot_restores_what_any_client_has_written(server_url, client_enco
             execute(url, client_encoding, "DELETE FROM people")
             write_snapshot(connection, snapshot, expect_one_row=False)
         assert execute(url, client_encoding, "TABLE people") == [("Zoë",)]
+
+
+def test_the_shipped_queue_returns_text(server_url):
+    with fencepost.postgres(server_url.text) as url, contextlib.closing(worker_postgres.open_queue(str(url))) as queue:
+        worker_postgres.enqueue(queue, {"id": "a", "qty": 1}, now_ms=0, ttl_ms=1000)
+        ticket = worker_postgres.claim(queue, "w", now_ms=0)
+        assert (ticket["id"], ticket["owner"]) == ("a", "w")
+        assert worker_postgres.finish(queue, ticket, "ok", now_ms=0) == "done"
 
 
 def test_a_reproducer_can_lock_the_tables(server_url):

@@ -41,10 +41,7 @@ FAULTS = {
     ),
     # Real processes seldom meet within one statement. With the sleep, any two claims of a round choose the same job.
     "crowd": (" LIMIT 1 FOR UPDATE SKIP LOCKED)", " LIMIT 1) AND pg_sleep(0.1) IS NOT NULL"),
-    "server": (
-        "    return psycopg.connect(url, autocommit=True)\n",
-        "    con = psycopg.connect(url, autocommit=True, options='-csynchronous_commit=off')\n    return con\n",
-    ),
+    "server": ("connect(url, autocommit=True,", "connect(url, autocommit=True, options='-csynchronous_commit=off',"),
 }
 """For each technique, a replacement in the source that introduces a fault which it must find."""
 
