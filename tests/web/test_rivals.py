@@ -196,7 +196,8 @@ def test_a_number_that_falls_is_set_to_what_one_request_takes():
 
 def test_a_number_that_rises_becomes_the_limit_and_a_likely_name_goes_first():
     changed = {PRODUCT: row("products", 1, 1, 30, 500, 10, 5)}
-    assert guesses(READ_PRODUCT, changed=changed) == ["products.stock set to 5", "products.weight set to 5"]
+    expected = ["products.stock set to 5", "products.weight set to 5", "products.price set to 5"]
+    assert guesses(READ_PRODUCT, changed=changed) == expected
 
 
 def test_the_count_or_the_sum_of_children_becomes_the_limit_if_the_request_reads_them():
@@ -210,4 +211,5 @@ def test_the_count_or_the_sum_of_children_becomes_the_limit_if_the_request_reads
 def test_null_may_be_a_counter_at_zero_or_no_limit():
     before = row("products", 1, 1, 30, None, None, None)
     changed = {before: row("products", 1, 1, 30, None, None, 1)}
-    assert guesses(READ_PRODUCT, rows=rows_of(TABLES, [before]), changed=changed) == ["products.stock set to 1"]
+    found = guesses(READ_PRODUCT, rows=rows_of(TABLES, [before]), changed=changed)
+    assert found == ["products.stock set to 1", "products.price set to 1"]
