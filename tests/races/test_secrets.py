@@ -19,6 +19,7 @@ ACCOUNTS = (
     ],
 )
 SETTINGS = ("settings", ["key", "value"], [["mail_password", "s3cr3t"], ["title", "Shop"]])
+TOKENS = ("reset_token", ["id", "code", "purpose"], [["1", "490213", "login"]])
 
 
 @pytest.mark.parametrize(
@@ -29,13 +30,14 @@ SETTINGS = ("settings", ["key", "value"], [["mail_password", "s3cr3t"], ["title"
         ("Key (a)=(hunter2!) already exists", "Key (a)=(***) already exists"),
         ("charge('open sesame', 'dark')", "charge('***', 'dark')"),
         ("-> s3cr3t, Shop", "-> ***, Shop"),
+        ("-> 1, 490213, login", "-> 1, ***, login"),
         ("""WHERE "pin" = 'it''s' AND name = 'ann'""", """WHERE "pin" = '***' AND name = 'ann'"""),
         ("login({'password': 'guess'})", "login({'password': '***'})"),
         ("the row with key=sk_live_4eC39HqLyjWDarjtT1zd is", "the row with key=sk_l... is"),
     ],
 )
 def test_a_secret_is_hidden(text, expected):
-    assert Secrets([ACCOUNTS, SETTINGS]).conceal(text) == expected
+    assert Secrets([ACCOUNTS, SETTINGS, TOKENS]).conceal(text) == expected
 
 
 @pytest.mark.parametrize(
@@ -43,6 +45,7 @@ def test_a_secret_is_hidden(text, expected):
     [
         "UPDATE oauth2_provider_accesstoken2 SET password_changed_at = '2026-01-02 03:04:05', productattributevalue",
         'MultipleObjectsReturned: violates "auth_user_username_key" at /orders/700000001/lines/2',
+        "raised OAuth2AuthenticationError in oauth2_provider_application_pkey",
     ],
 )
 def test_names_and_ordinary_values_stay(text):
@@ -53,7 +56,14 @@ def test_random_tokens_of_the_usual_forms_are_abbreviated():
     generator = random.Random(0)
     for _ in range(300):
         data = generator.randbytes(24)
-        for token in (data.hex(), str(uuid.UUID(bytes=data[:16])), base64.urlsafe_b64encode(data).decode()):
+        tokens = [
+            data.hex(),
+            data[:8].hex(),
+            str(uuid.UUID(bytes=data[:16])),
+            base64.urlsafe_b64encode(data).decode(),
+            base64.b32encode(data[:10]).decode(),  # the secret of a one-time password, or the id of an AWS key
+        ]
+        for token in tokens:
             assert Secrets([]).conceal(f"({token})") == f"({token[:4]}...)"
 
 

@@ -25,6 +25,8 @@ _NAME = re.compile(
     rf"{SECRET_NAME.pattern}|passphrase|(access|private|session|signing|encryption).?key|(^|[_.])(pin|otp|pwd|dsn)$",
     re.IGNORECASE,
 )
+_GENERIC_COLUMNS = ("key", "code", "value")
+"""Such a column is named by its table, as in ``api_token.key``."""
 _NO_SECRET = re.compile(r"\d{4}-\d\d-\d\d.*|true|false|none|-?\d+\.\d+", re.IGNORECASE)
 """As in ``password_changed_at``."""
 _ASSIGNMENT = re.compile(r"""(?P<before>(?P<name>\w+)['"]?\s*[=:]\s*)'(?:[^']|'')+'""")
@@ -45,7 +47,7 @@ class Secrets:
         for name, columns, rows in tables:
             self._names.update([*name.split("."), *columns])
             for row in rows:
-                stored.update(_secret_values(dict(zip(columns, row, strict=True))))
+                stored.update(_secret_values(name, dict(zip(columns, row, strict=True))))
         self._stored = sorted(stored, key=len, reverse=True)  # one may be a part of another
 
     @classmethod
@@ -88,23 +90,27 @@ class Secrets:
 
 def looks_random(word: str) -> bool:
     """A name, such as that of a constraint or a class, consists of real words, and has hardly any numbers in it."""
-    syllables = _SYLLABLE.findall(word)
-    pairs = [pair for part in _SEPARATOR.split(word) for pair in pairwise(_SYLLABLE.findall(part))]
+    parts = _SEPARATOR.split(word)
+    if any(len(part) >= MIN_TOKEN_LENGTH and part in (part.lower(), part.upper()) for part in parts):
+        return True  # a name that long marks where its words begin
+    pairs = [pair for part in parts for pair in pairwise(_SYLLABLE.findall(part))]
     odd_joints = sum(min(map(len, pair)) <= 2 for pair in pairs)
-    numbers = sum(map(str.isdecimal, syllables))
-    return odd_joints >= 3 or numbers >= 3 or any(len(syllable) >= MIN_TOKEN_LENGTH for syllable in syllables)
+    syllables = _SYLLABLE.findall(word)
+    has_short_syllables = len(word) < 5 * len(syllables)  # unlike OAuth2AuthenticationError
+    return (odd_joints >= 3 and has_short_syllables) or sum(map(str.isdecimal, syllables)) >= 3
 
 
-def _secret_values(row: Mapping[str, object]) -> Iterator[str]:
+def _secret_values(table: str, row: Mapping[str, object]) -> Iterator[str]:
     """A secret may be within JSON, or in a row of settings beside its name."""
     texts = {column: value for column, value in row.items() if isinstance(value, str)}
     setting = next((texts[column] for column in ("key", "name") if column in texts), "")
     for column, text in texts.items():
         name = setting if column == "value" else column
+        is_in_table_of_secrets = column in _GENERIC_COLUMNS and bool(_NAME.search(table))
         for leaf in leaves_of(text):
             is_count = leaf.text.isdecimal() and "token" in (name + leaf.path).lower()  # as in `tokens_left`
             is_possible = len(leaf.text) >= MIN_SECRET_LENGTH and not is_count and not _NO_SECRET.fullmatch(leaf.text)
-            if is_possible and _NAME.search(name + leaf.path):
+            if is_possible and (is_in_table_of_secrets or _NAME.search(name + leaf.path)):
                 yield leaf.text
 
 
