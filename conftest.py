@@ -2,11 +2,36 @@
 
 import os
 import signal
+import zlib
 from collections.abc import Iterator
 from unittest import mock
 
 import pytest
 from hypothesis.internal.conjecture import providers
+
+SLICES = 3
+"""With a third of the slow tests, ``.ci/run`` takes about an hour on two cores."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--slice",
+        metavar="COMMIT",
+        type=lambda commit: int(commit, 16) % SLICES,
+        help=f"run the essential tests, and the one of {SLICES} slices of the other files that this hash selects",
+    )
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if (chosen := config.getoption("slice")) is not None:
+        config.hook.pytest_deselected(items=[item for item in items if not _is_in_slice(item, chosen)])
+        items[:] = [item for item in items if _is_in_slice(item, chosen)]
+
+
+def _is_in_slice(item: pytest.Item, chosen: int) -> bool:
+    """A file stays together, because its tests share servers."""
+    file, _, _ = item.nodeid.partition("::")
+    return item.get_closest_marker("essential") is not None or zlib.crc32(file.encode()) % SLICES == chosen
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -39,7 +39,7 @@ jobs:
   # The tests that the README's command leaves out, and a sample of the mutation tests.
   slow:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -15,6 +15,8 @@ from tests.cli.helpers import COMMAND, environment, fencepost
 from tests.guard import support
 from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES
 
+pytestmark = pytest.mark.essential
+
 PASSWORD = "s3cr%t"  # noqa: S105 - of a server that the tests start
 JOBS = """
 import os, psycopg

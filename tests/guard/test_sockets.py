@@ -9,6 +9,8 @@ import pytest
 from tests.cli.helpers import COMMAND, environment, written
 from tests.guard.support import EXIT_INVALID, EXIT_UNKNOWN, EXIT_VALID, NOTES_IN_FILES, REDIS_DELETE, check, listener
 
+pytestmark = pytest.mark.essential
+
 SHOP = """
 import socket, sqlite3
 def charge(amount):

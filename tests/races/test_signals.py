@@ -11,6 +11,8 @@ import pytest
 import fencepost
 from fencepost.host.signals import postponing_termination, uninterrupted
 
+pytestmark = pytest.mark.essential
+
 SCRIPT = """
 import asyncio, os, signal, sqlite3, sys, fencepost
 

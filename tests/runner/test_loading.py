@@ -9,7 +9,7 @@ from fencepost.storage.resources import Resources
 from tests.check_files import RACY, REDIS_LIST, write_check_file
 from tests.cli.helpers import COMMAND, ROOT, run
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 POSTGRES_TABLE = """
 import psycopg

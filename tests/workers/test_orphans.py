@@ -6,7 +6,7 @@ from fencepost.results import Reproduction
 from fencepost.runner import Check, Status
 from tests.workers.check_files import runner_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.essential]
 
 SPOOL = """
 import os, pathlib, signal, time

@@ -18,6 +18,8 @@ from tests.workers.check_files import (
     write_check_file,
 )
 
+pytestmark = pytest.mark.essential
+
 
 def test_a_worker_cannot_connect_to_another_redis(other_redis, tmp_path):
     other_redis.admin.execute("RPUSH", "jobs", "real")

@@ -21,6 +21,8 @@ from fencepost.failpoints import on_failpoint
 from fencepost.traces import CallTrace
 from fencepost.tracing import Recording
 
+pytestmark = pytest.mark.essential
+
 DATA = Path("data")
 COUNTED_BOTH = {((1, 2), False), ((2, 1), False)}
 

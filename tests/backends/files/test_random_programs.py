@@ -13,6 +13,8 @@ from fencepost.engine.process_host import ProcessHost
 from fencepost.schedules.footprints import Space
 from tests.backends.brute_force import BrokenIndependence
 
+pytestmark = pytest.mark.essential
+
 
 class Client:
     """Each operation is one step. A client starts with a descriptor of "a", and gets another one by opening a file."""

@@ -11,6 +11,8 @@ from fencepost.backends.redis.footprints import ALL_KEYS
 from fencepost.schedules.footprints import OPAQUE
 from tests.backends.brute_force import BrokenIndependence
 
+pytestmark = pytest.mark.essential
+
 SCRIPT = "return(redis.call('incrby','b',ARGV[1]))"
 TOPICS = {
     "strings": [

@@ -8,6 +8,8 @@ from fencepost.schedules.independence import Independence
 from tests.backends.sql.comparison import BrokenIndependence, laboratory
 from tests.backends.sql.programs import CLOCK, FOREIGN_KEYS, Program, random_programs
 
+pytestmark = pytest.mark.essential
+
 
 @pytest.fixture(scope="module")
 def lab():

@@ -8,6 +8,8 @@ from tests.backends.sql.comparison import BrokenIndependence
 from tests.backends.sqlite.helpers import MODES
 from tests.backends.sqlite.programs import ATTACHED, Program, laboratory, laboratory_with_attached, random_programs
 
+pytestmark = pytest.mark.essential
+
 READ = "SELECT value FROM item WHERE id = 1"
 WRITE = "UPDATE item SET value = value + 1 WHERE id = 1"
 OTHER_WRITE = "UPDATE item SET value = value + 1 WHERE id = 2"

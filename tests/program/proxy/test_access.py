@@ -21,6 +21,8 @@ from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.program.postgres_wire import FromServer, WireMessage
 from tests.program.proxy.observers import DRIVERS, TIMEOUT_S, fetch
 
+pytestmark = pytest.mark.essential
+
 NOBODY = 65534
 STARTUP = b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0"
 AUTHENTICATION_OK = b"R\0\0\0\x08\0\0\0\0"

@@ -14,6 +14,8 @@ from fencepost.runner import Check, Runner, RunSettings, Status
 from fencepost.storage.postgres.databases import Databases
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 
+pytestmark = pytest.mark.essential
+
 COUNTER = """
 import psycopg
 def open(url):

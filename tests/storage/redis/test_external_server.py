@@ -20,6 +20,8 @@ from tests.check_files import REDIS_LIST
 from tests.cli.helpers import COMMAND, INBOX, environment, fencepost, gate, written
 from tests.guard.support import check
 
+pytestmark = pytest.mark.essential
+
 EMPTY_KEYSPACE = b"# Keyspace\r\n"
 TWO_COMMANDS = REDIS_LIST + """def put(q, text: str): q.rpush("jobs", text), q.rpush("jobs", text)\n"""
 FROM_THE_IMPORT = """
