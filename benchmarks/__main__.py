@@ -14,8 +14,8 @@ from benchmarks.errors import BenchmarkError
 from benchmarks.parts import first_finding, overhead, postgres_queues, schedules, sqlite_queues
 from benchmarks.rounds import Rounds
 from benchmarks.tables import Table
-from fencepost.errors import ConfigError
-from fencepost.text import counted, printable_lines
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import counted, printable_lines
 
 EXIT_MEASURED = 0
 EXIT_FAILED = 1

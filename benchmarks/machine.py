@@ -10,8 +10,8 @@ from pathlib import Path
 import psutil
 
 from benchmarks.errors import BenchmarkError
-from fencepost.host import usable_cpus
-from fencepost.text import counted
+from fencepost.base.host import usable_cpus
+from fencepost.base.text import counted
 
 
 def describe() -> list[str]:

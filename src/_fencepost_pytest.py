@@ -83,8 +83,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def _platform_problem() -> str | None:
     """Ask this before importing the engine, which is impossible on Windows."""
-    from fencepost.errors import ConfigError  # noqa: PLC0415 - see above
-    from fencepost.host import require_supported_platform  # noqa: PLC0415 - see above
+    from fencepost.base.errors import ConfigError  # noqa: PLC0415 - see above
+    from fencepost.base.host import require_supported_platform  # noqa: PLC0415 - see above
 
     try:
         require_supported_platform()

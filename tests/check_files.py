@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from fencepost.runner import Check, Result, Runner, RunSettings
+from fencepost.gate.runner import Check, Result, Runner, RunSettings
 
 COUNTERS = """
 import sqlite3

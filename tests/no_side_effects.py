@@ -86,7 +86,7 @@ def import_every_module() -> None:
 def use_instruments() -> None:
     """Install the instruments, enter each of their contexts, and leave them again."""
     with reporting_changes("Instruments"):
-        instruments = importlib.import_module("fencepost.drivers.instruments").Instruments()
+        instruments = importlib.import_module("fencepost.storage.interception.instruments").Instruments()
         with (
             instruments.installed(),
             instruments.watching(lock_timeout_ms=0, sql_follows_clock=True),
@@ -99,8 +99,8 @@ def use_instruments() -> None:
 
 def load_target(path: Path) -> None:
     """Load a check file under the guard, and leave both contexts again."""
-    guard = importlib.import_module("fencepost.guard")
-    loading = importlib.import_module("fencepost.runner.loading")
+    guard = importlib.import_module("fencepost.storage.guard")
+    loading = importlib.import_module("fencepost.gate.runner.loading")
     import_path = list(sys.path)
     environment = dict(os.environ)
     real_sleep = time.sleep

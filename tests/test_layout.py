@@ -1,4 +1,4 @@
-"""Imports go one way. ``docs/architecture.md`` explains the layers."""
+"""Rules for imports, besides the layers that import-linter enforces."""
 
 import ast
 import graphlib
@@ -10,35 +10,7 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "src" / "fencepost"
-EXAMPLES_OF_KINDS = PACKAGE / "explain" / "kinds"  # check files, which the package only prints
-
-LAYERS = [
-    {"__init__", "__main__"},
-    {"cli", "chaos"},
-    {"runner"},
-    {"registry", "web"},
-    {"exercises", "workers", "races"},
-    {"techniques"},
-    {"report"},
-    {"diagnosis", "explain"},
-    {"reproducer", "engine"},
-    {"target"},
-    {"storage"},
-    {"backends"},
-    {"drivers"},
-    {"guard", "schedules"},
-    {"violations"},
-    {"problems", "public_tools"},
-    {"timeline", "results", "histories"},
-    {"model", "failpoints", "notices", "host", "diagnostics"},
-    {"tracing"},
-    {"traces"},
-    {"declarations", "errors", "explored", "kinds", "patching", "program", "settings", "stats", "text"},
-]
-"""From top to bottom. A part of the package may import itself, and the parts in lower layers."""
-
-PUBLIC_ALIASES = {"fencepost.model.worker"}
-"""Modules that only re-export a name under a path that printed reproducers contain."""
+EXAMPLES_OF_KINDS = PACKAGE / "findings" / "explain" / "kinds"  # check files, which the package only prints
 
 PURE_MODULES = {
     "__future__",
@@ -69,17 +41,17 @@ LINUX_ONLY = re.compile(
 
 MAY_USE_LINUX = (
     # These have an alternative for macOS.
-    "fencepost.host",
+    "fencepost.base.host",
     "fencepost.program.host",
     "fencepost.program.processes",
     # These need Linux by nature, and ask first, or are reached only through a module that does.
     "fencepost.schedules.sleeping",
-    "fencepost.storage.faketime",
-    "fencepost.techniques.disk",
-    "fencepost.techniques.syscalls",
+    "fencepost.storage.time.faketime",
+    "fencepost.gate.techniques.disk",
+    "fencepost.gate.techniques.syscalls",
     "fencepost.web.replay.kernel",
     "fencepost.web.replay.limits",
-    "fencepost.workers",
+    "fencepost.gate.workers",
 )
 
 
@@ -119,30 +91,6 @@ def top_level_imports_of(files):
     return {name.partition(".")[0] for file in files for name in imports_of(file)} - {""}
 
 
-def part_of(module):
-    _, _, rest = module.partition(".")
-    return rest.partition(".")[0] or "__init__"
-
-
-def layer_of(module):
-    (index,) = (index for index, parts in enumerate(LAYERS) if part_of(module) in parts)
-    return index
-
-
-def test_every_part_of_the_package_has_a_layer():
-    assert set(map(part_of, MODULES)) == set().union(*LAYERS)
-
-
-def test_a_part_imports_only_lower_layers():
-    upward = [
-        f"{module} imports {imported}"
-        for module in MODULES.keys() - PUBLIC_ALIASES
-        for imported in own_imports_of(module)
-        if part_of(imported) != part_of(module) and layer_of(imported) <= layer_of(module)
-    ]
-    assert not upward, "\n".join(upward)
-
-
 def test_there_are_no_import_cycles():
     graph = {module: own_imports_of(module) for module in MODULES}
     assert set(graphlib.TopologicalSorter(graph).static_order()) >= MODULES.keys()  # it raises for a cycle
@@ -151,11 +99,6 @@ def test_there_are_no_import_cycles():
 def test_the_package_has_no_relative_imports():
     """They would hide from the tests above."""
     assert [module for module, file in MODULES.items() if any(name.startswith(".") for name in imports_of(file))] == []
-
-
-def test_the_runtime_of_reproducers_needs_nothing_else_of_the_package():
-    runtime = [module for module in MODULES if part_of(module) == "program"]
-    assert {part_of(imported) for module in runtime for imported in own_imports_of(module)} == {"program"}
 
 
 def linux_only_names_in(file):

@@ -8,7 +8,7 @@ from benchmarks.rounds import Rounds
 from benchmarks.tables import Figure, Table
 from benchmarks.workloads import throughput
 from benchmarks.workloads.postgres_loops import QUEUES
-from fencepost.text import counted
+from fencepost.base.text import counted
 
 BASELINE = "held"
 WORKERS = {counted(count, "worker"): count for count in (1, 8)}

@@ -7,8 +7,8 @@ from statistics import median
 
 from fencepost.cli.bench import DURABLE_PRAGMAS
 from fencepost.cli.measurement import measure_turn
-from fencepost.guard.policy import Policy
-from fencepost.report.bench import JOB_OPERATIONS
+from fencepost.gate.report.bench import JOB_OPERATIONS
+from fencepost.storage.guard.policy import Policy
 
 
 @dataclass(frozen=True)

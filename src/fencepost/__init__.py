@@ -12,12 +12,9 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fencepost.declarations import at_least_once, busy, compensated, setup, unchecked
-from fencepost.host import require_supported_platform
-from fencepost.model.base import Call, Model, Raised, Step, Ticket
-from fencepost.model.lease_queue import LeaseQueue
-from fencepost.program.inside import did
-from fencepost.public_tools import (
+from fencepost.base.declarations import at_least_once, busy, compensated, setup, unchecked
+from fencepost.base.host import require_supported_platform
+from fencepost.gate.reproducer.public_tools import (
     at_once,
     awaited,
     before_statement,
@@ -37,6 +34,9 @@ from fencepost.public_tools import (
     while_read,
     while_written,
 )
+from fencepost.model.base import Call, Model, Raised, Step, Ticket
+from fencepost.model.lease_queue import LeaseQueue
+from fencepost.program.inside import did
 
 if TYPE_CHECKING:
     from fencepost.races.postgres import postgres
@@ -44,6 +44,8 @@ if TYPE_CHECKING:
     from fencepost.races.reports import Report
     from fencepost.races.sqlite import sqlite
     from fencepost.schedules.executions import Inconclusive, Refusal
+
+__path__.append(str(Path(__file__).with_name("_moved")))  # the import paths of earlier releases
 
 _LAZY = {
     "Inconclusive": "fencepost.schedules.executions",
@@ -123,7 +125,7 @@ def checks(
         block_network: Whether to refuse all other outgoing connections, as for ``--block-network``.
     """
     require_supported_platform()
-    from fencepost.cli.suite import make_test  # noqa: PLC0415 - imports pytest
+    from fencepost.gate.plugin.user_suite import make_test  # noqa: PLC0415 - imports pytest
 
     caller = Path(sys._getframe(1).f_globals["__file__"])  # noqa: SLF001 - documented, despite the underscore
     return make_test(caller.parent / file, seed, effort, allow_hosts, block_network=block_network)

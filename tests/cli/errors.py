@@ -5,7 +5,7 @@
 import re
 import subprocess
 
-from fencepost.results import Verdict
+from fencepost.gate.results import Verdict
 
 
 def error_message(process: subprocess.CompletedProcess[str]) -> str:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.runner import Check, RunSettings, Status
+from fencepost.gate.runner import Check, RunSettings, Status
 from tests.check_files import run_check, write_check_file
 
 CHECK_FILE = """

@@ -4,8 +4,8 @@ from types import ModuleType
 
 import pytest
 
+from fencepost.base.errors import ConfigError
 from fencepost.cli.drafting import draft_for
-from fencepost.errors import ConfigError
 from tests.cli.errors import error_message
 from tests.cli.helpers import PLAIN_COMMAND, run
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from fencepost.report.explore import best_variant_lines
-from fencepost.runner import Check, Result, Runner, Status
+from fencepost.gate.report.explore import best_variant_lines
+from fencepost.gate.runner import Check, Result, Runner, Status
 from tests.cli.errors import error_message
 from tests.cli.helpers import INBOX, fencepost
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.queries import steps
 from tests.model.counter import Counter

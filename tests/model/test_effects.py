@@ -2,11 +2,11 @@
 
 import pytest
 
-from fencepost.declarations import Delivery
-from fencepost.kinds import Kind
+from fencepost.base.declarations import Delivery
+from fencepost.findings.kinds import Kind
+from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import Attempt, EffectRules
 from fencepost.program.effect_log import describe_arguments
-from fencepost.traces import EffectCall
 
 pytestmark = pytest.mark.unit
 

@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from multiprocessing.pool import ThreadPool
 
-from fencepost.results import random_seed
-from fencepost.runner import Status
+from fencepost.gate.results import random_seed
+from fencepost.gate.runner import Status
 from tests.mutation.corpus import EXERCISES, Expectation, Implementation, implementations
 from tests.mutation.record import Record, load_record, save_record, score_table
 from tests.mutation.tester import EXPECTED_STATUS, QUICK_CHECKS, MutationTester, Options, Outcome

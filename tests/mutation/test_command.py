@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fencepost.runner import Check, Result, Status
+from fencepost.gate.runner import Check, Result, Status
 from tests.mutation.__main__ import Tally, account_for, summary
 from tests.mutation.corpus import find_implementation
 from tests.mutation.tester import MutationTester, Options

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fencepost.runner import Check, Result, Runner, RunSettings, Status
+from fencepost.gate.runner import Check, Result, Runner, RunSettings, Status
 from tests.mutation.corpus import Expectation, Implementation, shipped_file
 from tests.mutation.record import Findings, Record
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.gate.reproducer.standalone import standalone
 from fencepost.program.file_patch import intercept_files
-from fencepost.reproducer.standalone import standalone
 
 REPRODUCER = """\
 from pathlib import Path

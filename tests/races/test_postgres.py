@@ -14,10 +14,10 @@ import psycopg
 import pytest
 
 import fencepost
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerURL
-from fencepost.guard.rules import guard
+from fencepost.base.errors import ConfigError
 from fencepost.races.servers import SERVER_VARIABLE, _embedded_server
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.guard.rules import guard
 
 INVALID_URL = "postgresql://ann:hunter2@localhost:port"
 # The server is started by a thread that ends before the database is used.

@@ -18,7 +18,7 @@ import freezegun
 import pytest
 
 import fencepost
-from fencepost.kinds import Kind
+from fencepost.findings.kinds import Kind
 from fencepost.schedules.executions import Execution
 from tests.races.clients import sqlite_clients
 

@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 import fencepost
-from fencepost.host.signals import postponing_termination, uninterrupted
+from fencepost.base.host.signals import postponing_termination, uninterrupted
 
 pytestmark = pytest.mark.essential
 

@@ -9,7 +9,7 @@ import pytest
 import sqlalchemy
 
 import fencepost
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 
 COUNTER = "CREATE TABLE counter (id INTEGER PRIMARY KEY, value INT); INSERT INTO counter VALUES (1, 0);"
 READ = "SELECT value FROM counter WHERE id = 1"

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from fencepost.engine.process_host import ActorExited, ProcessHost
+from fencepost.gate.engine.process_host import ActorExited, ProcessHost
 from fencepost.schedules import participant, scheduler
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import HiddenWait, Inconclusive, Wait

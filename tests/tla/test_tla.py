@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.exercises.client_model import RECEIVER
-from fencepost.exercises.model import client, worker
-from fencepost.exercises.worker_model import JOB_IDS, NOTE, QTY, QUEUE, Queue
+from fencepost.gate.exercises.client_model import RECEIVER
+from fencepost.gate.exercises.model import client, worker
+from fencepost.gate.exercises.worker_model import JOB_IDS, NOTE, QTY, QUEUE, Queue
 from fencepost.model.base import Raised
 from fencepost.model.explore import StateSpace
 from tests.tla import tlc

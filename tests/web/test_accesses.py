@@ -5,9 +5,9 @@ import json
 import pytest
 import sqlalchemy
 
-from fencepost.backends.sql.dialects import POSTGRES, SQLITE
 from fencepost.races.servers import choose_server
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.sql.dialects import POSTGRES, SQLITE
 from fencepost.web.orms.sqlalchemy import hook
 from fencepost.web.recording.accesses import read_sql
 from fencepost.web.recording.traces import RequestTrace

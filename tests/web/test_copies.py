@@ -15,8 +15,8 @@ import sqlalchemy as sa
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from fencepost.backends.postgres.client import QueryFailed
 from fencepost.races.servers import choose_server
+from fencepost.storage.postgres.client import QueryFailed
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for

@@ -14,7 +14,7 @@ import pytest
 import requests
 import responses
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.web.options import parse_effects
 from fencepost.web.replay.effects import report_effects
 from fencepost.web.replay.effects.names import kind_of_effect

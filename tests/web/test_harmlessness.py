@@ -10,9 +10,9 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from fencepost.backends.postgres.client import Client
 from fencepost.program.processes import is_alive
 from fencepost.races.servers import choose_server
+from fencepost.storage.postgres.client import Client
 from fencepost.web.channel import Channel
 from fencepost.web.examination import replayer
 from fencepost.web.obstacles import Aborted

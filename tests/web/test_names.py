@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.web.examination.rivals.contests import NO_USER, PRESUMED_PRIVATE
 from fencepost.web.options import Declarations
 from fencepost.web.rules import Rank, Rule, markdown_table

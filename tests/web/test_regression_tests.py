@@ -7,8 +7,8 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from fencepost.diagnostics import Diagnostic
-from fencepost.kinds import Kind, Trigger
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Kind, Trigger
 from fencepost.web.options import Options
 from fencepost.web.records import OrmName, Recording, Snapshot
 from fencepost.web.regression.probes import Probe

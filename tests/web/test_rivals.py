@@ -5,10 +5,10 @@ import uuid
 
 import pytest
 
-from fencepost.backends.sql.analyzer import Analyzer
-from fencepost.backends.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
-from fencepost.backends.sql.dialects import POSTGRES
 from fencepost.races.observations import TableRow
+from fencepost.storage.sql.analyzer import Analyzer
+from fencepost.storage.sql.catalog import Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
+from fencepost.storage.sql.dialects import POSTGRES
 from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.examination.rivals.scarcity import MAX_GUESSES, guess_scarcities
 from fencepost.web.examination.rivals.twins import make_twin

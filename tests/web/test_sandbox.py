@@ -19,7 +19,7 @@ from pathlib import Path
 import psycopg2
 import pytest
 
-from fencepost.report.paths import relative_path
+from fencepost.findings.paths import relative_path
 from fencepost.web.orms.base import Address
 from fencepost.web.replay import kernel
 from fencepost.web.replay.descriptors import detach_descriptors, file_positions

@@ -3,7 +3,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.web.records import OrmName
 from fencepost.web.settings import ineffective_settings, parse_settings, shown_value
 

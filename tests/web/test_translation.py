@@ -5,7 +5,7 @@ from uuid import UUID
 
 import pytest
 
-from fencepost.backends.sql.queries.parameters import parameter_columns
+from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.translation import Translator
 
 pytestmark = pytest.mark.unit

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from fencepost.backends.sql.catalog import Column, Table
+from fencepost.storage.sql.catalog import Column, Table
 from fencepost.web.examination.changes import Change, Verb, distance
 from fencepost.web.examination.names import is_named_like_log, is_statistic
 from fencepost.web.records import Response

@@ -11,13 +11,13 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from fencepost.errors import ConfigError
-from fencepost.guard.policy import Policy
-from fencepost.host import usable_cpus
-from fencepost.notices import Notice
-from fencepost.results import Check, Result
-from fencepost.runner import Runner, RunnerContext
-from fencepost.settings import RunSettings
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import usable_cpus
+from fencepost.base.notices import Notice
+from fencepost.gate.results import Check, Result
+from fencepost.gate.runner import Runner, RunnerContext
+from fencepost.gate.settings import RunSettings
+from fencepost.storage.guard.policy import Policy
 
 CONNECT_TIMEOUT_S = 10
 CLUSTER_RETRIES = 3  # a machine may die in the middle of a batch

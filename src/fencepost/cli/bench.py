@@ -10,13 +10,13 @@ import signal
 import sys
 from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import changed_environment
 from fencepost.cli.in_process import guarded
 from fencepost.cli.measurement import TURN_S, Measurement, measure_turn
 from fencepost.cli.options import BenchOptions
-from fencepost.errors import ConfigError
-from fencepost.host import changed_environment
-from fencepost.report import bench
-from fencepost.settings import DATABASE_VARIABLE
+from fencepost.gate.report import bench
+from fencepost.gate.settings import DATABASE_VARIABLE
 
 DURABLE_PRAGMAS = {"journal_mode": "DELETE", "synchronous": "EXTRA"}
 """What ``--durable`` enforces: with these, SQLite keeps every commit through a power loss."""

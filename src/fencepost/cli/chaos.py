@@ -8,21 +8,21 @@ from collections.abc import Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from pathlib import Path
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Notice, Topic
 from fencepost.cli.batches import Batch, BatchPool, BatchReport, cluster_pool, local_pool
 from fencepost.cli.options import ChaosOptions
-from fencepost.errors import ConfigError
-from fencepost.notices import Notice, Topic
-from fencepost.report import messages, terminal
-from fencepost.report.display import Display
-from fencepost.report.log import NoticeLog
-from fencepost.report.outcomes import UNJUDGED, Outcome
-from fencepost.report.progress import chaos_progress
-from fencepost.report.run import Run
-from fencepost.report.verdict import decide, explain_blind_spots
-from fencepost.results import Check, Result, Status, Verdict, random_seed
-from fencepost.runner import Runner, RunnerContext
-from fencepost.runner.protocol import TechniqueInfo
-from fencepost.settings import RunSettings
+from fencepost.findings.display import Display
+from fencepost.gate.report import messages, terminal
+from fencepost.gate.report.log import NoticeLog
+from fencepost.gate.report.outcomes import UNJUDGED, Outcome
+from fencepost.gate.report.progress import chaos_progress
+from fencepost.gate.report.run import Run
+from fencepost.gate.report.verdict import decide, explain_blind_spots
+from fencepost.gate.results import Check, Result, Status, Verdict, random_seed
+from fencepost.gate.runner import Runner, RunnerContext
+from fencepost.gate.runner.protocol import TechniqueInfo
+from fencepost.gate.settings import RunSettings
 
 BATCH_S = 10  # long enough to be worth starting a runner, short enough that a lost batch costs little
 SEEDS_PER_BATCH = 1000  # more checks than fit into a batch, so that no seed is used twice

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from difflib import get_close_matches
 from pathlib import Path
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 
 TYPO_SIMILARITY = 0.8  # stricter than the default of difflib, which suggests unrelated keys
 LIST_KEYS = ("allow_host", "files", "known")

@@ -7,17 +7,17 @@ import sys
 from pathlib import Path
 from typing import cast
 
+from fencepost.base.errors import ConfigError
 from fencepost.cli.drafting import WRITE_BY_HAND, Draft, draft_for
 from fencepost.cli.in_process import guarded
 from fencepost.cli.linking import Linker
 from fencepost.cli.options import DraftOptions
-from fencepost.engine.exploration import Exploration
-from fencepost.engine.inferred import InferredModel
-from fencepost.errors import ConfigError
-from fencepost.report.answers import answer_table, distinct_answers
-from fencepost.report.draft import draft_lines, skipped_lines
-from fencepost.runner.loading import loaded_target
-from fencepost.target.source import import_error
+from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.engine.inferred import InferredModel
+from fencepost.gate.report.answers import answer_table, distinct_answers
+from fencepost.gate.report.draft import draft_lines, skipped_lines
+from fencepost.gate.runner.loading import loaded_target
+from fencepost.gate.target.source import import_error
 
 CLASS_NAME = re.compile(r"\w+(\.\w+)*(:\w+(\.\w+)*)?")
 EXPECTED_NAME = "expected MODULE:CLASS as in an import, such as diskcache:Cache or shop.orders:Cart"

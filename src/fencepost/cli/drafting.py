@@ -8,13 +8,13 @@ from dataclasses import dataclass, field
 from inspect import Parameter
 from typing import ForwardRef
 
-from fencepost.errors import ConfigError
-from fencepost.reproducer.literals import is_literal
-from fencepost.target.arguments import EXAMPLES_BY_TYPE, examples_of
-from fencepost.target.functions import signature_of
-from fencepost.target.operations import RESERVED_NAMES
-from fencepost.target.source import WORD
-from fencepost.text import one_line
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import one_line
+from fencepost.gate.reproducer.literals import is_literal
+from fencepost.gate.target.arguments import EXAMPLES_BY_TYPE, examples_of
+from fencepost.gate.target.functions import signature_of
+from fencepost.gate.target.operations import RESERVED_NAMES
+from fencepost.gate.target.source import WORD
 
 PATH_HINTS = ("path", "file", "dir", "folder", "db", "location", "url")
 """Words that suggest that a parameter is the location of the data. The likeliest come first."""

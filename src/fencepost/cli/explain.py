@@ -5,11 +5,11 @@ import sys
 from rich.text import Text
 
 from fencepost.cli.options import ExplainOptions
-from fencepost.explain.catalog import load_explanation
-from fencepost.explain.document import explanation_blocks
-from fencepost.explain.highlight import highlighted_lines
-from fencepost.kinds import Kind
-from fencepost.report.display import Display
+from fencepost.findings.display import Display
+from fencepost.findings.explain.catalog import load_explanation
+from fencepost.findings.explain.document import explanation_blocks
+from fencepost.findings.explain.highlight import highlighted_lines
+from fencepost.findings.kinds import Kind
 
 
 def run(options: ExplainOptions) -> int:

@@ -3,21 +3,21 @@
 import sys
 from functools import partial
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import changed_environment
+from fencepost.base.text import one_line
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import ExploreOptions
-from fencepost.engine.exploration import SHORT, Exploration
-from fencepost.errors import ConfigError
-from fencepost.guard.callers import raising_line_if_known
-from fencepost.host import changed_environment
+from fencepost.gate.engine.exploration import SHORT, Exploration
+from fencepost.gate.report import explore
+from fencepost.gate.results import Check, Result, Status, Variants, Verdict
+from fencepost.gate.runner import Runner, RunnerContext
+from fencepost.gate.runner.loading import loaded_target
+from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
+from fencepost.gate.settings import DATABASE_VARIABLE
+from fencepost.gate.target.target import Target
 from fencepost.model.explore import InvariantViolated
-from fencepost.report import explore
-from fencepost.results import Check, Result, Status, Variants, Verdict
-from fencepost.runner import Runner, RunnerContext
-from fencepost.runner.loading import loaded_target
-from fencepost.runner.variants import WHOLE_REPLAY, best_variant
-from fencepost.settings import DATABASE_VARIABLE
-from fencepost.target.target import Target
-from fencepost.text import one_line
+from fencepost.storage.guard.callers import raising_line_if_known
 
 ERASE_LINE = "\033[K"  # the ANSI sequence that erases from the cursor to the end of the line
 

@@ -6,19 +6,19 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.cli import plugin
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import IMPORT_ROOT, changed_environment
+from fencepost.base.text import redact
 from fencepost.cli.options import GateOptions
-from fencepost.cli.plugin.hooks import GatePlugin
-from fencepost.cli.plugin.settings import GateSettings
-from fencepost.errors import ConfigError
-from fencepost.guard import environment
-from fencepost.guard.addresses import ServerKind, parse_option
-from fencepost.host import IMPORT_ROOT, changed_environment
-from fencepost.report.outcomes import UNJUDGED, path_of
-from fencepost.report.verdict_json import PreviousRun, read_previous_run
-from fencepost.results import Verdict, random_seed
-from fencepost.settings import RunSettings, database_from_environment
-from fencepost.text import redact
+from fencepost.gate import plugin
+from fencepost.gate.plugin.hooks import GatePlugin
+from fencepost.gate.plugin.settings import GateSettings
+from fencepost.gate.report.outcomes import UNJUDGED, path_of
+from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
+from fencepost.gate.results import Verdict, random_seed
+from fencepost.gate.settings import RunSettings, database_from_environment
+from fencepost.storage.guard import environment
+from fencepost.storage.guard.addresses import ServerKind, parse_option
 
 
 def run(options: GateOptions) -> int:

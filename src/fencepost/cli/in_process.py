@@ -3,12 +3,12 @@
 import contextlib
 from collections.abc import Iterator
 
-from fencepost import guard
-from fencepost.errors import ConfigError
-from fencepost.guard.policy import Policy
-from fencepost.host import changed_environment
-from fencepost.notices import Inbox, Topic
-from fencepost.report.messages import print_notice
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import changed_environment
+from fencepost.base.notices import Inbox, Topic
+from fencepost.gate.report.messages import print_notice
+from fencepost.storage import guard
+from fencepost.storage.guard.policy import Policy
 
 
 @contextlib.contextmanager

@@ -6,18 +6,18 @@ import time
 from collections.abc import Hashable, Mapping, Sequence
 from pathlib import Path
 
+from fencepost.base.errors import ConfigError
 from fencepost.cli.in_process import guarded
 from fencepost.cli.options import JudgeOptions
-from fencepost.errors import ConfigError
-from fencepost.histories.calls import calls_by_part
-from fencepost.histories.events import read_events
+from fencepost.gate.histories.calls import calls_by_part
+from fencepost.gate.histories.events import read_events
+from fencepost.gate.report import judge
+from fencepost.gate.results import Verdict
+from fencepost.gate.target.source import import_error, module_at
 from fencepost.model.base import Model
 from fencepost.model.history import Operation
 from fencepost.model.linearizability import Undecided, shortest_failing_prefix
 from fencepost.model.registers import BUILT_IN_MODELS
-from fencepost.report import judge
-from fencepost.results import Verdict
-from fencepost.target.source import import_error, module_at
 
 MIB = 2**20
 MAX_FILE_BYTES = 256 * MIB  # the whole file is parsed in memory

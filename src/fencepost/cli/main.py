@@ -12,14 +12,14 @@ import signal
 import sys
 from typing import NoReturn
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import require_supported_platform
+from fencepost.base.notices import Notice
+from fencepost.base.text import indented, one_line, printable_lines
 from fencepost.cli.config import ProjectConfig
 from fencepost.cli.parser import Command, parse_command_line
-from fencepost.errors import ConfigError
-from fencepost.host import require_supported_platform
-from fencepost.notices import Notice
-from fencepost.report.log import NoticeLog
-from fencepost.results import Verdict
-from fencepost.text import indented, one_line, printable_lines
+from fencepost.gate.report.log import NoticeLog
+from fencepost.gate.results import Verdict
 
 SIGNAL_EXIT_BASE = 128  # a shell reports death by signal N as the status 128 + N
 

@@ -11,25 +11,25 @@ from functools import cache
 from itertools import islice
 from pathlib import Path
 
-from fencepost import guard
-from fencepost.drivers.pragmas import pinned_pragmas
-from fencepost.engine.calling import model_result, real_arguments
-from fencepost.errors import ConfigError
-from fencepost.guard.policy import Policy
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post
+from fencepost.gate.engine.calling import model_result, real_arguments
+from fencepost.gate.runner.loading import loaded_target
+from fencepost.gate.target.environment import STORAGE_DIRECTORY
+from fencepost.gate.target.operations import operation_error
+from fencepost.gate.target.options import PowerCut
+from fencepost.gate.target.target import Target
+from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import WAIT, Call, Model, Raised, Ticket
 from fencepost.model.explore import random_writes
 from fencepost.model.history import Operation
 from fencepost.model.lease_queue import LeaseQueue
 from fencepost.model.linearizability import final_states
-from fencepost.notices import Topic, post
-from fencepost.runner.loading import loaded_target
+from fencepost.storage import guard
 from fencepost.storage.base import ServerStorage
+from fencepost.storage.guard.policy import Policy
 from fencepost.storage.scratch import scratch_directory
-from fencepost.target.environment import STORAGE_DIRECTORY
-from fencepost.target.operations import operation_error
-from fencepost.target.options import PowerCut
-from fencepost.target.target import Target
-from fencepost.timeline import format_result
+from fencepost.storage.sqlite.pragmas import pinned_pragmas
 
 TURN_S = 0.5
 CALLS_PER_SEQUENCE = 30  # the first calls on a handle prepare statements, and must not dominate the median

@@ -6,11 +6,11 @@ from pathlib import Path
 from typing import Self
 
 from fencepost.cli.config import ProjectConfig
-from fencepost.explain.catalog import StorageName
-from fencepost.guard.addresses import ServerKind, parse_option
-from fencepost.guard.policy import Policy
-from fencepost.kinds import Kind
-from fencepost.settings import DATABASE_VARIABLE, database_from_environment
+from fencepost.findings.explain.catalog import StorageName
+from fencepost.findings.kinds import Kind
+from fencepost.gate.settings import DATABASE_VARIABLE, database_from_environment
+from fencepost.storage.guard.addresses import ServerKind, parse_option
+from fencepost.storage.guard.policy import Policy
 
 
 @dataclass(frozen=True, kw_only=True)

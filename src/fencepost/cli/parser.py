@@ -9,6 +9,9 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any, NoReturn
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import usable_cpus
+from fencepost.base.text import one_line
 from fencepost.cli.config import ProjectConfig, load_config
 from fencepost.cli.options import (
     BenchOptions,
@@ -20,13 +23,10 @@ from fencepost.cli.options import (
     JudgeOptions,
     ReplayOptions,
 )
-from fencepost.errors import ConfigError
-from fencepost.explain.catalog import StorageName
-from fencepost.host import usable_cpus
-from fencepost.kinds import Kind
-from fencepost.report import messages
-from fencepost.report.paths import DEFAULT_RESULTS
-from fencepost.text import one_line
+from fencepost.findings.explain.catalog import StorageName
+from fencepost.findings.kinds import Kind
+from fencepost.findings.paths import DEFAULT_RESULTS
+from fencepost.gate.report import messages
 
 USAGE_ERROR = 2  # the exit status of argparse
 TYPO_SIMILARITY = 0.8  # the default of difflib, 0.6, would take valid options of pytest for typos of ours

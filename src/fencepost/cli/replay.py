@@ -2,12 +2,12 @@
 
 from dataclasses import replace
 
+from fencepost.base.errors import ConfigError
 from fencepost.cli.gate import run_gate
 from fencepost.cli.options import ReplayOptions
-from fencepost.errors import ConfigError
-from fencepost.report import messages
-from fencepost.report.verdict_json import FILE_NAME, read_previous_run
-from fencepost.results import Verdict
+from fencepost.gate.report import messages
+from fencepost.gate.report.verdict_json import FILE_NAME, read_previous_run
+from fencepost.gate.results import Verdict
 
 
 def run(options: ReplayOptions) -> int:

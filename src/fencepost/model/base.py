@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 
 WAIT = "wait"
 """The name of the operation that advances the clock. The engine performs it; the target has no such function."""

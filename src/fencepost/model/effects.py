@@ -11,10 +11,10 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, S
 from dataclasses import dataclass, field
 from itertools import chain
 
-from fencepost.declarations import Delivery
-from fencepost.kinds import Kind
+from fencepost.base.declarations import Delivery
+from fencepost.findings.kinds import Kind
+from fencepost.findings.traces import EffectCall
 from fencepost.program.effect_log import ANY
-from fencepost.traces import EffectCall
 
 _GENERATED = re.compile(r"[\w-]*\d[\w.-]*")
 """A word with a digit may be an id, a time or a hash. Correct code gets other ids after a rollback or in a race."""

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.model.base import WAIT, Call, Model, Raised
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.queries import steps

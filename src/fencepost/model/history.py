@@ -12,8 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from fencepost.findings.traces import CallTrace
 from fencepost.model.base import Call
-from fencepost.traces import CallTrace
 
 
 class _Indeterminate:

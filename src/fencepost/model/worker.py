@@ -1,5 +1,5 @@
 """Reproducers for a ``worker.py`` import ``Lease`` from here."""
 
-from fencepost.exercises.model.worker import Lease
+from fencepost.gate.exercises.model.worker import Lease
 
 __all__ = ["Lease"]

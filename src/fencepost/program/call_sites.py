@@ -52,7 +52,7 @@ def call_stack(frame: FrameType | None = None) -> CallStack:
     while frame is not None:
         if is_under_test(frame):
             sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
-        elif sites and frame.f_globals.get("__package__") == "fencepost.engine":
+        elif sites and frame.f_globals.get("__package__") == "fencepost.gate.engine":
             break  # the engine made this call, and any code under test further out belongs to another one
         frame = frame.f_back
     return tuple(sites)

@@ -9,15 +9,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from itertools import chain, pairwise, permutations
 
-from fencepost.backends.sql.catalog import Catalog
-from fencepost.backends.sql.effects import Regions
-from fencepost.kinds import Kind
+from fencepost.base.text import listed
+from fencepost.findings.kinds import Kind
 from fencepost.races.narrowing import narrow_writes
 from fencepost.races.observations import Observation, serial_order
 from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
 from fencepost.races.statements import Statement, statements_of
 from fencepost.schedules.executions import ACTOR_NAMES, Refusal
-from fencepost.text import listed
+from fencepost.storage.sql.catalog import Catalog
+from fencepost.storage.sql.effects import Regions
 
 _RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=(?:\s|\w*\()*("?\w+"?\.)?"?\1\b', re.IGNORECASE | re.DOTALL)
 """Such as ``SET n = n + 1`` or ``SET "n" = (COALESCE("t"."n", 0) + 1)``."""

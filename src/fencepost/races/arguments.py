@@ -5,9 +5,9 @@ import contextlib
 import inspect
 from collections.abc import Callable, Collection, Sequence
 
+from fencepost.base.text import one_line, shorten
 from fencepost.races.callbacks import takes_arguments
 from fencepost.schedules.executions import ACTOR_NAMES, Refusal
-from fencepost.text import one_line, shorten
 
 MIN_ACTORS = 2
 VALUE_WIDTH = 60

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import pairwise, permutations
 
+from fencepost.base.text import listed, one_line
 from fencepost.races.executor import Executor
 from fencepost.races.observations import Observation, mirrored
 from fencepost.races.oracle import Order, describe_order
@@ -11,7 +12,6 @@ from fencepost.races.statements import statements_of
 from fencepost.races.values import error_text
 from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Execution, Gap, Inconclusive
 from fencepost.schedules.strategies import require_repeated
-from fencepost.text import listed, one_line
 
 MAX_WARM_UPS = 2
 """How many pairs of runs may differ for each order, which may take a branch of its own and fill another cache."""

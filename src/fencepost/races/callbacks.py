@@ -3,13 +3,13 @@
 import inspect
 from collections.abc import Callable, Sequence
 
+from fencepost.base.text import shorten
 from fencepost.races.oracle import is_failed_assertion
 from fencepost.races.values import error_text
 from fencepost.schedules.actor import Actor, Backend
 from fencepost.schedules.executions import Outcome
 from fencepost.schedules.footprints import Access, Footprint
 from fencepost.schedules.messages import Command, Finished, InServer, LockBusy, Stop
-from fencepost.text import shorten
 
 VALUE_WIDTH = 80
 

@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Iterator
 
-from fencepost.backends.database import Database
+from fencepost.storage.database import Database
 
 # This is global because the actors reach the database by themselves, so `race` has no argument that names it.
 _databases: list[Database] = []

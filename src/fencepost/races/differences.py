@@ -4,12 +4,12 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
-from fencepost.diagnostics import Difference
+from fencepost.base.text import listed
+from fencepost.findings.diagnostics import Difference
 from fencepost.races.normalization import NAMED, MaskedRow, State
 from fencepost.races.observations import RAISED, Observation
 from fencepost.races.oracle import SerialOracle
 from fencepost.schedules.executions import ACTOR_NAMES
-from fencepost.text import listed
 
 
 def difference_of(observation: Observation, oracle: SerialOracle, refused: Collection[int]) -> Difference:

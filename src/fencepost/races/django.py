@@ -10,16 +10,16 @@ import sys
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any
 
-from fencepost.backends.database import Database, UncommittedSeed
-from fencepost.backends.postgres.database import PostgresDatabase
-from fencepost.backends.sql.quoting import identifier
-from fencepost.errors import ConfigError
-from fencepost.patching import patched
+from fencepost.base.errors import ConfigError
+from fencepost.base.patching import patched
+from fencepost.base.text import add_secret
 from fencepost.program.postgres_address import TLS_SETTINGS, ServerAddress
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.sqlite import sqlite_database
 from fencepost.schedules.actor import current_actor
-from fencepost.text import add_secret
+from fencepost.storage.database import Database, UncommittedSeed
+from fencepost.storage.postgres.database import PostgresDatabase
+from fencepost.storage.sql.quoting import identifier
 
 ALIAS = "default"
 TEST_PREFIX = "test_"

@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 
-from fencepost.backends.database import Contents, Seed
-from fencepost.host.signals import raise_if_terminated
+from fencepost.base.host.signals import raise_if_terminated
+from fencepost.base.text import listed
 from fencepost.races.callbacks import Invariant, call_alone
 from fencepost.races.observations import Observation, observe, serial_order
 from fencepost.schedules.executions import Execution, HiddenWait, Inconclusive, Outcome
@@ -18,7 +18,7 @@ from fencepost.schedules.independence import Independence
 from fencepost.schedules.scheduler import Scheduler
 from fencepost.schedules.search import learning
 from fencepost.schedules.strategies import Chooser, serial
-from fencepost.text import listed
+from fencepost.storage.database import Contents, Seed
 
 
 class Executor:

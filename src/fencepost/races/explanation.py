@@ -2,10 +2,11 @@
 
 from dataclasses import replace
 
-from fencepost.backends.database import Seed
-from fencepost.backends.sql.dialects import SQLITE
-from fencepost.diagnostics import Diagnostic, Location
-from fencepost.kinds import Trigger
+from fencepost.base.text import shorten
+from fencepost.findings import layout, styles
+from fencepost.findings.diagnostics import Diagnostic, Location
+from fencepost.findings.kinds import Trigger
+from fencepost.gate.results import Finding
 from fencepost.program.call_sites import raising_stack
 from fencepost.races.anomalies import Anomaly, Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
@@ -15,10 +16,9 @@ from fencepost.races.pins import format_schedule
 from fencepost.races.reports import Failure
 from fencepost.races.secrets import Secrets
 from fencepost.races.timelines import Timeline
-from fencepost.report import layout, styles
-from fencepost.results import Finding
 from fencepost.schedules.executions import ACTOR_NAMES
-from fencepost.text import shorten
+from fencepost.storage.database import Seed
+from fencepost.storage.sql.dialects import SQLITE
 
 NOTE_WIDTH = 300
 

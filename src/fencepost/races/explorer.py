@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
-from fencepost.backends.database import Database
 from fencepost.races.calibration import Calibration, not_repeated
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
@@ -18,6 +17,7 @@ from fencepost.schedules.hosts import Host
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.search import Coverage, Search, simplest
 from fencepost.schedules.strategies import replay
+from fencepost.storage.database import Database
 
 DEFAULT_BUDGET = 2_000
 MAX_RESTARTS = 2

@@ -7,7 +7,7 @@ import inspect
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from fencepost.patching import like_builtin, patched
+from fencepost.base.patching import like_builtin, patched
 from fencepost.races.django import as_request, separating_test_clients
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.coroutines import SharedLoop, SharedLoopHost

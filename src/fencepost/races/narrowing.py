@@ -6,12 +6,12 @@ and ``UPDATE ... WHERE id = 3`` may mean the same row. The search must assume so
 
 from dataclasses import replace
 
-from fencepost.backends.database import Row
-from fencepost.backends.sql.catalog import Catalog, Table
-from fencepost.backends.sql.templates import spell
 from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement
 from fencepost.schedules.footprints import Region
+from fencepost.storage.database import Row
+from fencepost.storage.sql.catalog import Catalog, Table
+from fencepost.storage.sql.templates import spell
 
 
 def narrow_writes(statement: Statement, observation: Observation, catalog: Catalog) -> Statement:

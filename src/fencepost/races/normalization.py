@@ -8,14 +8,14 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import NamedTuple
 
-from fencepost.backends.database import Seed
-from fencepost.backends.sql.dialects import SQLITE
 from fencepost.races.observations import Observation, TableRow
 from fencepost.races.orderings import Orderings, Part, Value
 from fencepost.races.rowids import Rowids
 from fencepost.races.values import Leaf, leaves_of
 from fencepost.races.volatility import Mask, Namer, Place, Sample, Volatility, anonymous
 from fencepost.schedules.executions import ACTOR_NAMES, Execution
+from fencepost.storage.database import Seed
+from fencepost.storage.sql.dialects import SQLITE
 
 LINKS_FOLLOWED = 3
 """The name of an identifier depends on the rows that are up to this many references away."""

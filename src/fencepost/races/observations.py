@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from fencepost.backends.database import Contents, Row
 from fencepost.races.values import Leaf, leaves_of, raised_text
 from fencepost.schedules.executions import Action, Execution, Outcome, Step
+from fencepost.storage.database import Contents, Row
 
 RAISED = " raised"
 """The path of the one leaf of an actor that has raised an exception."""

@@ -6,13 +6,13 @@ from enum import Enum, auto
 from itertools import combinations, permutations
 from typing import Protocol
 
-from fencepost.backends.sql.catalog import Catalog
 from fencepost.races.normalization import Normalizer
 from fencepost.races.observations import RAISED, Observation
 from fencepost.races.overwrites import overwrites_in
 from fencepost.races.refusals import is_routine, refusal_behind
 from fencepost.races.volatility import Place
 from fencepost.schedules.executions import ACTOR_NAMES, Diverged, Refusal
+from fencepost.storage.sql.catalog import Catalog
 
 ROUNDS_AGAINST_CHANCE = 10
 

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from itertools import permutations, product
 from typing import NamedTuple
 
-from fencepost.backends.sql.catalog import Catalog
-from fencepost.backends.sql.effects import Regions
-from fencepost.backends.sql.tokens import Kind, NotUnderstood, Token, split_statements
 from fencepost.races.narrowing import narrow_writes
 from fencepost.races.observations import Observation
 from fencepost.races.statements import Statement, statements_of
 from fencepost.races.volatility import Place
+from fencepost.storage.sql.catalog import Catalog
+from fencepost.storage.sql.effects import Regions
+from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
 
 _STAR = Token(Kind.SYMBOL, "*")
 _OPENING = Token(Kind.SYMBOL, "(")

@@ -6,15 +6,15 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fencepost.backends.postgres.client import Client, QueryFailed, configure
-from fencepost.backends.postgres.database import PostgresDatabase
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import redact
 from fencepost.program.postgres_address import url_with_address
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.current import using
 from fencepost.races.servers import Server, choose_server, named_server
+from fencepost.storage.postgres.client import Client, QueryFailed, configure
+from fencepost.storage.postgres.database import PostgresDatabase
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
-from fencepost.text import redact
 
 
 @contextlib.contextmanager

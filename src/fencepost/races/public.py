@@ -6,10 +6,9 @@ import threading
 import warnings
 from collections.abc import Callable, Collection, Iterator
 
-from fencepost.backends.database import Database, UncommittedSeed
-from fencepost.diagnostics import Diagnostic
-from fencepost.errors import ConfigError
-from fencepost.host.signals import Terminated, postponing_termination
+from fencepost.base.errors import ConfigError
+from fencepost.base.host.signals import Terminated, postponing_termination
+from fencepost.findings.diagnostics import Diagnostic
 from fencepost.races import arguments
 from fencepost.races.current import current_database
 from fencepost.races.django import django_database
@@ -19,6 +18,7 @@ from fencepost.races.oracle import Reason
 from fencepost.races.pins import parse_schedule
 from fencepost.races.reports import Failure, Report
 from fencepost.schedules.executions import Inconclusive, Refusal
+from fencepost.storage.database import Database, UncommittedSeed
 
 _racing = threading.Lock()
 

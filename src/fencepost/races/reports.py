@@ -4,11 +4,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Self
 
-from fencepost.diagnostics import Diagnostic
+from fencepost.base.text import counted, one_line, shorten
+from fencepost.findings.diagnostics import Diagnostic
 from fencepost.races.oracle import Reason, describe_reason
 from fencepost.schedules.executions import ACTOR_NAMES, Action, Gap, Request
 from fencepost.schedules.search import Coverage
-from fencepost.text import counted, one_line, shorten
 
 REQUEST_WIDTH = 80
 

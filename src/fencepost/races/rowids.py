@@ -4,10 +4,10 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fencepost.backends.database import Contents
-from fencepost.backends.sql.catalog import Catalog, Table
 from fencepost.races.observations import Observation, TableRow
 from fencepost.races.volatility import ROWID_MARK
+from fencepost.storage.database import Contents
+from fencepost.storage.sql.catalog import Catalog, Table
 
 _Column = tuple[str, str]
 """The names of a table and of one of its columns."""

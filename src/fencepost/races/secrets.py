@@ -9,12 +9,12 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Self
 
-from fencepost.backends.database import Seed
-from fencepost.diagnostics import Diagnostic
+from fencepost.base.text import ELLIPSIS, MASK, redact
+from fencepost.findings.diagnostics import Diagnostic
 from fencepost.program.effect_log import SECRET_NAME
 from fencepost.races.observations import Observation
 from fencepost.races.values import leaves_of
-from fencepost.text import ELLIPSIS, MASK, redact
+from fencepost.storage.database import Seed
 
 MIN_SECRET_LENGTH = 4
 MIN_TOKEN_LENGTH = 16

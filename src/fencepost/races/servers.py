@@ -9,14 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fencepost.backends.postgres.client import open_connection
-from fencepost.backends.sql.analyzer import load_parser
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind, ServerURL, parse_option
+from fencepost.base.errors import ConfigError
 from fencepost.program.postgres_address import ServerAddress, server_address
+from fencepost.storage.guard.addresses import ServerKind, ServerURL, parse_option
+from fencepost.storage.postgres.client import open_connection
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
 from fencepost.storage.postgres.databases import MAINTENANCE_DATABASE, new_run_name
 from fencepost.storage.resources import Resources
+from fencepost.storage.sql.analyzer import load_parser
 
 SERVER_VARIABLE = "FENCEPOST_DATABASE"
 

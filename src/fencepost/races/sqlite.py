@@ -5,14 +5,14 @@ import os
 import re
 from collections.abc import Iterator
 
-from fencepost.backends.database import Database
-from fencepost.backends.sqlite.backend import scheduled_sqlite
-from fencepost.backends.sqlite.database import SqliteDatabase
-from fencepost.drivers.clock import VirtualClock
-from fencepost.drivers.sqlite import SqliteInterceptor
-from fencepost.errors import ConfigError
-from fencepost.host.signals import watching_termination
+from fencepost.base.errors import ConfigError
+from fencepost.base.host.signals import watching_termination
 from fencepost.races.current import using
+from fencepost.storage.database import Database
+from fencepost.storage.sqlite.backend import scheduled_sqlite
+from fencepost.storage.sqlite.database import SqliteDatabase
+from fencepost.storage.sqlite.interceptor import SqliteInterceptor
+from fencepost.storage.time.clock import VirtualClock
 
 _IN_MEMORY = re.compile(r"|:memory:|file::memory:.*|file:.*[?&](mode=memory|vfs=memdb).*")
 _URL = re.compile(r"file:|sqlite(\+\w+)?://")

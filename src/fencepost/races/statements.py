@@ -3,9 +3,9 @@
 import math
 from dataclasses import dataclass
 
-from fencepost.backends.postgres.backend import CLOSED_IN_TRANSACTION, LEFT_OPEN
-from fencepost.backends.sql.effects import Effects, StatementDetails, Verb
 from fencepost.schedules.executions import Execution, Request, Response
+from fencepost.storage.postgres.backend import CLOSED_IN_TRANSACTION, LEFT_OPEN
+from fencepost.storage.sql.effects import Effects, StatementDetails, Verb
 
 
 @dataclass(eq=False)

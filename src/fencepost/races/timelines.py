@@ -5,16 +5,16 @@ from collections.abc import Collection, Iterator
 from enum import Enum, auto
 from itertools import groupby
 
-from fencepost.backends.postgres.backend import AUTOMATIC_COMMIT
-from fencepost.diagnosis.locations import Locator
-from fencepost.diagnostics import Entry, Location, Role
+from fencepost.base.text import shorten
+from fencepost.findings.diagnostics import Entry, Location, Role
+from fencepost.findings.locations import Locator
 from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
 from fencepost.schedules.executions import Action, Response, Wait
 from fencepost.schedules.footprints import conflict
 from fencepost.schedules.memory_locks import PAUSE_TEXT
-from fencepost.text import shorten
+from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
 
 MAX_STATEMENTS = 10  # of one actor
 TEXT_WIDTH = 120

@@ -12,7 +12,7 @@ from enum import Enum, IntEnum, auto
 from functools import partial
 from typing import NamedTuple
 
-from fencepost.text import counted
+from fencepost.base.text import counted
 
 MIN_TOKEN_LENGTH = 6
 """Two shorter random values are too often equal by chance."""

@@ -1,5 +1,5 @@
 """Runs concurrent actors one step at a time, and explores the orders of their steps.
 
-This package knows no storage. The modules of ``fencepost.backends`` turn each statement, command or file operation into
+This package knows no storage. The backends in ``fencepost.storage`` turn each statement, command or file operation into
 a step of the current ``Actor``, and say what it touches.
 """

@@ -10,11 +10,11 @@ from random import Random
 from types import ModuleType
 from typing import Protocol, TypeVar, runtime_checkable
 
-from fencepost.drivers.base import Interceptor
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind
+from fencepost.base.errors import ConfigError
 from fencepost.model.base import LOCKED
 from fencepost.schedules.actor import Backend
+from fencepost.storage.guard.addresses import ServerKind
+from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.parts import LogicalContent, Part
 
 SnapshotT = TypeVar("SnapshotT")

@@ -7,11 +7,11 @@ quote data. The text counts only if there is no code.
 import re
 import sqlite3
 
-from fencepost.backends.postgres.client import ErrorFields
-from fencepost.drivers.postgres import LOCK_NOT_AVAILABLE
-from fencepost.errors import exception_chain
+from fencepost.base.errors import exception_chain
 from fencepost.program.postgres_exchange import DEADLOCK_DETECTED
-from fencepost.storage.sqlite_files import primary_code
+from fencepost.storage.postgres.client import ErrorFields
+from fencepost.storage.postgres.interceptor import LOCK_NOT_AVAILABLE
+from fencepost.storage.sqlite.files import primary_code
 
 _BUSY_MESSAGE = re.compile(
     r"database (table |schema )?is locked"  # SQLite

@@ -3,8 +3,8 @@
 import os
 import sys
 
-from fencepost.guard.addresses import Endpoint, ServerKind
-from fencepost.guard.environment import OVERRIDES_OF_HOST, URL_VARIABLES, is_stand_in, original_endpoint
+from fencepost.storage.guard.addresses import Endpoint, ServerKind
+from fencepost.storage.guard.environment import OVERRIDES_OF_HOST, URL_VARIABLES, is_stand_in, original_endpoint
 
 UNREACHABLE_HOST = "unreachable.invalid"  # RFC 2606 reserves this domain, so the name never resolves
 

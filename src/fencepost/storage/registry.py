@@ -4,11 +4,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.drivers.instruments import Instruments
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind, ServerURL, parse_option
+from fencepost.base.errors import ConfigError
 from fencepost.storage.base import Storage
-from fencepost.storage.files import FileStorage
+from fencepost.storage.files.storage import FileStorage
+from fencepost.storage.guard.addresses import ServerKind, ServerURL, parse_option
+from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.resources import Resources
 
 # ruff: noqa: PLC0415 - a server's storage is imported only if it is used: its driver may be missing, and is slow to load
@@ -36,7 +36,7 @@ def _create_files(instruments: Instruments, resources: Resources, _database: str
 
 
 def _create_redis(instruments: Instruments, resources: Resources, database: str) -> Storage[Any]:
-    from fencepost.storage.redis import Redis
+    from fencepost.storage.redis.storage import Redis
 
     return Redis(instruments, resources, _given_server(database, ServerKind.REDIS))
 

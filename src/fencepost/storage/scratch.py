@@ -11,9 +11,9 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from fencepost.guard.addresses import SCRATCH_PREFIX
-from fencepost.host.files import is_noexec, preferred_scratch_parent
-from fencepost.storage.directory import remove_tree
+from fencepost.base.host.files import is_noexec, preferred_scratch_parent
+from fencepost.storage.files.directory import remove_tree
+from fencepost.storage.guard.addresses import SCRATCH_PREFIX
 
 LAST_RESORT = Path("/var/tmp")  # noqa: S108 - only as the parent for `mkdtemp`
 # Enough for a PostgreSQL cluster and the storages of parallel checks. Docker's default is only 64 MiB.

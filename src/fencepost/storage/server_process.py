@@ -10,9 +10,9 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from fencepost.errors import ConfigError
-from fencepost.guard.rules import guard
-from fencepost.host.orphans import Leash
+from fencepost.base.errors import ConfigError
+from fencepost.base.host.orphans import Leash
+from fencepost.storage.guard.rules import guard
 from fencepost.storage.resources import Resources
 
 ResultT = TypeVar("ResultT")

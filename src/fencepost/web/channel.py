@@ -10,7 +10,7 @@ from posix import close, pipe  # tests may replace those of `os`
 from select import POLLIN, poll
 from typing import Any, Self
 
-from fencepost.host.sockets import LOSES_SOCKETS_IN_TRANSIT
+from fencepost.base.host.sockets import LOSES_SOCKETS_IN_TRANSIT
 
 MAX_ATTACHMENTS = 64
 RECEIPT_TIMEOUT_S = 30

@@ -5,9 +5,9 @@ from itertools import pairwise
 
 import pytest
 
-from fencepost.errors import ConfigError
-from fencepost.host import usable_cpus
-from fencepost.report.paths import DEFAULT_RESULTS
+from fencepost.base.errors import ConfigError
+from fencepost.base.host import usable_cpus
+from fencepost.findings.paths import DEFAULT_RESULTS
 from fencepost.web.options import DEFAULT_BUDGET, Declarations, Options, parse_effects
 from fencepost.web.reporting.report import ReportOptions
 from fencepost.web.reporting.scope import Scope

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 
 DEFAULT_BUDGET = 24
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.web.configuration import options_of, report_options_of
 from fencepost.web.examination.client import running_service
 from fencepost.web.options import Options

@@ -7,8 +7,8 @@ from enum import StrEnum
 from typing import NamedTuple, Self
 from urllib.parse import urlsplit
 
-from fencepost.backends.sql.effects import Isolation
 from fencepost.program.call_sites import CallStack
+from fencepost.storage.sql.effects import Isolation
 from fencepost.web.schemas.base import PostgresSchema, Schema
 
 SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_sessions_session"})

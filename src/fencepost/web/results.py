@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
-from fencepost.diagnostics import Diagnostic
+from fencepost.findings.diagnostics import Diagnostic
 from fencepost.schedules.executions import Schedule
 from fencepost.web.obstacles import Aborted, NotExamined, UnsupportedStack
 from fencepost.web.rules import Rank, Rule

@@ -6,9 +6,9 @@ import re
 import sys
 from collections.abc import Iterable, Mapping
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import MASK, add_secret, one_line
 from fencepost.races.values import leaves_of
-from fencepost.text import MASK, add_secret, one_line
 from fencepost.web.records import OrmName
 
 DJANGO_DATABASE_SETTINGS = ("ATOMIC_REQUESTS", "AUTOCOMMIT")

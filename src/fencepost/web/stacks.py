@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from types import FrameType
 from typing import Any
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 from fencepost.program.call_sites import CallSite, CallStack, is_under_test
 
 _ENTRY_POINTS = "fencepost.web.frameworks."

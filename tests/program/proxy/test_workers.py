@@ -10,9 +10,9 @@ import asyncpg
 import psycopg
 import pytest
 
+from fencepost.gate.workers.callers import find_caller
 from fencepost.program import worker_proxy
 from fencepost.program.worker_protocol import Board, FailpointResponse
-from fencepost.workers.callers import find_caller
 from tests.program.proxy.observers import DRIVERS, TIMEOUT_S
 
 INSERT = "INSERT INTO item VALUES (%s)"

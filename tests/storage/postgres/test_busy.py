@@ -13,9 +13,9 @@ import pytest
 import sqlalchemy
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerURL
+from fencepost.base.errors import ConfigError
 from fencepost.storage.busy import is_busy, is_busy_message
+from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.postgres.external_server import ExternalPostgresServer
 from fencepost.storage.postgres.server import PostgresServer
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from fencepost.diagnostics import Role
-from fencepost.kinds import Kind
-from fencepost.results import Reproduction
-from fencepost.runner import Check, Runner, Status
-from fencepost.settings import RunSettings
+from fencepost.findings.diagnostics import Role
+from fencepost.findings.kinds import Kind
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, Runner, Status
+from fencepost.gate.settings import RunSettings
 from tests.storage.postgres.clients import CHECK_FILES
 
 # A second fault for each client, besides the kill, with the operation that it breaks.

@@ -8,12 +8,11 @@ import pytest
 
 import fencepost
 from fencepost import worker_postgres
-from fencepost.backends.postgres import client
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, RunSettings, Status
 from fencepost.program.postgres_admin import while_read
 from fencepost.races.servers import SERVER_VARIABLE
-from fencepost.results import Reproduction
-from fencepost.runner import Check, RunSettings, Status
-from fencepost.storage.postgres import cluster
+from fencepost.storage.postgres import client, cluster
 from fencepost.storage.postgres.server import PostgresServer
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 from fencepost.storage.resources import Resources

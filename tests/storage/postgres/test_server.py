@@ -8,9 +8,9 @@ import psutil
 import psycopg
 import pytest
 
-from fencepost.drivers.postgres_clock import _is_blocked
-from fencepost.errors import ConfigError
-from fencepost.runner import Check, Runner, RunSettings, Status
+from fencepost.base.errors import ConfigError
+from fencepost.gate.runner import Check, Runner, RunSettings, Status
+from fencepost.storage.postgres.clock import _is_blocked
 from fencepost.storage.postgres.databases import Databases
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 

@@ -20,7 +20,7 @@ from psycopg.conninfo import conninfo_to_dict
 from psycopg.rows import dict_row
 
 from fencepost import worker, worker_postgres
-from fencepost.runner import Runner, Status
+from fencepost.gate.runner import Runner, Status
 from fencepost.storage.scratch import scratch_directory
 
 ROOT = Path(__file__).parents[3]

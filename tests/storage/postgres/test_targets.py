@@ -4,8 +4,8 @@ from importlib.util import find_spec
 
 import pytest
 
-from fencepost.results import Reproduction
-from fencepost.runner import Check, Runner, Status
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, Runner, Status
 
 QUEUE = """
 from datetime import UTC, datetime, timedelta

@@ -6,9 +6,9 @@ import sys
 import psycopg
 import pytest
 
+from fencepost.gate.reproducer.standalone import standalone
 from fencepost.program import postgres as released_tools
 from fencepost.program import postgres_faults
-from fencepost.reproducer.standalone import standalone
 
 COUNTS_STATEMENTS = """
 import sys

@@ -3,9 +3,9 @@
 import pytest
 import redis
 
-from fencepost.drivers.instruments import Instruments
-from fencepost.errors import ConfigError
-from fencepost.storage.redis import Redis
+from fencepost.base.errors import ConfigError
+from fencepost.storage.interception.instruments import Instruments
+from fencepost.storage.redis.storage import Redis
 
 OTHER_DATABASE = 9
 

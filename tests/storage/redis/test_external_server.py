@@ -12,13 +12,13 @@ import threading
 import psutil
 import pytest
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.storage.redis import external_server, own_server
 from fencepost.storage.redis.external_server import LOANS_KEY, ExternalRedisServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from tests.check_files import REDIS_LIST
 from tests.cli.helpers import COMMAND, INBOX, environment, fencepost, gate, written
-from tests.guard.support import check
+from tests.storage.guard.support import check
 
 pytestmark = pytest.mark.essential
 

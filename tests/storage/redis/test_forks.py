@@ -2,10 +2,10 @@
 
 import pytest
 
-from fencepost.results import Reproduction
-from fencepost.runner import Check, Runner
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, Runner
 from tests.check_files import write_check_file
-from tests.techniques.support import assert_passed, check_source, replace_once
+from tests.gate.techniques.support import assert_passed, check_source, replace_once
 
 AT_THE_SAME_TIME = Check("forks", "at the same time", seed=1, effort=0.2)
 

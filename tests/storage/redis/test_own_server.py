@@ -5,14 +5,14 @@ from pathlib import Path
 import pytest
 import redis
 
-from fencepost.drivers.clock import START, VirtualClock
-from fencepost.drivers.instruments import Instruments
-from fencepost.drivers.redis_connection import RedisError
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.storage import server_process
-from fencepost.storage.faketime import Faketime, provide_libfaketime
-from fencepost.storage.redis import Redis
+from fencepost.storage.interception.instruments import Instruments
+from fencepost.storage.redis.connection import RedisError
 from fencepost.storage.redis.own_server import OwnRedisServer
+from fencepost.storage.redis.storage import Redis
+from fencepost.storage.time.clock import START, VirtualClock
+from fencepost.storage.time.faketime import Faketime, provide_libfaketime
 
 
 def test_acknowledged_writes_survive_a_kill(server):

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.errors import ConfigError
-from fencepost.reproducer.standalone import standalone
-from fencepost.results import Reproduction
-from fencepost.runner import Check, Runner, RunSettings, Status
+from fencepost.base.errors import ConfigError
+from fencepost.gate.reproducer.standalone import standalone
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, Runner, RunSettings, Status
 from fencepost.storage.redis.storage import REPRODUCER_PORT
 
 EXAMPLES = Path(__file__).parents[3] / "examples"

@@ -5,9 +5,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from fencepost.diagnostics import Diagnostic, Entry, Location, Role
-from fencepost.kinds import Kind, Trigger
-from fencepost.report import styles
+from fencepost.findings import styles
+from fencepost.findings.diagnostics import Diagnostic, Entry, Location, Role
+from fencepost.findings.kinds import Kind, Trigger
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.report import Report, ReportOptions

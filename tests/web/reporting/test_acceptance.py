@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.web.obstacles import Blocked, NotExamined, UnsupportedStack
 from fencepost.web.reporting.accepted_file import AcceptedEndpoint, parse, read_accepted, render, write_accepted
 from fencepost.web.reporting.files import accept_findings

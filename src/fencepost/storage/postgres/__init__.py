@@ -1,5 +1,5 @@
-"""PostgreSQL as a storage: each check has a database of its own, on one server for the whole run.
+"""PostgreSQL. Its statements pass through the proxy in ``fencepost.program``, which reproducers need as well.
 
-``cluster`` and ``databases`` also serve ``fencepost.race``, and work without psycopg. The other modules need it, and it
-is optional and slow to import. Import them only for a target that uses PostgreSQL.
+What ``fencepost.race`` uses must work with any driver, since installing one can change which driver the code under test
+picks. Only ``storage`` and what serves it may need psycopg, which is optional and slow to import.
 """

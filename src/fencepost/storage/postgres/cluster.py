@@ -10,8 +10,9 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind, ServerURL
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import add_secret
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
 from fencepost.storage.server_process import (
@@ -21,7 +22,6 @@ from fencepost.storage.server_process import (
     start_on_free_port,
     subprocess_options,
 )
-from fencepost.text import add_secret
 
 SUPERUSER = "postgres"
 NOBODY = 65534  # PostgreSQL refuses to run as root, so if Fencepost is root, the server gets this user and group

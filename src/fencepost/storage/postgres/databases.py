@@ -5,10 +5,10 @@ import secrets
 from pathlib import Path
 from typing import Any, Protocol
 
-from fencepost.backends.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal
-from fencepost.backends.sql.quoting import identifier
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import SCRATCH_PREFIX
+from fencepost.base.errors import ConfigError
+from fencepost.storage.guard.addresses import SCRATCH_PREFIX
+from fencepost.storage.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal
+from fencepost.storage.sql.quoting import identifier
 
 # ruff: noqa: S608 - all names are quoted
 

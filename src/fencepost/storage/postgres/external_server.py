@@ -4,9 +4,9 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 from psycopg.pq import PGconn, Ping
 
-from fencepost.guard import environment
-from fencepost.guard.addresses import ServerURL
-from fencepost.guard.rules import guard
+from fencepost.storage.guard import environment
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.guard.rules import guard
 from fencepost.storage.postgres.databases import MAINTENANCE_DATABASE
 from fencepost.storage.postgres.server import PostgresServer
 

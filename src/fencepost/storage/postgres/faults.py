@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from functools import partial
 
-from fencepost.drivers.postgres import PostgresInterceptor
 from fencepost.program.postgres_session import ProxySession
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
+from fencepost.storage.postgres.interceptor import PostgresInterceptor
 from fencepost.storage.postgres.server import PostgresServer
 
 

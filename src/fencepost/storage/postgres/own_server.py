@@ -5,17 +5,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psutil
 
-from fencepost.backends.sql.analyzer import load_parser
-from fencepost.drivers.instruments import Instruments
-from fencepost.drivers.server_clock import ServerClock
-from fencepost.drivers.threads import ENGINE_THREAD_PREFIX
-from fencepost.errors import ConfigError
-from fencepost.guard import environment
-from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.base.errors import ConfigError
+from fencepost.storage.guard import environment
+from fencepost.storage.interception.instruments import Instruments
+from fencepost.storage.interception.threads import ENGINE_THREAD_PREFIX
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
 from fencepost.storage.postgres.server import PostgresServer
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import scratch_directory
+from fencepost.storage.sql.analyzer import load_parser
+from fencepost.storage.time.faketime import Faketime, provide_libfaketime
+from fencepost.storage.time.server_clock import ServerClock
 
 PROBE_TIME_S = 10**9  # in 2001, so no real clock shows it
 

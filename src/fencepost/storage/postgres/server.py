@@ -6,10 +6,10 @@ from typing import Any
 
 import psycopg
 
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerURL
-from fencepost.guard.rules import guard
+from fencepost.base.errors import ConfigError
 from fencepost.program.postgres_admin import own_connection
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.guard.rules import guard
 from fencepost.storage.postgres.databases import MAINTENANCE_DATABASE, new_run_name
 from fencepost.storage.server_process import connect_when_ready
 

@@ -1,6 +1,6 @@
 """Looks at the sessions that other clients have in a database, and ends them."""
 
-from fencepost.host.processes import RunState, process_state
+from fencepost.base.host.processes import RunState, process_state
 from fencepost.storage.postgres.server import AdminConnection
 
 # The sessions of all other clients in the database that is given as a parameter.

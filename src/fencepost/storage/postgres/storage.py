@@ -13,27 +13,25 @@ from typing import Any
 import psycopg
 from psycopg import sql
 
-from fencepost.backends.files.backend import file_backend
-from fencepost.backends.postgres.backend import PostgresBackend
-from fencepost.backends.sqlite.backend import scheduled_sqlite
-from fencepost.drivers.base import Interceptor
-from fencepost.drivers.instruments import Instruments
-from fencepost.drivers.postgres import PostgresInterceptor, is_driver_return
-from fencepost.drivers.postgres_clock import PostgresClock
-from fencepost.drivers.server_clock import ServerClock
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind, ServerURL
-from fencepost.guard.rules import guard
-from fencepost.patching import patched
+from fencepost.base.errors import ConfigError
+from fencepost.base.patching import patched
 from fencepost.program import postgres_faults as reproducer_tools
 from fencepost.program.postgres_admin import lock_all_tables, relation_names
 from fencepost.program.postgres_session import ProxySession
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
+from fencepost.storage.files.backend import file_backend
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
+from fencepost.storage.guard.rules import guard
+from fencepost.storage.interception.base import Interceptor
+from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import LogicalContent, Part, PartKind
+from fencepost.storage.postgres.backend import PostgresBackend
+from fencepost.storage.postgres.clock import PostgresClock
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
 from fencepost.storage.postgres.external_server import ExternalPostgresServer
 from fencepost.storage.postgres.faults import connection_faults
+from fencepost.storage.postgres.interceptor import PostgresInterceptor, is_driver_return
 from fencepost.storage.postgres.own_server import OwnPostgresServer, start_own_server
 from fencepost.storage.postgres.server import AdminConnection, PostgresServer
 from fencepost.storage.postgres.sessions import are_advisory_locks_settled, has_sessions, terminate_sessions
@@ -48,6 +46,8 @@ from fencepost.storage.postgres.snapshots import (
 )
 from fencepost.storage.redirection import FORGET_OVERRIDES_OF_HOST, hiding_other_servers
 from fencepost.storage.resources import Resources
+from fencepost.storage.sqlite.backend import scheduled_sqlite
+from fencepost.storage.time.server_clock import ServerClock
 
 REPRODUCER_DATABASE = "fencepost_reproducer"
 NO_LOCK_TIMEOUT = 0

@@ -6,11 +6,11 @@ import select
 import time
 from collections.abc import Callable
 
-from fencepost.drivers.clock import VirtualClock
-from fencepost.drivers.redis_connection import AdminConnection
-from fencepost.drivers.server_clock import ServerClock
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerURL
+from fencepost.base.errors import ConfigError
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.redis.connection import AdminConnection
+from fencepost.storage.time.clock import VirtualClock
+from fencepost.storage.time.server_clock import ServerClock
 
 JUMP_S = 2  # more than the real time between two commands
 STEP_S = 0.5  # a shorter step of Python's clock is not worth waiting for

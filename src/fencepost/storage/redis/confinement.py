@@ -9,10 +9,10 @@ import weakref
 from itertools import pairwise
 from typing import NoReturn
 
-from fencepost.guard.addresses import ServerURL
-from fencepost.guard.callers import calling_line
-from fencepost.guard.rules import guard
 from fencepost.program.resp import HANDSHAKE_COMMANDS, RedisCommand, encode_commands, split_commands
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.guard.callers import calling_line
+from fencepost.storage.guard.rules import guard
 
 # MIGRATE makes the server itself write to any database, and RESET returns the connection to database 0.
 UNCONFINABLE_COMMANDS = (b"FLUSHALL", b"SWAPDB", b"MIGRATE", b"RESET")

@@ -16,10 +16,10 @@ from dataclasses import replace
 
 import psutil
 
-from fencepost.drivers.redis_connection import AdminConnection, RedisError
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerURL
+from fencepost.base.errors import ConfigError
+from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.confinement import Confinement
+from fencepost.storage.redis.connection import AdminConnection, RedisError
 
 LOANS_KEY = "fencepost"
 """A hash from the number of a database to its borrower: the name of a run, a space, and a process id."""

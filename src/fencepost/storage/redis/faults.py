@@ -4,9 +4,9 @@ import socket
 from collections.abc import Callable
 from functools import partial
 
-from fencepost.drivers.redis import RedisInterceptor
-from fencepost.guard.addresses import Endpoint
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
+from fencepost.storage.guard.addresses import Endpoint
+from fencepost.storage.redis.interceptor import RedisInterceptor
 
 Disconnect = Callable[[Endpoint], bool]
 """Lets the server close the connection of the client at an address, and returns whether it has."""

@@ -5,13 +5,13 @@ import signal
 import socket
 from pathlib import Path
 
-from fencepost.drivers.redis_connection import AdminConnection, RedisError
-from fencepost.drivers.server_clock import ServerClock
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import ServerKind, ServerURL
-from fencepost.storage.faketime import Faketime, remove_shared_memory
+from fencepost.base.errors import ConfigError
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
+from fencepost.storage.redis.connection import AdminConnection, RedisError
 from fencepost.storage.resources import Resources
 from fencepost.storage.server_process import LOOPBACK, ServerProcess, connect_when_ready, start_on_free_port
+from fencepost.storage.time.faketime import Faketime, remove_shared_memory
+from fencepost.storage.time.server_clock import ServerClock
 
 SETTINGS = {
     "save": [""],

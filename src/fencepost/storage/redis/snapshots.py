@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from fencepost.drivers.redis_connection import AdminConnection
 from fencepost.storage.base import require_small
 from fencepost.storage.parts import Part, PartKind
+from fencepost.storage.redis.connection import AdminConnection
 
 NEVER = 0  # the expiry time that RESTORE takes for a key that does not expire
 MAIN_DATABASE = 0

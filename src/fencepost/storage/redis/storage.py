@@ -8,30 +8,30 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from random import Random
 
-from fencepost.backends.files.backend import file_backend
-from fencepost.backends.redis.backend import RedisBackend
-from fencepost.backends.sqlite.backend import scheduled_sqlite
-from fencepost.drivers.base import Interceptor
-from fencepost.drivers.instruments import Instruments
-from fencepost.drivers.redis import RedisInterceptor, WatchedServer
-from fencepost.errors import ConfigError
-from fencepost.guard.addresses import Endpoint, ServerKind, ServerURL
-from fencepost.guard.rules import guard
-from fencepost.patching import patched
+from fencepost.base.errors import ConfigError
+from fencepost.base.patching import patched
 from fencepost.program import network as reproducer_tools
 from fencepost.schedules.actor import Backend
 from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
-from fencepost.storage.faketime import Faketime, provide_libfaketime
+from fencepost.storage.files.backend import file_backend
+from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.storage.guard.rules import guard
+from fencepost.storage.interception.base import Interceptor
+from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.redirection import hiding_other_servers
+from fencepost.storage.redis.backend import RedisBackend
 from fencepost.storage.redis.clock import ClockSync
 from fencepost.storage.redis.confinement import Confinement, reject_all
 from fencepost.storage.redis.external_server import BorrowedDatabase, ExternalRedisServer
 from fencepost.storage.redis.faults import connection_faults
+from fencepost.storage.redis.interceptor import RedisInterceptor, WatchedServer
 from fencepost.storage.redis.own_server import OwnRedisServer
 from fencepost.storage.redis.snapshots import NEVER, RedisSnapshot, part_of, read_snapshot, restore_commands
 from fencepost.storage.redis.traffic import TrafficMeter
 from fencepost.storage.resources import Resources
+from fencepost.storage.sqlite.backend import scheduled_sqlite
+from fencepost.storage.time.faketime import Faketime, provide_libfaketime
 
 # ruff: noqa: ARG002 - the parameters are those of `Storage`
 

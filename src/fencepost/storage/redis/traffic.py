@@ -3,11 +3,11 @@
 import sys
 from collections.abc import Sequence
 
-from fencepost.drivers.redis import RedisInterceptor
-from fencepost.drivers.redis_connection import AdminConnection
-from fencepost.errors import Unsupported
-from fencepost.notices import Topic, post
+from fencepost.base.errors import Unsupported
+from fencepost.base.notices import Topic, post
 from fencepost.program.resp import encode_commands
+from fencepost.storage.redis.connection import AdminConnection
+from fencepost.storage.redis.interceptor import RedisInterceptor
 
 _STATISTICS = ("INFO", "stats")
 _CLIENTS_BY_MODULE = {

@@ -5,11 +5,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import assert_never
 
-from fencepost.backends.sql.queries.parameters import parameter_columns
 from fencepost.program.call_sites import CallStack
 from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Response as StepResponse
 from fencepost.schedules.footprints import Access, Region, Space
+from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.examination.replayer import Replayer, receive
 from fencepost.web.records import Response
 from fencepost.web.replay.messages import (

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from fencepost.backends.sql.catalog import Catalog, Table
 from fencepost.races.normalization import MaskedRow, State
+from fencepost.storage.sql.catalog import Catalog, Table
 from fencepost.web.records import SESSION_TABLES
 
 TIME = "<time>"

@@ -5,7 +5,7 @@ import importlib.util
 import socket
 from collections.abc import Iterator
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.races.servers import named_server
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.examination.processes import start_module

@@ -10,15 +10,15 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
-from fencepost.backends.postgres.catalog import USER_SCHEMAS
-from fencepost.backends.postgres.client import Client, QueryFailed, literal
-from fencepost.backends.postgres.database import PostgresDatabase
-from fencepost.backends.postgres.rows import DISABLE_TRIGGERS, SETTINGS
-from fencepost.backends.sql.effects import Isolation
-from fencepost.backends.sql.quoting import identifier
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.servers import Server
+from fencepost.storage.postgres.catalog import USER_SCHEMAS
+from fencepost.storage.postgres.client import Client, QueryFailed, literal
+from fencepost.storage.postgres.database import PostgresDatabase
 from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.postgres.rows import DISABLE_TRIGGERS, SETTINGS
+from fencepost.storage.sql.effects import Isolation
+from fencepost.storage.sql.quoting import identifier
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.templates import Shortcomings, complete_schema
 from fencepost.web.obstacles import InternalFailure, Mismatch, NotExamined, UnsupportedStack

@@ -2,8 +2,9 @@
 
 from collections.abc import Sequence
 
-from fencepost.diagnostics import Diagnostic, Difference, Location
-from fencepost.kinds import Kind, Trigger
+from fencepost.base.text import counted
+from fencepost.findings.diagnostics import Diagnostic, Difference, Location
+from fencepost.findings.kinds import Kind, Trigger
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
 from fencepost.races.anomalies import Anomaly, Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
@@ -11,7 +12,6 @@ from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
-from fencepost.text import counted
 from fencepost.web.examination.actors import CACHED_FOR_GOOD
 from fencepost.web.examination.changes import Verb, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash

@@ -5,8 +5,8 @@ In production they exist already. In a test they do not, so every endpoint would
 
 from collections.abc import Mapping
 
-from fencepost.backends.database import GENERATED_IDS, Row
-from fencepost.backends.sql.catalog import Table
+from fencepost.storage.database import GENERATED_IDS, Row
+from fencepost.storage.sql.catalog import Table
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.changes import inserted_tables
 from fencepost.web.examination.stage import Run

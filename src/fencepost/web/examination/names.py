@@ -5,7 +5,7 @@ from collections import Counter
 from dataclasses import replace
 from decimal import Decimal
 
-from fencepost.backends.sql.catalog import Table
+from fencepost.storage.sql.catalog import Table
 from fencepost.web.examination.changes import NULL, NUMBER, Change, Changes
 
 _PASSWORD = re.compile(r"(hashed_|encrypted_|_)?password(_hash|_digest)?|pw_?hash", re.IGNORECASE)

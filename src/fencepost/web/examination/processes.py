@@ -5,7 +5,7 @@ import os
 import subprocess
 import sys
 
-from fencepost.host import IMPORT_ROOT
+from fencepost.base.host import IMPORT_ROOT
 from fencepost.web.channel import Channel
 
 

@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
 from fencepost.schedules.footprints import Region
 from fencepost.schedules.participant import STALL_TIMEOUT_S

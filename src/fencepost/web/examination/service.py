@@ -14,12 +14,12 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from fencepost.backends.postgres.client import QueryFailed
-from fencepost.errors import ConfigError
-from fencepost.host.files import allow_usual_open_files
-from fencepost.host.orphans import end_with_parent
+from fencepost.base.errors import ConfigError
+from fencepost.base.host.files import allow_usual_open_files
+from fencepost.base.host.orphans import end_with_parent
 from fencepost.races.servers import Server, choose_server
-from fencepost.storage.directory import remove_tree
+from fencepost.storage.files.directory import remove_tree
+from fencepost.storage.postgres.client import QueryFailed
 from fencepost.storage.postgres.databases import Databases
 from fencepost.web.channel import Channel
 from fencepost.web.examination.ledger import Ledger

@@ -7,8 +7,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import Self, cast
 
-from fencepost.backends.database import Seed
-from fencepost.backends.sql.effects import Effects, Regions
+from fencepost.findings.traces import EffectCall
 from fencepost.model.effects import EffectRules
 from fencepost.races.callbacks import Invariant
 from fencepost.races.executor import Executor
@@ -20,7 +19,8 @@ from fencepost.schedules.executions import Execution, Inconclusive, Schedule
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Chooser, replay
 from fencepost.schedules.threads import ThreadHost
-from fencepost.traces import EffectCall
+from fencepost.storage.database import Seed
+from fencepost.storage.sql.effects import Effects, Regions
 from fencepost.web.examination.actors import Part, Relay, Served, SharedState
 from fencepost.web.examination.changes import Change, Changes, Verb, changes_of
 from fencepost.web.examination.names import is_named_like_log

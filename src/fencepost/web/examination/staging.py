@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Collection, Iterator, Mapping
 
-from fencepost.text import listed
+from fencepost.base.text import listed
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows

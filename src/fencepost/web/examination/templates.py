@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
-from fencepost.backends.postgres.catalog import USER_SCHEMAS
-from fencepost.backends.postgres.client import Client, literal
-from fencepost.backends.sql.quoting import identifier
+from fencepost.storage.postgres.catalog import USER_SCHEMAS
+from fencepost.storage.postgres.client import Client, literal
+from fencepost.storage.sql.quoting import identifier
 from fencepost.web.obstacles import Mismatch
 from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName, table_keys
 from fencepost.web.schemas.sqlite_to_postgres import special_types, translate

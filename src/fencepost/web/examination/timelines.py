@@ -4,14 +4,14 @@ import re
 from collections.abc import Collection
 from dataclasses import replace
 
-from fencepost.backends.postgres.backend import CLOSED_IN_TRANSACTION
-from fencepost.backends.sql.effects import Verb
-from fencepost.diagnostics import Entry, Role
+from fencepost.base.text import shorten
+from fencepost.findings.diagnostics import Entry, Role
 from fencepost.races.anomalies import Conclusion
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import TEXT_WIDTH, Timeline
 from fencepost.schedules.executions import Response
-from fencepost.text import shorten
+from fencepost.storage.postgres.backend import CLOSED_IN_TRANSACTION
+from fencepost.storage.sql.effects import Verb
 from fencepost.web.examination.stage import Run
 
 LATER_REQUEST = 2

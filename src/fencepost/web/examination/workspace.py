@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from fencepost.backends.sql.effects import Isolation
+from fencepost.storage.sql.effects import Isolation
 from fencepost.web.examination.copies import Copies, Copy
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.options import Options

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
 from fencepost.web.records import Response
 from fencepost.web.stacks import tracking_awaits

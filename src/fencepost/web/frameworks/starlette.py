@@ -9,7 +9,7 @@ from contextvars import ContextVar, copy_context
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.records import Response

@@ -5,7 +5,7 @@ import functools
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.django_modules import django_module

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from typing import Any
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 from fencepost.web.instances import instances_of
 from fencepost.web.orms.sqlalchemy_engines import StandIns, call
 

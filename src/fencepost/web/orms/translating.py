@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import OrmName
 from fencepost.web.translation import Translator

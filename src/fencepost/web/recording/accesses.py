@@ -7,8 +7,8 @@ from enum import StrEnum, auto
 from itertools import pairwise
 from typing import NamedTuple
 
-from fencepost.backends.sql.dialects import POSTGRES, Dialect
-from fencepost.backends.sql.tokens import Kind, NotUnderstood, Token, split_statements
+from fencepost.storage.sql.dialects import POSTGRES, Dialect
+from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
 
 
 class Verb(StrEnum):

@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.backends.postgres.client import Query
-from fencepost.backends.sql.effects import Isolation
-from fencepost.backends.sql.quoting import identifier
+from fencepost.storage.postgres.client import Query
+from fencepost.storage.sql.effects import Isolation
+from fencepost.storage.sql.quoting import identifier
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.records import Snapshot, TableRows, Value
 from fencepost.web.schemas import postgres, sqlite

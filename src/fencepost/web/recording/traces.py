@@ -3,9 +3,9 @@
 from collections.abc import Hashable
 from typing import NamedTuple
 
-from fencepost.backends.sql.dialects import POSTGRES, SQLITE
 from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
+from fencepost.storage.sql.dialects import POSTGRES, SQLITE
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.recording.accesses import Access, Verb, read_sql, writing_functions

@@ -4,9 +4,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
+from fencepost.findings.traces import EffectCall
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
-from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part, Relay, SharedState
 from fencepost.web.examination.crashes import crash_points
 from fencepost.web.examination.stage import Run, Stage

@@ -7,11 +7,11 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fencepost.diagnostics import Diagnostic
+from fencepost.findings import styles
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.layout import Remark, diagnostic_lines
 from fencepost.races.pins import parse_schedule
 from fencepost.races.public import RaceFound
-from fencepost.report import styles
-from fencepost.report.layout import Remark, diagnostic_lines
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.examination.actors import CRASHED
 from fencepost.web.examination.explanation import conclude_race

@@ -4,10 +4,10 @@ import contextlib
 import warnings
 from dataclasses import dataclass
 
-from fencepost.backends.database import Seed
 from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
 from fencepost.schedules.executions import Inconclusive
+from fencepost.storage.database import Seed
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.replayer import Replayer

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
+from fencepost.findings.traces import EffectCall
 from fencepost.races.callbacks import Invariant
 from fencepost.schedules.executions import Schedule
 from fencepost.schedules.strategies import replay
-from fencepost.traces import EffectCall
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.stage import Run, Stage
 from fencepost.web.records import SESSION_TABLES

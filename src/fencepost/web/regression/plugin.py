@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from _pytest.runner import runtestprotocol
 
-from fencepost.errors import ConfigError
+from fencepost.base.errors import ConfigError
 from fencepost.races.public import RaceFound
 from fencepost.races.servers import choose_server
 from fencepost.schedules.executions import Inconclusive

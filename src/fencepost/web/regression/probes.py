@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 
-from fencepost.backends.postgres.client import QueryFailed, literal
 from fencepost.schedules.executions import Schedule
+from fencepost.storage.postgres.client import QueryFailed, literal
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.changes import Change, Verb
 from fencepost.web.examination.copies import Copy

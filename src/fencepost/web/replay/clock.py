@@ -8,7 +8,7 @@ from time import time  # a mock of `time.time` may have no result left
 
 import time_machine
 
-from fencepost.patching import patched
+from fencepost.base.patching import patched
 
 
 def start_clock(request_time: float, elapsed_s: float) -> None:

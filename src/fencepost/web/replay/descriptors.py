@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from fcntl import F_GETFL
 
-from fencepost.host.files import reopen_for_reading
+from fencepost.base.host.files import reopen_for_reading
 from fencepost.program.host_files import open_descriptors, path_of_descriptor, real_fcntl
 
 _NULL_DEVICE = posix.stat(os.devnull).st_rdev

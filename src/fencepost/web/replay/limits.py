@@ -6,7 +6,7 @@ import posix
 import re
 import resource
 
-from fencepost.host.sockets import end_on_activity
+from fencepost.base.host.sockets import end_on_activity
 from fencepost.program.host import IS_LINUX
 from fencepost.web.channel import Channel
 from fencepost.web.replay.kernel import read_proc

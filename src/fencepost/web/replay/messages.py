@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
 
+from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
-from fencepost.traces import EffectCall
 from fencepost.web.orms.base import Address
 from fencepost.web.records import OrmName, Response, Snapshot
 from fencepost.web.replay.warmup import Loadable

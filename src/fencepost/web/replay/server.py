@@ -15,8 +15,8 @@ from collections.abc import Callable, Sequence
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
-from fencepost.host import fork_safe_environment
-from fencepost.patching import like_builtin
+from fencepost.base.host import fork_safe_environment
+from fencepost.base.patching import like_builtin
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
 from fencepost.web.frameworks.base import IncomingRequest, Production, server_error

@@ -10,7 +10,7 @@ import posix
 from collections.abc import Iterable
 from typing import Protocol
 
-from fencepost.host.files import copy_to_nameless_file, create_nameless_file
+from fencepost.base.host.files import copy_to_nameless_file, create_nameless_file
 from fencepost.web.replay.descriptors import Inherited, replace_descriptor
 
 MAX_COPIED_BYTES = 64 * 2**20

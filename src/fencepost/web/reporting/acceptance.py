@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from fencepost.text import one_line
+from fencepost.base.text import one_line
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint, AcceptedFinding, identity
 from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes

@@ -10,8 +10,8 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any, TypeVar
 
-from fencepost.errors import ConfigError
-from fencepost.report.paths import relative_path
+from fencepost.base.errors import ConfigError
+from fencepost.findings.paths import relative_path
 from fencepost.web.reporting.keys import Hazard, Key
 from fencepost.web.results import Symptom
 

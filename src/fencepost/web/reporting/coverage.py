@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from fencepost.text import counted, listed
+from fencepost.base.text import counted, listed
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario
 from fencepost.web.rules import Rule

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.text import listed
+from fencepost.base.text import listed
 
 SETTINGS_VARIABLE = "DJANGO_SETTINGS_MODULE"
 

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from fencepost.errors import ConfigError
-from fencepost.report.paths import relative_path
-from fencepost.report.reproducers import replace_reproducers
+from fencepost.base.errors import ConfigError
+from fencepost.findings.paths import relative_path
+from fencepost.gate.report.reproducers import replace_reproducers
 from fencepost.web.reporting import json_report, page, regression_files
 from fencepost.web.reporting.accepted_file import identity, read_accepted, write_accepted
 from fencepost.web.reporting.report import Report

@@ -3,9 +3,9 @@
 import json
 from typing import Any
 
-from fencepost.diagnostics import Diagnostic, Location
-from fencepost.report.paths import relative_path
-from fencepost.text import one_line
+from fencepost.base.text import one_line
+from fencepost.findings.diagnostics import Diagnostic, Location
+from fencepost.findings.paths import relative_path
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason

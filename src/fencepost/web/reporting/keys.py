@@ -4,8 +4,8 @@ from enum import StrEnum
 from pathlib import Path
 from typing import NamedTuple
 
-from fencepost.report.paths import installed_path, path_within
-from fencepost.text import one_line
+from fencepost.base.text import one_line
+from fencepost.findings.paths import installed_path, path_within
 from fencepost.web.results import Finding, Scenario
 
 

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fencepost.diagnostics import Diagnostic
-from fencepost.kinds import Kind
-from fencepost.report.layout import Remark, describe_location
-from fencepost.text import counted, listed, one_line
+from fencepost.base.text import counted, listed, one_line
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Kind
+from fencepost.findings.layout import Remark, describe_location
 from fencepost.web.obstacles import Blocked
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause, Group

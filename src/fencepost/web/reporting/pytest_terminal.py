@@ -5,9 +5,9 @@ from typing import Any, TextIO, cast
 
 import pytest
 
-from fencepost.patching import patched
-from fencepost.report.display import Display
-from fencepost.text import counted
+from fencepost.base.patching import patched
+from fencepost.base.text import counted
+from fencepost.findings.display import Display
 from fencepost.web.reporting.report import Report, Status
 
 

@@ -7,9 +7,9 @@ from enum import StrEnum
 from functools import cached_property
 from pathlib import Path
 
-from fencepost.report.paths import relative_path
-from fencepost.report.reproducers import ReproducerFile
-from fencepost.text import counted, listed
+from fencepost.base.text import counted, listed
+from fencepost.findings.paths import relative_path
+from fencepost.gate.report.reproducers import ReproducerFile
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.accepted_file import Accepted

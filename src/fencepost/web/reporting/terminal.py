@@ -4,10 +4,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from rich.text import Text
 
-from fencepost.report import styles
-from fencepost.report.layout import INDENT, Level, Remark, diagnostic_lines, error_lines, heading_lines
-from fencepost.report.paths import relative_path
-from fencepost.text import one_line
+from fencepost.base.text import one_line
+from fencepost.findings import styles
+from fencepost.findings.layout import INDENT, Level, Remark, diagnostic_lines, error_lines, heading_lines
+from fencepost.findings.paths import relative_path
 from fencepost.web.reporting import page
 from fencepost.web.reporting.causes import Cause, Group, fold
 from fencepost.web.reporting.coverage import EndpointsByReason, describe_explorations

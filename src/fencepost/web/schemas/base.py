@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fencepost.backends.sql.quoting import identifier
+from fencepost.storage.sql.quoting import identifier
 
 THE_COPY = "the PostgreSQL copy of the database"
 """What a caveat calls it."""

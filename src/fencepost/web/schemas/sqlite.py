@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.backends.postgres.client import Query
-from fencepost.backends.sql.quoting import identifier
+from fencepost.storage.postgres.client import Query
+from fencepost.storage.sql.quoting import identifier
 from fencepost.web.schemas.base import (
     SqliteColumn,
     SqliteForeignKey,

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Iterable, Iterator
 
-from fencepost.backends.sql.quoting import identifier
+from fencepost.storage.sql.quoting import identifier
 from fencepost.web.schemas.base import (
     Declarations,
     Definition,

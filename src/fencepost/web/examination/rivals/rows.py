@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Self
 
-from fencepost.backends.database import Contents, Row
-from fencepost.backends.sql.catalog import ForeignKey, Table
-from fencepost.backends.sql.effects import Effects
-from fencepost.backends.sql.queries.values import NULL
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
+from fencepost.storage.database import Contents, Row
+from fencepost.storage.sql.catalog import ForeignKey, Table
+from fencepost.storage.sql.effects import Effects
+from fencepost.storage.sql.queries.values import NULL
 from fencepost.web.examination.changes import row_key
 from fencepost.web.examination.names import is_time_of_last_use
 from fencepost.web.examination.stage import Run, queried_by

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
-from fencepost.backends.sql.catalog import Comparison
 from fencepost.races.observations import TableRow
+from fencepost.storage.sql.catalog import Comparison
 from fencepost.web.examination.changes import NUMBER
 from fencepost.web.examination.rivals.rows import RowGraph, Usage
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
-from fencepost.backends.database import GENERATED_IDS
-from fencepost.backends.sql.catalog import Comparison, UniqueKey
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
+from fencepost.storage.database import GENERATED_IDS
+from fencepost.storage.sql.catalog import Comparison, UniqueKey
 from fencepost.web.examination.rivals.rows import RowGraph, Usage, is_spelled
 from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
 from fencepost.web.translation import Translation

@@ -3,9 +3,9 @@
 import re
 from collections.abc import Callable, Iterator
 
-from fencepost.backends.sql.catalog import ForeignKey
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
+from fencepost.storage.sql.catalog import ForeignKey
 from fencepost.web.examination.names import has_password
 from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.records import SESSION_TABLES

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
-from fencepost.kinds import Kind
+from fencepost.findings.kinds import Kind
 from fencepost.model.effects import Attempt
 from fencepost.web.examination.changes import Changes
 from fencepost.web.examination.stage import Run

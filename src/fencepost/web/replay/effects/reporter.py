@@ -9,9 +9,9 @@ from typing import Any, NoReturn
 
 import pytest
 
+from fencepost.findings.traces import EffectCall
 from fencepost.program.effect_log import describe_arguments, idempotency_key
 from fencepost.program.imports import when_imported
-from fencepost.traces import EffectCall
 from fencepost.web.instances import MOCK_MODULES
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import Effect, EffectKind

@@ -1,0 +1,1 @@
+"""Moved to ``fencepost.gate.engine``."""

@@ -1,0 +1,3 @@
+"""Moved to ``fencepost.gate.engine.exploration``."""
+
+from fencepost.gate.engine.exploration import *

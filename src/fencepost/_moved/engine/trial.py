@@ -1,0 +1,3 @@
+"""Moved to ``fencepost.gate.engine.trial``."""
+
+from fencepost.gate.engine.trial import *

@@ -1,0 +1,3 @@
+"""Moved to ``fencepost.base.errors``."""
+
+from fencepost.base.errors import *

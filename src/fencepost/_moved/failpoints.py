@@ -1,0 +1,3 @@
+"""Moved to ``fencepost.storage.interception.failpoints``."""
+
+from fencepost.storage.interception.failpoints import *

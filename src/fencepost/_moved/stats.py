@@ -1,0 +1,3 @@
+"""Moved to ``fencepost.gate.stats``."""
+
+from fencepost.gate.stats import *

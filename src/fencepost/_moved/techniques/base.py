@@ -1,0 +1,3 @@
+"""Moved to ``fencepost.gate.techniques.base``."""
+
+from fencepost.gate.techniques.base import *

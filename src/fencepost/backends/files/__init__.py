@@ -1,1 +1,0 @@
-"""The backend for plain files and their locks."""

@@ -1,1 +1,0 @@
-"""The backend for Redis, with any client that uses Python's sockets."""

@@ -1,1 +1,0 @@
-"""Schedules the statements of ``sqlite3``, with the locks of the rollback journal and of the write-ahead log."""

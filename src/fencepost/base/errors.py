@@ -1,0 +1,39 @@
+"""The exceptions that end a check without a finding."""
+
+from collections.abc import Iterator, Sequence
+
+
+class ConfigError(Exception):
+    """The check file or the options make checking impossible. The message is one line for the user.
+
+    ``program`` holds lines of code that show the problem. If the problem is with one operation of a check file,
+    ``function`` is its name, and ``reason`` is the part of the message that follows that name.
+    """
+
+    def __init__(
+        self, message: str, program: Sequence[str] = (), *, function: str | None = None, reason: str = ""
+    ) -> None:
+        super().__init__(message)
+        self.program = program
+        self.function = function
+        self.reason = reason
+
+
+class Unsupported(Exception):
+    """A technique cannot be applied to this target or on this machine. The check is skipped with this message."""
+
+
+class NotApplicable(Unsupported):
+    """The fault of a technique cannot happen to this target, so skipping the check leaves nothing untried."""
+
+
+class DeadlineExceeded(BaseException):
+    """A check has timed out. It is not an ``Exception``, so that the code under test is unlikely to catch it."""
+
+
+def exception_chain(error: BaseException) -> Iterator[BaseException]:
+    """Yield the error, then the exception that was being handled when it was raised, and so on."""
+    current: BaseException | None = error
+    while current is not None:
+        yield current
+        current = current.__context__

@@ -1,1 +1,0 @@
-"""Intercepts database drivers, files and clocks."""

@@ -1,6 +1,0 @@
-"""Prints ``docs/kinds.md``."""
-
-from fencepost.explain.document import docs_page, markdown
-
-if __name__ == "__main__":
-    print(markdown(docs_page()))

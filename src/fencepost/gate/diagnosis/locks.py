@@ -1,0 +1,83 @@
+"""The rules for a lock that handles hold: it is granted twice, or nobody can get it any more."""
+
+from dataclasses import replace
+
+from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.traces import FileAction, FileOperation
+from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
+from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
+from fencepost.gate.diagnosis.phrases import condition, joined
+from fencepost.gate.diagnosis.races import explain_race
+from fencepost.gate.diagnosis.symptoms import explain_generally
+from fencepost.gate.diagnosis.traced_calls import TracedCall
+from fencepost.gate.violations.violation import LockHolders
+from fencepost.model.base import EXIT
+from fencepost.model.comparison import same_result
+
+_REMEDIES = {
+    Trigger.NONE: "release the lock only if it is still this handle's, and check that in the same atomic step",
+    Trigger.CONCURRENCY: "check and change the lock in one atomic step, such as O_EXCL, SET NX or a conditional delete",
+    Trigger.KILL: "store the lock together with its owner and its expiry, in one atomic step",
+    Trigger.CANCELLATION: "keep the token from before the lock is requested until its release has been confirmed",
+    Trigger.FORK: "remember which process took the lock, and release it only in that process",
+}
+_KEEP_THE_FILE = "keep the lock file, or check after locking it that its path still leads to the same file"
+
+
+def explain_holders(evidence: Evidence, counterfactuals: Counterfactuals, lock: LockHolders) -> Conclusion:
+    """Return the conclusion for a wrong result in a file whose handles hold a lock."""
+    general = explain_generally(evidence)
+    if evidence.races:
+        if _is_granted_twice(evidence, lock):
+            names = joined(call.name for call in evidence.suspect_race)
+            general = replace(general, message=f"concurrent calls of {names} let two clients hold the lock at once")
+        return explain_race(evidence, counterfactuals) or general
+    if not _is_about_lock(evidence) or evidence.failing is None:
+        return general
+    if evidence.trigger is Trigger.FORK:
+        exits = any(call.operation.call.function == EXIT for call in evidence.calls)
+        ending = "exits" if exits else "closes its inherited handle"
+        message = f"a forked child that {ending} changes who holds the lock of its parent"
+        return replace(general, message=message)
+    if faulted := evidence.faulted:
+        if not _is_refusal(evidence.failing, lock):
+            return general
+        message = f"{faulted.name} leaves a lock that nobody can release{condition(evidence.triggers)}"
+        return replace(general, kind=Kind.LOCK_NOT_RELEASED, message=message)
+    if len(evidence.calls) < 2:
+        return general
+    release = evidence.calls[-2]
+    if release.operation.call.function != lock.release or _is_refusal(evidence.failing, lock):
+        return general
+    stack = release.own_steps[-1].event.stack if release.own_steps else ()
+    return replace(general, message=f"{release.name} frees a lock that another client holds", stack=stack)
+
+
+def _is_about_lock(evidence: Evidence) -> bool:
+    """Return whether the symptom is in the lock, as opposed to other data of the same file."""
+    lock = evidence.violation.layout
+    if not isinstance(lock, LockHolders) or not evidence.episodes:
+        return False
+    return any(call.operation.call.function in (lock.acquire, lock.release) for call in evidence.episodes[-1].calls)
+
+
+def remedy_for_lock(evidence: Evidence, conclusion: Conclusion) -> str | None:
+    if conclusion.kind in (Kind.HANG, Kind.PROCESS_EXIT) or not _is_about_lock(evidence):
+        return None
+    accesses = [step.access for call in evidence.calls for step in call.steps]
+    actions = {access.action for access in accesses if isinstance(access, FileOperation)}
+    if conclusion.trigger is Trigger.CONCURRENCY and {FileAction.LOCK, FileAction.DELETE} <= actions:
+        return _KEEP_THE_FILE
+    return _REMEDIES.get(conclusion.trigger)
+
+
+def _is_granted_twice(evidence: Evidence, lock: LockHolders) -> bool:
+    """Return whether the calls with the wrong results, which are the last ones, have all been granted the lock."""
+    return all(
+        call.operation.call.function == lock.acquire and call.has_succeeded and not _is_refusal(call, lock)
+        for call in evidence.episodes[-1].calls
+    )
+
+
+def _is_refusal(call: TracedCall, lock: LockHolders) -> bool:
+    return same_result(call.operation.result, lock.refused)

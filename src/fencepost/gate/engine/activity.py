@@ -1,0 +1,80 @@
+"""Tells the supervisor which call of the code under test is running, so that it can notice a hang."""
+
+import mmap
+import time
+from dataclasses import dataclass, replace
+from struct import Struct
+
+from fencepost.storage.interception.failpoints import raise_deferred
+
+_RECORD = Struct("d256p??")  # the fields of ``Activity``; a longer call is truncated
+_EMPTY_RECORD = bytes(_RECORD.size)
+
+
+@dataclass(frozen=True)
+class Activity:
+    """A call in progress. ``call`` is its source text, and empty if no call is running."""
+
+    started: float = 0.0  # by time.monotonic()
+    call: str = ""
+    on_reused_handle: bool = False
+    waits_forever: bool = False
+    """Whether the call has waited so long on the virtual clock that more real time would make no difference."""
+
+
+class ActivityMonitor:
+    """Holds the current ``Activity`` in memory that is shared with every fork of the process that created it.
+
+    There is no lock, because a process may be killed at any moment. A reader can see a record that is half written.
+    That does no harm: a hang is a record that stays the same for many seconds.
+    """
+
+    def __init__(self) -> None:
+        self._memory = mmap.mmap(-1, _RECORD.size)
+
+    def running(self, call: str, *, on_reused_handle: bool = False) -> "_Running":
+        """Return a context within which this call is the current activity. Contexts may be nested.
+
+        At its end, the context raises any error that a proxy's thread has met on behalf of the call.
+        """
+        record = _RECORD.pack(time.monotonic(), call.encode(errors="replace"), on_reused_handle, False)  # noqa: FBT003
+        return _Running(self._memory, record)
+
+    def show(self, activity: Activity) -> None:
+        """Replace the current activity. Calls that take turns need this, since they do not end in reverse order."""
+        call = activity.call.encode(errors="replace")
+        self._memory[:] = _RECORD.pack(activity.started, call, activity.on_reused_handle, activity.waits_forever)
+
+    def note_endless_wait(self) -> None:
+        """Tell the supervisor that the current call will never return."""
+        self.show(replace(self.current(), waits_forever=True))
+
+    def current(self) -> Activity:
+        """Return the call in progress, in this process or in one of its forks."""
+        started, call, on_reused_handle, waits_forever = _RECORD.unpack(self._memory[:])
+        return Activity(started, call.decode(errors="replace"), on_reused_handle, waits_forever)
+
+    def clear(self) -> None:
+        """Forget the current activity, because its process was killed."""
+        self._memory[:] = _EMPTY_RECORD
+
+    def detach(self) -> None:
+        """Stop sharing: the calls of this process are invisible to the supervisor from now on."""
+        self._memory = mmap.mmap(-1, _RECORD.size)
+
+
+class _Running:
+    """A class rather than ``contextlib.contextmanager``, which would add a generator to every call."""
+
+    def __init__(self, memory: mmap.mmap, record: bytes) -> None:
+        self._memory = memory
+        self._record = record
+        self._outer_record = _EMPTY_RECORD
+
+    def __enter__(self) -> None:
+        self._outer_record = self._memory[:]
+        self._memory[:] = self._record
+
+    def __exit__(self, *_: object) -> None:
+        self._memory[:] = self._outer_record
+        raise_deferred()

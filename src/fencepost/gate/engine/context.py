@@ -1,0 +1,146 @@
+"""What a technique receives for one check, and where it reports what it has tried."""
+
+import math
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+from typing import TypeVar
+
+from fencepost.gate.engine.activity import ActivityMonitor
+from fencepost.gate.engine.deadline import Deadline
+from fencepost.gate.engine.exploration import SHORT, Exploration
+from fencepost.gate.engine.round_robin import round_robin
+from fencepost.gate.engine.session import Session
+from fencepost.gate.explored import ExploredRace
+from fencepost.gate.settings import RunSettings
+from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
+from fencepost.gate.target.target import Target
+from fencepost.model.base import Call
+from fencepost.model.explore import Scenario
+
+ItemT = TypeVar("ItemT")
+
+
+@dataclass
+class Coverage:
+    """What a check has tried. Without it, a check that passes has shown nothing."""
+
+    stats: Stats = field(default_factory=Stats)
+    disturbed: set[str] = field(default_factory=set)
+    """The operations that had a fault injected, or a rival call made, in the middle of a call."""
+    explored: list[ExploredRace] = field(default_factory=list)
+    """The races whose schedules have been explored, completely or in part."""
+    stage: str = ""
+    """With ``position``, how far the check got, for the report of a timeout: "pairs of calls"."""
+    position: str = ""
+    """Where the check is within its stage: "scenario 2 of 6"."""
+    stopped_early: bool = False
+    """Whether the technique noticed the deadline and returned by itself."""
+    gap: str = ""
+    """What the technique could not try, if it tried something else."""
+
+
+@dataclass(kw_only=True)
+class CheckContext:
+    """One check: a part of a technique, in a process and a scratch directory of its own."""
+
+    exploration: Exploration
+    part: str
+    effort: float
+    """Scales how much is tried at random. It is 1 for an ordinary run."""
+    random: Random
+    """The only source of randomness that a technique may use, so that a seed repeats the check."""
+    scratch: Path
+    settings: RunSettings
+    activity: ActivityMonitor
+    deadline: Deadline
+    may_reuse_handles: bool = True
+    may_use_threads: bool = True
+    """Whether the actors of a race may be threads of one process."""
+    coverage: Coverage = field(default_factory=Coverage)
+    output: list[str] = field(default_factory=list)
+    """Lines for the user to read if the check passes."""
+    current_session: Session | None = field(default=None, init=False)
+    """The session whose steps are reported if a call hangs."""
+
+    @property
+    def target(self) -> Target:
+        return self.exploration.target
+
+    @property
+    def stats(self) -> Stats:
+        return self.coverage.stats
+
+    @property
+    def session(self) -> Session:
+        """The session of this check, which the technique must enter. It is created on first use."""
+        if self.current_session is None:
+            self.import_code()
+            self.target.storage.randomize(self.random)
+            self.current_session = Session(
+                self.target, self.scratch, self.activity, may_reuse_handles=self.may_reuse_handles
+            )
+        return self.current_session
+
+    def import_code(self) -> None:
+        """Import the code under test, if that was not done along with the check file. The import may hang."""
+        with self.activity.running(f"import {self.target.name}"):
+            self.target.import_code()
+
+    def count_fault(self, call: Call, stat: Stat, count: int = 1, *, during_call: bool = True) -> None:
+        """Count the faults or rivals of a call. Its operation counts as disturbed only if they came ``during_call``."""
+        self.stats[stat] += count
+        if count and during_call:
+            self.coverage.disturbed.add(call.function)
+
+    def tracked(self, items: Sequence[ItemT], noun: str) -> Iterator[ItemT]:
+        """Yield the items, and keep the position up to date."""
+        for number, item in enumerate(items, 1):
+            self.coverage.position = f"{noun} {number} of {len(items)}"
+            yield item
+
+    def sample(self, items: Sequence[ItemT]) -> list[ItemT]:
+        """Return the items in a random order: all of them, or a share if the effort is below 1."""
+        return self.random.sample(items, math.ceil(len(items) * min(1, self.effort)))
+
+    def scenarios(self, limit: int) -> Iterator[Scenario]:
+        """Yield scenarios for this part, at most ``limit`` at an effort of 1. The session must have been entered."""
+        yield from filter(self.set_up, self.tracked(self.choose_scenarios(limit), "scenario"))
+
+    def choose_scenarios(self, limit: int) -> list[Scenario]:
+        """Return what ``scenarios`` chooses from. Pass each one to ``set_up`` before its first trial."""
+        if self.part == SHORT:
+            return self._choose_short_scenarios(limit)
+        candidates = self.exploration.scenarios_of(self.part)
+        self.stats[TOTAL] += len(candidates)
+        chosen = self._shuffled_by_behavior(candidates)[: max(1, round(limit * self.effort))]
+        # Short scenarios that write come first: they find the most, and give the best reproducers.
+        return sorted(chosen, key=lambda scenario: (not scenario.changes_state, len(scenario.prefix)))
+
+    def set_up(self, scenario: Scenario) -> bool:
+        """Return whether the prefix of a scenario leads to its start. If so, count the scenario."""
+        if not self.session.verify_prefix(scenario):
+            return False
+        if self.part != SHORT:
+            self.stats[SCENARIOS] += 1
+        return True
+
+    def short_scenarios(self, limit: int) -> Iterator[Scenario]:
+        """Yield the shortest scenarios of all operations, at most half of ``limit`` at an effort of 1."""
+        for scenario in self.tracked(self._choose_short_scenarios(limit), "scenario"):
+            if self.session.verify_prefix(scenario):
+                yield scenario
+
+    def _choose_short_scenarios(self, limit: int) -> list[Scenario]:
+        return list(self.exploration.short_scenarios[: max(1, round(limit * self.effort / 2))])
+
+    def _shuffled_by_behavior(self, scenarios: Sequence[Scenario]) -> list[Scenario]:
+        """Shuffle the scenarios so that their behaviors take turns. Then even a few of them cover the rare ones."""
+        by_behavior: dict[Hashable, list[Scenario]] = {}
+        for scenario in self.random.sample(scenarios, len(scenarios)):
+            by_behavior.setdefault(self.exploration.behavior_of(scenario), []).append(scenario)
+        groups = list(by_behavior.values())
+        if self.target.is_inferred:  # its behaviors are finer than outcomes, so there may not be room for all
+            groups.sort(key=lambda group: (not group[0].changes_state, min(len(each.prefix) for each in group)))
+        return list(round_robin(groups))

@@ -1,0 +1,159 @@
+"""The model of a check file that has none: whatever its functions do without faults is taken to be correct."""
+
+from collections import defaultdict
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.engine.baseline import Baseline
+from fencepost.gate.engine.behaviors import BehaviorSearch
+from fencepost.gate.engine.excuses import KnownCall, declared_results, idle_results, is_among
+from fencepost.gate.engine.learned import Issuers, LearnedMachine, Operations
+from fencepost.gate.engine.probe_choice import ProbeChooser
+from fencepost.gate.engine.probes import NOT_CALLED, ProbedModel, Probes
+from fencepost.gate.engine.snapshots import Prefix
+from fencepost.gate.target.arguments import combinations, domains_by_operation
+from fencepost.gate.target.frameworks import MISSING_CLOSE_REMEDY
+from fencepost.gate.target.operations import operation_error
+from fencepost.gate.target.target import Target
+from fencepost.gate.violations.timeline import format_result
+from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ticket
+from fencepost.model.comparison import same_result
+from fencepost.model.generated import Places, generated_places
+from fencepost.storage.resources import Resources
+
+
+def with_inferred_model(target: Target, resources: Resources) -> Target:
+    """Return the target with a model that is inferred from its own behavior."""
+    baseline = Baseline(target, resources)
+    resources.callback(baseline.stop)
+    model = InferredModel(target, baseline)
+    return replace(target, model=model, generated_in=model.generated_in)
+
+
+class InferredModel(ProbedModel):
+    """Each public function of the check file is an operation. Its results come from the baseline, on demand.
+
+    A state is the first sequence of calls that was found to lead to it.
+    """
+
+    empty: Prefix = ()
+    # Every step is a real call in two processes.
+    _exploration_limits = ExplorationLimits(transitions=150, depth=4)
+
+    def __init__(self, target: Target, baseline: Baseline) -> None:
+        self.baseline = baseline
+        self._target = target
+        self._wait_s = target.options.wait_s
+        self.machine = LearnedMachine(baseline)
+        self._operations = Operations(domains_by_operation(target.module))
+        self._observations: dict[tuple[Prefix, Probes], object] = {}
+        self._probes: dict[Hashable, Probes] = {}
+
+    @property
+    def operations(self) -> list[str]:
+        names = list(self._operations.names)
+        if self._wait_s:
+            names.append(WAIT)
+        return names
+
+    def actions(self, state: Prefix) -> Iterator[Call]:
+        tickets = self.tickets_in(state)
+        for name in self._operations.names:
+            yield from self._operations.calls(name, combinations(self._operations.values(name, tickets)), tickets)
+        if self._wait_s and state and state[-1].function != WAIT:
+            yield Call(WAIT, (self._wait_s,))
+
+    def _steps(self, state: Prefix, call: Call) -> Sequence[Step]:
+        step = self.machine.step(state, call)
+        return [(step.after, step.result)] if step else []
+
+    def tickets_in(self, state: Prefix) -> Issuers:
+        return self.machine.tickets[state]
+
+    @cached_property
+    def search(self) -> BehaviorSearch:
+        return BehaviorSearch(self.machine, self._operations, self._wait_s)
+
+    def choose_probes(self) -> None:
+        """Choose the probes from the steps that are known now, so that all checks have the same ones."""
+        self.probes_for([self.empty], held=())
+
+    @cached_property
+    def _chooser(self) -> ProbeChooser:
+        streaks = self.search.streaks  # first, because the search adds to the known steps
+        return ProbeChooser(self.machine, self._operations, streaks)
+
+    def probes_for(self, states: Collection[Prefix], held: Collection[Ticket]) -> Probes:
+        """Use only the tickets that mean the same in all states. Nobody asks for an id that a killed call kept."""
+        first, *others = (self.tickets_in(state) for state in sorted(states, key=repr))
+        tickets = {
+            ticket: issuer
+            for ticket, issuer in first.items()
+            if ticket in held and all(other.get(ticket) == issuer for other in others)
+        }
+        key = tuple(tickets.items())
+        if key not in self._probes:
+            self._probes[key] = self._chooser.probes(tickets)
+        return self._probes[key]
+
+    def observation(self, state: Prefix, probes: Probes) -> object:
+        if (state, probes) not in self._observations:
+            self._observations[state, probes] = self.baseline.observation(state, probes)
+        return self._observations[state, probes]
+
+    def generated_in(self, function: str) -> Places:
+        """Return the places in the results of a function at which the baseline has never had a definite value."""
+        if function == "observe":
+            return generated_places(self._observations.values())
+        results = [step.result for step in self.machine.steps.values() if step.call.function == function]
+        for (_, probes), observation in self._observations.items():
+            if probes.calls and isinstance(observation, tuple):
+                probed = zip(probes.calls, observation, strict=True)
+                results += [result for call, result in probed if call.function == function]
+        return generated_places(result for result in results if not same_result(result, NOT_CALLED))
+
+    def excused(self, call: Call, reply: object) -> bool:
+        """Under contention, also accept a result that is declared as busy, and "nothing to do" from a writer."""
+        return super().excused(call, reply) or is_among(reply, self._excuses.get(call.function, ()))
+
+    @cached_property
+    def _excuses(self) -> dict[str, list[object]]:
+        """For each operation, the results by which it may give up."""
+        calls: defaultdict[str, list[KnownCall]] = defaultdict(list)
+        for step in self.machine.steps.values():
+            if step.before or not step.changes_state:  # the very first call may only create the tables
+                calls[step.call.function].append(KnownCall(step.call, step.result, step.changes_state))
+        return {
+            name: declared_results(self._target.function(name).function) + idle_results(calls[name])
+            for name in self._operations.names
+        }
+
+    def require_useful_calls(self) -> None:
+        """Raise ``ConfigError`` if the exploration shows that checks would pass without trying anything."""
+        for name, steps in self.machine.steps_by_operation(self._operations.names).items():
+            self._require_useful_operation(name, [step.result for step in steps])
+        if not any(step.changes_state for step in self.machine.steps.values()):
+            line = self._target.function("open").line
+            raise ConfigError(f"{line}: no operation changes the stored data; make sure that open() uses its argument")
+
+    def _require_useful_operation(self, name: str, results: Sequence[object]) -> None:
+        function = self._target.function(name)
+        if not results:
+            sources = " and ".join(f"{issuer}()" for issuer in self._operations.issuers_for(name))
+            raise operation_error(function, f"is never called, because {sources} never returns a value to pass to it")
+        first = results[0]
+        if isinstance(first, Raised) and all(result == first for result in results):
+            error = operation_error(function, f"always raises {first.error}; {self._remedy_for(name, first)}")
+            error.program = [f"# {format_result(first)}"]
+            raise error
+
+    def _remedy_for(self, name: str, constant_error: Raised) -> str:
+        if self._target.function("open").returns_nothing:
+            return "make open() return the handle"
+        if self._target.may_keep_connection and constant_error.error == "OperationalError":
+            return MISSING_CLOSE_REMEDY
+        if len(self._target.function(name).parameters) == 1 or self._operations.issuers_for(name):
+            return "check its arguments, and add any operation that must come before it"
+        return "check the example values of its parameters, or name one after the operation whose result it needs"

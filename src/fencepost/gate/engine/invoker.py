@@ -1,0 +1,58 @@
+"""Makes the calls of a model on the target, and records their results."""
+
+from collections.abc import Callable
+from contextlib import nullcontext
+from functools import partial
+
+from fencepost.findings.traces import CallTrace
+from fencepost.gate.engine.clients import Clients
+from fencepost.gate.engine.progress import Progress
+from fencepost.gate.engine.tasks import TaskRunner
+from fencepost.gate.target.target import Target
+from fencepost.gate.violations.timeline import CancelledCall
+from fencepost.model.base import WAIT, Call
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.storage.interception.failpoints import begin_call
+from fencepost.storage.interception.tracing import Recording
+
+TIME_BETWEEN_CALLS_S = 0.001  # some libraries order their rows by a timestamp, so no two calls may share one
+
+
+class Invoker:
+    """Turns a ``Call`` into an ``Operation``. An exception from the code under test is a result like any other."""
+
+    def __init__(
+        self, target: Target, address: Callable[[], str], clients: Clients, tasks: TaskRunner, progress: Progress
+    ) -> None:
+        self._target = target
+        self._address = address
+        self._clients = clients
+        self._tasks = tasks
+        self._progress = progress
+        self._clock = target.instruments.clock
+
+    def call(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
+        """Make the call in the thread of the client. To have the trace of a call that may not return, pass one."""
+        return self._clients.threads.run(client, partial(self.call_in_this_thread, call, client, trace))
+
+    def call_in_this_thread(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
+        """Make the call. The calling thread must be that of the client."""
+        if not self._target.traits.has_plain_calls:
+            self._clock.advance(TIME_BETWEEN_CALLS_S)
+        if call.function == WAIT:
+            with Recording(trace) if trace else nullcontext():  # a trace tells when the time passed within a race
+                self._wait(*call.arguments)
+            return Operation(call, None, client, trace=trace)
+        begin_call()
+        trace = trace or CallTrace()
+        if isinstance(call, CancelledCall):
+            return Operation(call, self._tasks.run_cancelled(call, client, trace), client, trace=trace)
+        with self._progress.during(Operation(call, INDETERMINATE, client, trace=trace)), Recording(trace):
+            result = self._clients.handles.call(call, client, self._progress.tickets)
+        return Operation(call, result, client, trace=trace)
+
+    def _wait(self, seconds: float) -> None:
+        self._clock.advance(seconds)
+        if self._target.defines(WAIT):  # the check file ages its stored data itself
+            self._clients.loops.resolve(self._target.module.wait(self._address(), seconds))
+            self._clock.storage_lag_s += seconds

@@ -1,0 +1,77 @@
+"""Decides when handles may stay open from one trial to the next. Opening them often takes most of a trial.
+
+Reuse is only an optimization, and must never cause a finding: a handle may remember something, or notice that its
+storage was replaced. So a trial that fails on reused handles is repeated on new ones, and that run counts.
+"""
+
+from collections.abc import Callable, Hashable
+from contextlib import AbstractContextManager, closing
+from typing import TypeVar
+
+from fencepost.base.patching import patched
+from fencepost.gate.engine.clients import Clients
+from fencepost.gate.violations.timeline import CancelledCall
+from fencepost.model.explore import Scenario
+
+ResultT = TypeVar("ResultT")
+
+
+class HandleReuse:
+    """Runs trials on reused or on new handles."""
+
+    def __init__(self, clients: Clients, *, is_allowed: bool) -> None:
+        self.is_active = False
+        """Whether the current trial keeps its handles open when the storage is restored or read."""
+        self._clients = clients
+        self._is_allowed = is_allowed  # until a trial behaves differently on reused handles
+        self._tried: set[Hashable] = set()
+
+    @property
+    def is_allowed(self) -> bool:
+        return self._is_allowed
+
+    def forbid(self) -> None:
+        """Use only new handles from now on, because reused ones may have made a difference."""
+        self._is_allowed = False
+
+    def on_reused_handles(self) -> AbstractContextManager[None]:
+        """Return a context for a trial that keeps the open handles. If it fails, repeat it on new ones."""
+        return patched(self, "is_active", value=True)
+
+    def on_new_handles(self) -> AbstractContextManager[object]:
+        """Return a context for a trial on new handles. Restoring a snapshot then closes any used ones."""
+        return closing(self._clients)
+
+    def run(self, trial: Callable[[], ResultT], *, may_reuse: bool) -> ResultT:
+        """Run a trial, on the open handles if ``may_reuse``. Pass that only if a similar trial has passed on new ones.
+
+        A trial returns a false value if its call did not reach the fault. Such a trial is repeated on new handles, too,
+        because a first call on a handle may pass more failpoints.
+        """
+        if may_reuse and self._is_allowed:
+            try:
+                with self.on_reused_handles():
+                    result = trial()
+            except Exception:  # noqa: BLE001 - if the failure is real, it comes back on new handles
+                self._is_allowed = False
+            else:
+                if result:
+                    return result
+        with self.on_new_handles():
+            return trial()
+
+    def run_fault(self, trial: Callable[[], ResultT], scenario: Scenario, fault: Hashable) -> ResultT:
+        """Run a trial. The first with this fault in a scenario of this sort gets new handles; later ones may reuse."""
+        key = (scenario.outcome, scenario.changes_state, fault)
+        is_repetition = key in self._tried
+        self._tried.add(key)
+        return self.run(trial, may_reuse=is_repetition)
+
+    def survey(self, scenario: Scenario, dry_run: Callable[[], ResultT]) -> ResultT:
+        """Return the result of a dry run on new handles. Stop reusing handles if its result on used ones differs."""
+        found = dry_run()
+        if isinstance(scenario.call, CancelledCall):  # a cancelled task may leave anything behind in its handle
+            self._is_allowed = False
+        if self._is_allowed and self.run(dry_run, may_reuse=True) != found:
+            self._is_allowed = False
+        return found

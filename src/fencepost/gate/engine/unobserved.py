@@ -1,0 +1,74 @@
+"""Finds the stored data that no probe depends on. Whatever a fault or a race does to it, every trial passes.
+
+The test is an experiment in the baseline: undo a write in one table, key or file only, and make the probes again.
+"""
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.engine.inferred import InferredModel
+from fencepost.gate.engine.learned import LearnedStep
+from fencepost.gate.target.target import Target
+from fencepost.model.base import WAIT, Call
+from fencepost.storage.parts import Part, PartKind
+
+MAX_EXPERIMENTS_PER_STEP = 8
+MAX_NAMED_PARTS = 3
+
+_AUXILIARY_NAME = re.compile(
+    r"(?<![a-z])(locks?|lockfile|mutex|pid|tmp|temp|bak|backup|wal|seq|sequences?|cache|migrations?)(?![a-z])",
+    re.IGNORECASE,
+)
+"""Data with such a name only serves the other data, so nobody expects an operation to return it."""
+
+
+def unobserved_data_warnings(target: Target, model: InferredModel) -> Iterator[str]:
+    """Yield a warning for each operation that writes such data. With ``observe``, the user has chosen what matters."""
+    if target.observer:
+        return
+    for name, parts in _unobserved_parts(target, model).items():
+        shown = [str(part) for part in parts[:MAX_NAMED_PARTS]]
+        if len(parts) > MAX_NAMED_PARTS:
+            shown.append(f"{len(parts) - MAX_NAMED_PARTS} more")
+        yield (
+            f"{target.function(name).line}: {name}() changes {' and '.join(shown)}, which no operation reveals,"
+            " so that data is not checked; add an operation that returns it, or define observe()"
+        )
+
+
+def _unobserved_parts(target: Target, model: InferredModel) -> dict[str, list[Part]]:
+    observed: set[Part] = set()
+    suspects: dict[str, set[Part]] = {}
+    for step in model.search.kept.values():
+        parts = [part for part in step.imprint.changed_data if part not in observed]
+        for part in parts[:MAX_EXPERIMENTS_PER_STEP]:
+            if _is_observed(target, model, step, part):
+                observed.add(part)
+            elif not _is_auxiliary(part, step):
+                suspects.setdefault(step.call.function, set()).add(part)
+    return {name: sorted(parts - observed) for name, parts in sorted(suspects.items()) if parts - observed}
+
+
+def _is_auxiliary(part: Part, step: LearnedStep) -> bool:
+    # A file or key that is called "journal" serves recovery, but such a table holds the entries of a ledger.
+    if part.kind is not PartKind.TABLE and (part in step.stamps or "journal" in part.name.lower()):
+        return True
+    return not step.writes or bool(_AUXILIARY_NAME.search(part.name))
+
+
+def _is_observed(target: Target, model: InferredModel, step: LearnedStep, part: Part) -> bool:
+    probes = model.probes_for([step.after], model.tickets_in(step.after))
+    variants = [probes]
+    if wait_s := target.options.wait_s:
+        variants.append(replace(probes, calls=(Call(WAIT, (wait_s,)), *probes.calls)))
+    prefix = (*step.before, step.call)
+    try:
+        for variant in variants:
+            results = model.baseline.observation_without_change(prefix, variant, part)
+            if results is None or results != model.observation(step.after, variant):  # when in doubt, do not warn
+                return True
+    except ConfigError:  # a probe hangs or fails without that part, so it does depend on it
+        return True
+    return False

@@ -1,0 +1,259 @@
+"""The hooks of the plugin, in the order in which pytest calls them."""
+
+import queue
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, TypeVar
+
+import pytest
+
+from fencepost.base.notices import Notice
+from fencepost.findings.display import Display
+from fencepost.gate.plugin import known
+from fencepost.gate.plugin.collection import CheckItem, TargetFile, let_keywords_match_paths, target_files
+from fencepost.gate.plugin.scheduler import Scheduler
+from fencepost.gate.plugin.settings import GateSettings
+from fencepost.gate.report import messages, terminal
+from fencepost.gate.report.issue import issue_lines
+from fencepost.gate.report.log import NoticeLog
+from fencepost.gate.report.outcomes import Outcome, path_of
+from fencepost.gate.report.progress import Progress, gate_progress, loading_progress
+from fencepost.gate.report.run import Run
+from fencepost.gate.report.verdict import decide, explain_blind_spots
+from fencepost.gate.results import Result, Status, Verdict
+from fencepost.gate.runner import RunnerContext
+
+POLL_INTERVAL_S = 0.2  # how often warnings and progress are printed while no check finishes
+QUIET = -2  # the verbosity at which pytest prints nothing of its own; gate.ini starts from it
+COLOR_CHOICES = {"yes": True, "no": False, "auto": None}
+
+T = TypeVar("T")
+
+
+class GatePlugin:
+    """Runs the selected checks in parallel, shows their progress, and reports on them at the end."""
+
+    _display: Display
+    """Set by ``pytest_configure``, before which pytest captures stdout."""
+
+    def __init__(self, selections: Sequence[str], settings: GateSettings) -> None:
+        self._selections = list(selections)  # each is FILE or FILE::CHECK
+        self._settings = settings
+        self._log = NoticeLog(settings.results)
+        self._runner_context = RunnerContext(policy=settings.policy, on_notice=self._log.add)
+        self._pool = ThreadPoolExecutor(settings.jobs)
+        self._files: list[TargetFile] = []
+        self._initial_sources: dict[Path, bytes] = {}
+        self._pending: dict[str, CheckItem] = {}  # the selected checks that have no outcome yet, by test id
+        self._outcomes: list[Outcome] = []
+        self._may_omit_checks = settings.is_filtered
+        self._was_aborted = False
+        self._errors: list[str] = []
+        self._is_verbose = False
+        self._started = time.monotonic()
+
+    def pytest_load_initial_conftests(self, parser: pytest.Parser, args: list[str]) -> None:
+        """Handle the arguments that Fencepost's own parser left over. This is the first hook that sees them."""
+        options, unknown = parser.parse_known_and_unknown_args(args)
+        if unknown:
+            raise pytest.UsageError(messages.unknown_option(unknown[0]))  # pytest would print its whole usage
+        self._selections += options.file_or_dir  # argparse does not collect the files that follow an option
+
+    def pytest_configure(self, config: pytest.Config) -> None:
+        self._display = Display(sys.stdout, color=COLOR_CHOICES[config.option.color])
+        self._is_verbose = config.option.verbose > QUIET
+        if not config.option.collectonly:
+            config.option.verbose = QUIET  # -v must not bring back pytest's own summary
+        self._runner_context = replace(self._runner_context, capture_output=config.option.capture != "no")
+        self._initial_sources = self._read_sources()
+
+    def pytest_collection(self, session: pytest.Session) -> bool:
+        """Load all files in parallel, and make an item of each selected check."""
+        self._files = target_files(session, self._selections, self._settings, self._runner_context)
+        loaders = [file.load for file in self._files]
+        list(self._run_in_pool(loaders, lambda: loading_progress(self._elapsed_s())))
+
+        unique_items = {item.nodeid: item for file in self._files for item in file.collect()}  # selections may overlap
+        items = list(unique_items.values())
+        let_keywords_match_paths(session.config.option.keyword, items)
+        session.config.hook.pytest_collection_modifyitems(session=session, config=session.config, items=items)
+        session.items = list(items)
+        session.testscollected = len(items)
+        session.config.hook.pytest_collection_finish(session=session)
+        return True
+
+    def pytest_deselected(self) -> None:
+        self._may_omit_checks = True
+
+    def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
+        """Run the checks, and record each as soon as it finishes."""
+        items = [item for item in session.items if isinstance(item, CheckItem)]
+        self._pending = {item.nodeid: item for item in items}
+        if session.config.option.collectonly:
+            return None  # leave that to pytest's own loop
+
+        scheduler = Scheduler(items, self._settings.previous_failures)
+        for item in self._run_in_pool([scheduler.execute_next] * len(items), self._progress):
+            self._record(item)
+            if session.shouldfail:  # -x or --maxfail
+                self._may_omit_checks = True
+                raise session.Failed(session.shouldfail)
+        for file in self._files:
+            self._record_blind_spots(file)
+        return True
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_makereport(self, item: CheckItem, call: pytest.CallInfo[None]) -> None:
+        """Give the test the duration of its check, for JUnit XML. ``runtest`` itself takes no time."""
+        call.duration = item.outcome.result.seconds if call.when == "call" else 0
+
+    def pytest_report_teststatus(self, report: pytest.TestReport) -> tuple[str, str, str]:
+        """Print no letter for a test: the display shows the progress."""
+        return report.outcome, "", ""
+
+    def pytest_keyboard_interrupt(self) -> None:
+        self._was_aborted = True
+        self._errors.append(messages.interrupted(len(self._pending)))
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_internalerror(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        self._was_aborted = True
+        self._display.clear_progress()
+        self._errors.append(messages.internal_error(excinfo.value))
+        self._log.add(Notice.internal_error(excinfo.value, "in fencepost gate"))
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Abandon any checks that remain after ``-x`` or Ctrl-C, and report while their runners clean up."""
+        self._runner_context.stopping.set()
+        self._pool.shutdown(wait=False, cancel_futures=True)
+        _suppress_banners(session)
+        try:
+            self._display.write(*self._log.take_unprinted())
+            verdict = self._decide()
+            session.exitstatus = verdict.exit_status
+            self._report(verdict, session)
+        finally:
+            self._pool.shutdown()
+
+    @property
+    def _ran_all_checks(self) -> bool:
+        """Whether every check of every file has run. Only then does the absence of a failure mean that it is gone."""
+        selects_checks = any("::" in selection for selection in self._selections)
+        return not (selects_checks or self._may_omit_checks or self._was_aborted)
+
+    def _read_sources(self) -> dict[Path, bytes]:
+        paths = {path_of(selection) for selection in self._selections}
+        return {path: path.read_bytes() for path in paths if path.is_file()}
+
+    def _run_in_pool(self, functions: Sequence[Callable[[], T]], progress: Callable[[], Progress]) -> Iterator[T]:
+        """Yield the result of each function once it has one, and print warnings and progress in the meantime.
+
+        This thread must not wait on the pool's futures. ``concurrent.futures.wait`` locks them one by one, and Ctrl-C
+        can leave one locked. Its worker could then never finish, and neither could the shutdown of the pool.
+        """
+        finished: queue.SimpleQueue[Future[T]] = queue.SimpleQueue()
+
+        def run(function: Callable[[], T]) -> None:
+            outcome: Future[T] = Future()  # the main thread sees it only when it is done
+            try:
+                outcome.set_result(function())
+            except BaseException as error:  # noqa: BLE001 - the main thread raises it
+                outcome.set_exception(error)
+            finished.put(outcome)
+
+        for function in functions:
+            self._pool.submit(run, function)
+        remaining = len(functions)
+        while remaining:
+            try:
+                outcome = finished.get(timeout=POLL_INTERVAL_S)
+            except queue.Empty:
+                outcome = None
+            self._display.write(*self._log.take_unprinted())
+            if outcome is not None:
+                remaining -= 1
+                yield outcome.result()
+            self._display.show_progress(progress())
+        self._display.clear_progress()
+
+    def _elapsed_s(self) -> float:
+        return time.monotonic() - self._started
+
+    def _progress(self) -> Progress:
+        remaining = [item.check for item in self._pending.values()]
+        return gate_progress(self._outcomes, remaining, self._settings.jobs, self._elapsed_s())
+
+    def _record(self, item: CheckItem) -> None:
+        item.config.hook.pytest_runtest_protocol(item=item, nextitem=None)
+        self._outcomes.append(item.outcome)
+        self._pending.pop(item.nodeid, None)
+
+    def _record_blind_spots(self, file: TargetFile) -> None:
+        outcomes = [outcome for outcome in self._outcomes if outcome.file == file.label]
+        if reason := explain_blind_spots(outcomes):
+            item = file.unjudged_item(Result(Status.ERROR, reason))
+            item.execute()
+            self._record(item)
+
+    def _decide(self) -> Verdict:
+        """Return the verdict. If it does not follow from the outcomes alone, add the reason to the errors."""
+        verdict = decide(self._outcomes, is_finished=not self._pending, strict=self._settings.strict)
+        if self._was_aborted:
+            return Verdict.INVALID if verdict is Verdict.INVALID else Verdict.UNKNOWN
+        has_errors = any(outcome.result.failed for outcome in self._outcomes)
+        if verdict is Verdict.UNKNOWN and not has_errors and not self._pending:
+            self._errors.append(messages.NOTHING_TESTED if self._outcomes else messages.NO_CHECK_SELECTED)
+        if verdict is Verdict.VALID and self._read_sources() != self._initial_sources:
+            self._errors.append(messages.FILE_CHANGED)
+            return Verdict.UNKNOWN
+        if self._ran_all_checks and verdict is not Verdict.UNKNOWN:
+            passing = known.unexpectedly_passing(self._settings.known, self._outcomes)
+            if passing:
+                self._errors += [messages.known_failure_passes(name) for name in passing]
+                return Verdict.INVALID
+        return verdict
+
+    def _report(self, verdict: Verdict, session: pytest.Session) -> None:
+        settings = self._settings
+        positions = {item.nodeid: position for position, item in enumerate(session.items)}
+        run = Run(
+            verdict=verdict,
+            # In the order of collection, which unlike that of completion is the same in every run.
+            outcomes=sorted(self._outcomes, key=lambda outcome: positions.get(outcome.test_id, len(positions))),
+            directory=settings.results,
+            seed=settings.seed,
+            effort=settings.effort,
+            strict=settings.strict,
+            warnings=self._log.warnings,
+            unchecked=self._log.unchecked,
+            errors=self._errors,
+            unfinished=[(item.file.label, item.check) for item in self._pending.values()],
+            earlier_failures=self._failures_not_retried(),
+        )
+        terminal.report(run, self._display, verbose=self._is_verbose)
+        if settings.print_pins:
+            self._display.write("", *terminal.known_failures_table(known.names_to_pin(run.outcomes)))
+        if settings.print_issues:
+            self._display.write(*issue_lines(run))
+
+    def _failures_not_retried(self) -> list[str]:
+        """Return the previous run's failures that this run did not retry, so that they stay on record."""
+        previous = self._settings.previous_failures
+        if self._ran_all_checks:  # this also clears the failures of checks that no longer exist
+            files = {str(outcome.path) for outcome in self._outcomes}
+            return [test_id for test_id in previous if test_id.partition("::")[0] not in files]
+        retried = {outcome.test_id for outcome in self._outcomes}
+        return [test_id for test_id in previous if test_id not in retried]
+
+
+def _suppress_banners(session: pytest.Session) -> None:
+    """Keep pytest from printing a line of exclamation marks below the verdict, after ``-x`` or Ctrl-C."""
+    session.shouldfail = ""
+    # No option or hook turns off the banner for Ctrl-C, so patch the reporter, which only this session uses.
+    reporter: Any = session.config.pluginmanager.get_plugin("terminalreporter")
+    reporter._report_keyboardinterrupt = lambda: None  # noqa: SLF001

@@ -1,0 +1,66 @@
+"""``fencepost.checks``: the checks of a file as tests in the user's own pytest suite."""
+
+import atexit
+import warnings
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from fencepost.base.notices import Notice, Topic
+from fencepost.base.text import one_line
+from fencepost.findings.paths import relative_path
+from fencepost.gate.report import messages
+from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.presentation import outcome_text
+from fencepost.gate.results import Check, Status, random_seed
+from fencepost.gate.runner import Runner, RunnerContext
+from fencepost.storage.guard.policy import Policy
+
+
+def make_test(
+    file: Path, seed: int | None, effort: float, allow_hosts: Iterable[str], *, block_network: bool
+) -> Callable[..., None]:
+    """Load the file in a runner, and return a test function that is parametrized with its checks."""
+    policy = Policy.of(allow_hosts, block_network=block_network)
+    runner = Runner(file, context=RunnerContext(policy=policy, on_notice=_show_notice))
+    atexit.register(runner.close)  # the checks are needed during collection, when no fixture can own the runner
+    chosen_seed = random_seed() if seed is None else seed
+
+    @pytest.mark.parametrize("check", runner.checks, ids=lambda check: f"{check.technique}-{check.part}")
+    def test(check: Check, pytestconfig: pytest.Config) -> None:
+        check = replace(check, seed=chosen_seed, effort=effort)
+        outcome = Outcome(f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments)
+        _report_to_pytest(outcome, verbose=pytestconfig.get_verbosity() > 0)
+
+    return test
+
+
+def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
+    """Fail or skip the current test, or return if the check passed."""
+    __tracebackhide__ = True  # pytest then attributes a skip to the test
+    result = outcome.result
+    if result.failed:
+        pytest.fail(outcome_text(outcome, verbose=verbose), pytrace=False)
+    if result.status is Status.WARNING:
+        _warn(outcome_text(outcome, verbose=verbose))
+    if result.unseen_drivers:
+        pytest.fail(f"error: {messages.unseen_drivers(result.unseen_drivers)}", pytrace=False)
+    if result.status is Status.TIMED_OUT:
+        pytest.skip(f"incomplete: timed out {result.message}")
+    if result.status is Status.SKIPPED and not result.stats.tried_anything:
+        pytest.skip(result.message)
+
+
+def _show_notice(notice: Notice) -> None:
+    if notice.topic is Topic.WARNING:
+        _warn(one_line(notice.text))
+    else:
+        messages.print_notice(notice)
+
+
+def _warn(text: str) -> None:
+    """Add to pytest's summary of warnings, without failing a suite that turns warnings into errors."""
+    with warnings.catch_warnings(action="always"):
+        warnings.warn(text, stacklevel=1)

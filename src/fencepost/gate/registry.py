@@ -1,0 +1,84 @@
+"""The list of techniques, and the order of their checks. To add a technique, add it to ``techniques_for``."""
+
+from collections.abc import Iterable
+
+from fencepost.gate.engine.lock_model import LockModel
+from fencepost.gate.exercises.clauses import Clauses
+from fencepost.gate.exercises.exercise import Exercise
+from fencepost.gate.exercises.table_replay import TableReplay
+from fencepost.gate.exercises.tidy import Tidy
+from fencepost.gate.results import Check
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.answers import Answers
+from fencepost.gate.techniques.base import Technique
+from fencepost.gate.techniques.blocked import Blocked
+from fencepost.gate.techniques.cancel import Cancel
+from fencepost.gate.techniques.clock.technique import Clock
+from fencepost.gate.techniques.crowd import Crowd
+from fencepost.gate.techniques.forks import Forks
+from fencepost.gate.techniques.interleave.technique import Interleave
+from fencepost.gate.techniques.interrupt import Interrupt
+from fencepost.gate.techniques.kill import Kill
+from fencepost.gate.techniques.locks.faults import CancelHolder, ForkHolder, KillHolder
+from fencepost.gate.techniques.locks.races import InterleaveHolders
+from fencepost.gate.techniques.locks.serial import FormerHolders, HolderAnswers
+from fencepost.gate.techniques.locks.untried import Untried
+from fencepost.gate.techniques.power_cut import PowerLoss
+from fencepost.gate.techniques.programs import Programs
+from fencepost.gate.techniques.replay import Replay
+from fencepost.gate.techniques.server import Server
+from fencepost.gate.techniques.syscalls import Syscalls
+from fencepost.gate.techniques.threads import Threads
+from fencepost.gate.techniques.versions import Versions
+from fencepost.gate.techniques.with_cancellation import WithCancellation
+
+
+def techniques_for(target: Target) -> list[Technique]:
+    """Return the techniques that may apply to a target. The techniques that need only one process come first."""
+    techniques: list[Technique] = [
+        Answers(),
+        WithCancellation(Blocked()),
+        Cancel(),
+        WithCancellation(Interleave()),
+        Interrupt(),
+        Programs(),
+        TableReplay(target.table_state) if isinstance(target, Exercise) else Replay(),
+        Threads(),
+        Clock(),
+    ]
+    if isinstance(target, Exercise) and target.contract:
+        techniques += [Clauses(target.contract), Tidy()]
+    techniques += [
+        Versions(),
+        WithCancellation(Crowd()),
+        Forks(),
+        WithCancellation(Kill()),
+        WithCancellation(PowerLoss()),
+        WithCancellation(Server()),
+        WithCancellation(Syscalls()),
+    ]
+    if isinstance(target.model, LockModel):
+        return _for_lock(techniques)
+    return techniques
+
+
+def _for_lock(techniques: Iterable[Technique]) -> list[Technique]:
+    """Replace each technique by its version for handles that hold a lock, or else by a note that it has none."""
+    versions = [HolderAnswers(), FormerHolders(), InterleaveHolders(), CancelHolder(), KillHolder(), ForkHolder()]
+    by_name: dict[str, Technique] = {version.name: version for version in versions}
+    by_name[Clock.name] = Clock()
+    return [by_name.get(technique.name) or Untried(technique) for technique in techniques]
+
+
+def checks_in_order(techniques: Iterable[Technique], target: Target) -> list[Check]:
+    """Return all checks, in the order that finds a bug soonest.
+
+    Checks that need no exploration of the model come first. After that, the techniques alternate, one part at a time,
+    because each technique finds different bugs.
+    """
+    ranks = {}
+    for technique in techniques:
+        profile = technique.profile
+        for turn, part in enumerate(technique.parts(target)):
+            ranks[Check(technique.name, part)] = (profile.needs_exploration, turn, not profile.runs_first)
+    return sorted(ranks, key=ranks.__getitem__)

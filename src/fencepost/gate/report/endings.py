@@ -1,0 +1,108 @@
+"""Builds the results of checks that end without a ``Violation``: a pass, a timeout, a hang, an exit or an error."""
+
+from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Kind, Trigger
+from fencepost.gate.diagnosis.remedies import remedy_for_kind
+from fencepost.gate.diagnosis.symptoms import hang_message
+from fencepost.gate.engine.context import CheckContext, Coverage
+from fencepost.gate.report.findings import citations
+from fencepost.gate.results import Check, Finding, Result, Status
+from fencepost.gate.stats import SCENARIOS
+from fencepost.gate.target.frameworks import MISSING_CLOSE_REMEDY
+from fencepost.gate.target.target import Target
+from fencepost.gate.violations.problems import CallHangs
+from fencepost.storage.guard.callers import raising_line
+
+
+def completed(context: CheckContext) -> Result:
+    """Return the result of a technique that returned: ``PASSED``, or ``SKIPPED`` if it could not try everything."""
+    if context.coverage.gap:
+        return Result(Status.SKIPPED, context.coverage.gap, output=context.output)
+    if reason := _why_nothing_was_tried(context):
+        only_reads = bool(context.stats[SCENARIOS]) and not context.exploration.is_writer(context.part)
+        return Result(Status.SKIPPED, reason, output=context.output, is_applicable=not only_reads)
+    return Result(Status.PASSED, output=context.output)
+
+
+def skipped(reason: Unsupported) -> Result:
+    return Result(Status.SKIPPED, str(reason), is_applicable=not isinstance(reason, NotApplicable))
+
+
+def _why_nothing_was_tried(context: CheckContext) -> str | None:
+    """Explain why the check of one operation tried nothing. Return None for any other check."""
+    if context.part not in context.target.model.operations or context.stats.tried_anything:
+        return None
+    if not context.stats[SCENARIOS]:
+        return "no scenario reaches this operation"
+    if context.target.is_coroutine(context.part):
+        return "the coroutine never suspends"
+    return "the call reaches no failpoint"
+
+
+def timed_out(coverage: Coverage) -> Result:
+    """Return the result of a check that reached its deadline without a finding."""
+    position = ", ".join(text for text in (coverage.stage, coverage.position) if text)
+    return Result(Status.TIMED_OUT, f"in {position}" if position else "during setup")
+
+
+def killed_at_limit(seconds: float) -> Result:
+    """Return the result of a check that reached its hard limit, because it ignored its deadline or had none."""
+    return Result(Status.ERROR, f"the check timed out after {seconds:g} s")
+
+
+def unexplained_hang(call: str, check: Check) -> Diagnostic:
+    """Describe a call that hangs where Python cannot run a signal handler, so that nothing else is known about it."""
+    return Diagnostic(
+        kind=Kind.HANG,
+        trigger=Trigger.NONE,
+        message=hang_message(CallHangs(call, check.patience_s)),
+        notes=["the call is blocked outside of Python code, so its position and any earlier faults are unknown"],
+        help=remedy_for_kind(Kind.HANG),
+    )
+
+
+def unexplained_exit(call: str = "") -> Diagnostic:
+    """Describe a process that exited without raising an exception, such as by ``os._exit`` or a segmentation fault."""
+    return Diagnostic(
+        kind=Kind.PROCESS_EXIT,
+        trigger=Trigger.NONE,
+        message=f"{call or 'the code under test'} exits the process",
+        notes=["the process exited without an exception, so its position and any earlier faults are unknown"],
+        help=remedy_for_kind(Kind.PROCESS_EXIT),
+    )
+
+
+def fatal_call(diagnostic: Diagnostic, target: Target | None, check: Check) -> Result:
+    """Return the result of a call that hung or exited. No fault excuses that, so it is always a failure."""
+    clauses = (target.clauses_on(check.part) or target.clauses_on(check.technique)) if target else ()
+    finding = Finding(
+        diagnostic=diagnostic,
+        clauses=citations(clauses),
+        followed_variant=check.variants[-1] if check.variants else None,
+    )
+    return Result(Status.FAILED, diagnostic.message, finding=finding)
+
+
+def not_repeatable(result: Result, target: Target) -> ConfigError:
+    """Return the error for a file without a model whose calls, when they were repeated, had this failure."""
+    difference = result.finding.diagnostic.difference if result.finding else None
+    remedy = f"; {MISSING_CLOSE_REMEDY}" if target.may_keep_connection else ""
+    return ConfigError(
+        "the same calls give different results without any fault, so Fencepost cannot infer a model"
+        f" (the code may be random, keep state in the handle, or have a bug): {difference or result.message}{remedy}",
+        result.reproducer,
+    )
+
+
+def exploration_failed(error: Exception, target: Target) -> Result:
+    """Return the result for an exception from the user's model, or from the baseline of a file without a model."""
+    what = "setup failed" if target.is_inferred else "exploring the model failed"
+    return Result(Status.ERROR, f"{target.name}: {what}: {describe_error(error)} ({raising_line(error)})")
+
+
+def describe_error(error: BaseException) -> str:
+    """Format an exception in one line. Fencepost's own messages need no type name."""
+    if isinstance(error, ConfigError | Unsupported):
+        return str(error)
+    return f"{type(error).__name__}: {error}"

@@ -1,0 +1,73 @@
+"""Says in the table for which concurrent calls all schedules were explored."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations_with_replacement
+
+from fencepost.base.text import counted, listed
+from fencepost.gate.explored import ExploredGroup, ExploredRace, Lineup, by_lineup, is_pair
+
+MAX_NAMED_PAIRS = 6  # ``verdict.json`` has all of them
+
+
+def describe_explored(races: Sequence[ExploredRace]) -> list[str]:
+    """Return one phrase for each extent to which races were explored, the best first."""
+    by_extent: dict[str, list[ExploredGroup]] = {}
+    for group in sorted(_groups(races), key=_rank):
+        by_extent.setdefault(_extent(group), []).append(group)
+    phrases = [f"{extent}: {', '.join(_subjects(groups))}" for extent, groups in by_extent.items()]
+    if polling := {name for race in races if race.polled for actor in race.lineup for name in actor}:
+        phrases.append(f"polling loops were cut short in races of {listed(sorted(polling))}")
+    return phrases
+
+
+def _groups(races: Sequence[ExploredRace]) -> list[ExploredGroup]:
+    """Return a group for each pair of operations. Group the other races by their number of actors, and by extent."""
+    pairs = [group for lineup, group in by_lineup(races).items() if is_pair(lineup)]
+    others: dict[tuple[int, str], list[ExploredRace]] = {}
+    for race in races:
+        if not is_pair(race.lineup):
+            others.setdefault((len(race.lineup), _extent(ExploredGroup([race]))), []).append(race)
+    return [*pairs, *(ExploredGroup(others[key]) for key in sorted(others))]
+
+
+def _rank(group: ExploredGroup) -> tuple[bool, int]:
+    return (not group.is_complete, -(group.preemption_bound or 0))
+
+
+def _extent(group: ExploredGroup) -> str:
+    if group.is_complete:
+        return "all schedules"
+    if group.preemption_bound:  # the schedules without any preemption are only the serial orders
+        return f"up to {counted(group.preemption_bound, 'preemption')}"
+    return "some schedules"
+
+
+def _subjects(groups: Iterable[ExploredGroup]) -> list[str]:
+    pairs = {}
+    others = []
+    for group in groups:
+        lineup = group.races[0].lineup
+        if is_pair(lineup):
+            pairs[lineup] = group.scenarios
+        elif len(lineup) == 2:
+            others.append(f"{counted(len(group.races), 'race')} with a sequence of calls")
+        else:
+            others.append(f"{counted(len(group.races), 'race')} of three calls")
+    return [_describe_pairs(pairs), *others] if pairs else others
+
+
+def _describe_pairs(scenarios: Mapping[Lineup, int]) -> str:
+    operations = sorted({name for lineup in scenarios for (name,) in lineup})
+    all_pairs = list(combinations_with_replacement(operations, 2))
+    if len(operations) > 1 and len(scenarios) == len(all_pairs):
+        names = f"every pair of {listed(operations)}"
+    else:
+        pairs = [f"{one}+{other}" for (one,), (other,) in scenarios]
+        if len(pairs) > MAX_NAMED_PAIRS:
+            pairs[MAX_NAMED_PAIRS - 1 :] = [f"{len(pairs) - MAX_NAMED_PAIRS + 1} more pairs"]
+        names = listed(pairs)
+    fewest = min(scenarios.values())
+    most = max(scenarios.values())
+    lower_end = f"{fewest:,} to " if fewest < most else ""
+    each = " each" if len(scenarios) > 1 else ""
+    return f"{names} ({lower_end}{counted(most, 'scenario')}{each})"

@@ -1,0 +1,40 @@
+"""Writes the results directory."""
+
+import contextlib
+from collections.abc import Iterator
+
+from fencepost.gate.report import page, summary, verdict_json
+from fencepost.gate.report.reproducers import replace_reproducers
+from fencepost.gate.report.run import Run
+
+
+def write_results(run: Run) -> list[str]:
+    """Write all reports on a run, its reproducers, and the files that are the evidence for its findings.
+
+    Raise ``OSError`` if the verdict cannot be written. Return a message for anything else that cannot be written.
+    """
+    directory = run.directory
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / verdict_json.FILE_NAME).write_text(verdict_json.render(run), encoding="utf-8")
+
+    failures: list[str] = []
+    with _noting_failure(".gitignore", failures):
+        if not (directory / ".gitignore").exists():  # the directory may be one of the user's own
+            (directory / ".gitignore").write_text("*\n")
+    for report in (summary, page):
+        with _noting_failure(report.FILE_NAME, failures):
+            (directory / report.FILE_NAME).write_text(report.render(run), encoding="utf-8")
+    with _noting_failure("the reproducers", failures):
+        replace_reproducers(directory, run.reproducers.values())
+    for evidence in run.evidence.values():
+        with _noting_failure("the files of a finding", failures):
+            evidence.write()
+    return failures
+
+
+@contextlib.contextmanager
+def _noting_failure(subject: str, failures: list[str]) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        failures.append(f"cannot write {subject}: {error}")

@@ -1,0 +1,53 @@
+"""A finished run, which is the input of all reports."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+
+from fencepost.gate.report.evidence import Evidence, collect_evidence
+from fencepost.gate.report.grouping import Group, group_problems
+from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.report.reproducers import ReproducerFile, reproducer_files
+from fencepost.gate.report.table import Row, tabulate
+from fencepost.gate.results import Check, Verdict
+
+
+@dataclass(frozen=True, kw_only=True)
+class Run:
+    """A run of ``fencepost gate`` or ``fencepost chaos``."""
+
+    verdict: Verdict
+    outcomes: Sequence[Outcome]
+    directory: Path
+    """The results directory."""
+    seed: int
+    effort: float = 1
+    strict: bool = False
+    warnings: Sequence[str] = ()
+    unchecked: Sequence[str] = ()
+    """Those of the warnings that name data which no check has looked at."""
+    errors: Sequence[str] = ()
+    """The reasons for the verdict that do not follow from any outcome, such as an interruption."""
+    unfinished: Sequence[tuple[str, Check]] = ()
+    """The selected checks that have no outcome, each with the name of its file."""
+    earlier_failures: Sequence[str] = ()
+    """The test ids that failed in an earlier run, and that this run did not try again."""
+
+    @cached_property
+    def groups(self) -> list[Group]:
+        """The bugs and errors, most important first."""
+        return group_problems(self.outcomes)
+
+    @cached_property
+    def rows(self) -> list[Row]:
+        return tabulate(self.outcomes, self.unfinished)
+
+    @cached_property
+    def reproducers(self) -> dict[Group, ReproducerFile]:
+        """The reproducer of each bug that has one."""
+        return reproducer_files(self.groups, self.directory)
+
+    @cached_property
+    def evidence(self) -> dict[Group, Evidence]:
+        return collect_evidence(self.groups, self.directory)

@@ -1,0 +1,25 @@
+"""Renders ``summary.md``, which a CI job can show on its page."""
+
+from fencepost.base.text import markdown_code, markdown_text
+from fencepost.findings import styles
+from fencepost.gate.report.presentation import group_lines
+from fencepost.gate.report.run import Run
+from fencepost.gate.report.table import verdict_with_caveats
+
+FILE_NAME = "summary.md"
+
+
+def render(run: Run) -> str:
+    """Return the verdict, the findings and the summary table."""
+    lines = [f"## Fencepost: {verdict_with_caveats(run.verdict, run.rows)}"]
+    for error in run.errors:
+        lines += ["", f"**Error:** {markdown_text(error)}"]
+    for warning in run.warnings:
+        lines += ["", f"**Warning:** {markdown_text(warning)}"]
+    for group in run.groups:
+        lines += ["", *markdown_code([styles.plain(group_lines(run, group))], "text")]
+    lines += ["", "| File | Technique | Status | Details |", "|---|---|---|---|"]
+    for row in run.rows:
+        cells = [markdown_text(cell) for cell in (row.file, row.technique, row.label, row.description)]
+        lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join(lines) + "\n"

@@ -1,0 +1,174 @@
+"""The summary table that every report shows, with one row for each file and technique."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+
+from fencepost.base.text import counted
+from fencepost.gate.engine.exploration import SHORT
+from fencepost.gate.explored import ExploredRace
+from fencepost.gate.report.explored import describe_explored
+from fencepost.gate.report.outcomes import Outcome
+from fencepost.gate.results import Check, Status, Verdict
+from fencepost.gate.stats import SCENARIOS, TOTAL, Stats
+
+STATUS_LABELS = {
+    Status.PASSED: "passed",
+    Status.SKIPPED: "skipped",
+    Status.TIMED_OUT: "incomplete",
+    Status.WARNING: "warning",
+    Status.KNOWN: "known failure",
+    Status.ERROR: "error",
+    Status.FAILED: "failed",
+}
+
+
+@dataclass
+class Row:
+    """The sum of the checks that one technique ran on one file."""
+
+    file: str
+    technique: str
+    worst_status: Status = Status.PASSED
+    checks: int = 0
+    failures: int = 0
+    seconds: float = 0
+    stats: Stats = field(default_factory=Stats)
+    explored: list[ExploredRace] = field(default_factory=list)
+    skipped: dict[str, list[str]] = field(default_factory=dict)
+    """The skipped parts, grouped by the reason for skipping them."""
+    has_skipped_work: bool = False
+    """Whether a part was skipped although it applies to the file."""
+    timeouts: list[tuple[str, str]] = field(default_factory=list)
+    """Each part that timed out, and where it was at the time."""
+    unseen_drivers: list[str] = field(default_factory=list)
+    unfinished: int = 0
+    """The number of selected checks that have no outcome, because the run was stopped."""
+
+    def add(self, outcome: Outcome) -> None:
+        result = outcome.result
+        self.worst_status = Status.worst([self.worst_status, result.status])
+        self.checks += 1
+        if result.failed:
+            self.failures += 1
+        self.seconds += result.seconds
+        self.stats.update(result.stats)
+        self.explored += result.explored
+        if result.status is Status.SKIPPED:
+            self.skipped.setdefault(result.message, []).append(outcome.check.part)
+            self.has_skipped_work |= result.is_applicable
+        if result.status is Status.TIMED_OUT:
+            self.timeouts.append((outcome.check.part, result.message))
+        self.unseen_drivers = sorted({*self.unseen_drivers, *result.unseen_drivers})
+
+    @property
+    def status(self) -> Status:
+        """The status of the row. It is ``PASSED`` only if something was tried, with no timeout or unseen driver."""
+        if self.worst_status.is_problem:
+            return self.worst_status
+        if self.unseen_drivers:
+            return Status.ERROR
+        if self.timeouts:
+            return Status.TIMED_OUT
+        return Status.PASSED if self.stats.tried_anything else Status.SKIPPED
+
+    @property
+    def displayed_status(self) -> Status:
+        """Like ``status``, but a row with unfinished checks is as incomplete as one that timed out."""
+        return Status.TIMED_OUT if self.unfinished and self.status.found_nothing else self.status
+
+    @property
+    def has_gap(self) -> bool:
+        """Whether something that could go wrong was not tried."""
+        return self.has_skipped_work or (self.status is Status.SKIPPED and not self.skipped)
+
+    @property
+    def label(self) -> str:
+        return STATUS_LABELS[self.displayed_status]
+
+    @property
+    def description(self) -> str:
+        """What the checks covered, and what they left out."""
+        phrases = []
+        is_all_skipped = self.status is Status.SKIPPED and bool(self.skipped)  # then the reason says it all
+        if not is_all_skipped and (counts := _describe_stats(self.stats)):
+            phrases.append(", ".join(counts))
+        if self.failures:
+            share = f"{self.failures:,} of " if self.failures < self.checks else ""
+            phrases.append(f"{share}{counted(self.checks, 'check')} failed")
+        # Next to a failure or an error, the details of the coverage would only distract, so leave them out there.
+        if self.worst_status.found_nothing or self.worst_status is Status.WARNING:
+            phrases += [stat.explanation for stat, count in self.stats.items() if count and stat.explanation]
+            phrases += describe_explored(self.explored)
+            phrases += self._describe_skips(is_whole_row=not phrases)
+        phrases += self._describe_timeouts()
+        if self.unfinished:
+            phrases.append(f"{counted(self.unfinished, 'check')} did not finish")
+        if self.unseen_drivers:
+            phrases.append(f"cannot intercept {' or '.join(self.unseen_drivers)}")
+        return "; ".join(phrases)
+
+    def _describe_timeouts(self) -> list[str]:
+        if not self.timeouts:
+            return []
+        phrases = []
+        for part, position in self.timeouts:
+            check = "the check of the shortest scenarios" if part == SHORT else f"{self.technique}[{part}]"
+            phrases.append(f"{check} reached its time limit {position}")
+        return [*phrases, "that is a limit on the search, not a hang in your code"]
+
+    def _describe_skips(self, *, is_whole_row: bool) -> list[str]:
+        if not self.skipped:
+            return ["no call reached a failpoint"] if self.status is Status.SKIPPED else []
+        if is_whole_row and len(self.skipped) == 1 and self.status is Status.SKIPPED:
+            return list(self.skipped)
+        return [f"skipped {', '.join(parts)} ({reason})" for reason, parts in self.skipped.items()]
+
+
+def tabulate(outcomes: Iterable[Outcome], unfinished: Iterable[tuple[str, Check]] = ()) -> list[Row]:
+    """Return the rows, in the order of their first outcomes. A technique without any outcome has no row."""
+    rows: dict[tuple[str, str], Row] = {}
+    for outcome in outcomes:
+        key = (outcome.file, outcome.check.technique)
+        if key not in rows:
+            rows[key] = Row(outcome.file, outcome.check.technique)
+        rows[key].add(outcome)
+    for file, check in unfinished:
+        if row := rows.get((file, check.technique)):
+            row.unfinished += 1
+    return list(rows.values())
+
+
+def caveats(verdict: Verdict, rows: Sequence[Row]) -> str | None:
+    """Say which techniques of a valid run timed out or left a gap, or return None if there are none.
+
+    Scripts read the ``verdict:`` line, so this wording must not change.
+    """
+    if verdict is not Verdict.VALID:
+        return None
+    phrases = []
+    if timed_out := {row.technique for row in rows if row.timeouts}:
+        phrases.append(f"timed out before the end: {', '.join(sorted(timed_out))}")
+    if skipped := {row.technique for row in rows if row.has_gap}:
+        phrases.append(f"not all was tried: {', '.join(sorted(skipped))}")
+    return "; ".join(phrases) if phrases else None
+
+
+def verdict_with_caveats(verdict: Verdict, rows: Sequence[Row]) -> str:
+    """Return the verdict, followed by any caveats in parentheses."""
+    limits = caveats(verdict, rows)
+    return f"{verdict} ({limits})" if limits else str(verdict)
+
+
+def _describe_stats(stats: Stats) -> list[str]:
+    total = stats[TOTAL]
+    others = [stat for stat in stats if stat not in (SCENARIOS, TOTAL)]
+    phrases = []
+    for stat in [SCENARIOS, *others]:  # scenarios first, since everything else happens within them
+        count = stats[stat]
+        if not count:
+            continue
+        if stat.is_share and total:
+            phrases.append(f"{count:,} of {total:,} {stat.label(total)}")
+        else:
+            phrases.append(f"{count:,} {stat.label(count)}")
+    return phrases

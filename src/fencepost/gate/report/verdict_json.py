@@ -1,0 +1,179 @@
+"""Writes and reads ``verdict.json``.
+
+Its keys and values are a public interface. They are all spelled out here, so that renaming a field elsewhere cannot
+change them.
+"""
+
+import json
+from dataclasses import dataclass
+from pathlib import Path
+
+from fencepost.findings.diagnostics import Location
+from fencepost.findings.kinds import Kind
+from fencepost.findings.paths import relative_path
+from fencepost.gate.explored import ExploredGroup, Lineup, by_lineup
+from fencepost.gate.report.outcomes import Outcome, failing_statuses
+from fencepost.gate.report.run import Run
+from fencepost.gate.report.table import Row, caveats
+from fencepost.gate.reproducer.standalone import standalone
+from fencepost.gate.results import Finding, JsonObject, Status
+
+FILE_NAME = "verdict.json"
+
+_STATUS_VALUES = {
+    Status.PASSED: "right",
+    Status.SKIPPED: "not tried",
+    Status.TIMED_OUT: "timed out",
+    Status.WARNING: "advice",
+    Status.KNOWN: "known",
+    Status.ERROR: "unknown",
+    Status.FAILED: "wrong",
+}
+_NO_ACTOR = -1  # in "lanes", for an entry that concerns all actors
+
+# The value of "harm" ranks the findings about whole workers. It is 0 for a lost job, and for all other findings.
+_WORKER_TECHNIQUES = frozenset({"killed", "stopped", "limited", "held_up", "unanswered", "slow", "together"})
+_WORKER_RANKS = {
+    Kind.JOB_DUPLICATED: 1,
+    Kind.JOB_DELAYED: 2,
+    Kind.SLOW_SHUTDOWN: 2,
+    Kind.PROCESS_EXIT: 2,
+    Kind.WORKER_STALLED: 2,
+    Kind.LEFTOVER_DATA: 3,
+}
+
+# An error has the same keys as a finding.
+_NO_FINDING: JsonObject = {
+    "kind": None,
+    "severity": None,
+    "location": None,
+    "clauses": [],
+    "reasons": [],
+    "variants": [],
+    "hints": [],
+    "followed": "",
+    "script": [],
+    "harm": 0,
+    "undisturbed": False,
+    "lanes": [],
+    "rows": [],
+    "files": [],
+}
+
+
+@dataclass(frozen=True)
+class PreviousRun:
+    """The information needed to repeat the failed checks of an earlier run."""
+
+    failed: list[str]
+    """The test ids of the checks that failed."""
+    seed: int
+    effort: float
+    strict: bool
+
+
+def read_previous_run(directory: str) -> PreviousRun | None:
+    """Return the run that wrote this results directory, or None if there is no readable report."""
+    try:
+        data = json.loads(Path(directory, FILE_NAME).read_text(encoding="utf-8"))
+        return PreviousRun(data["failed"], data["seed"], data["effort"], data["strict"])
+    except (OSError, ValueError, KeyError, TypeError):
+        return None
+
+
+def render(run: Run) -> str:
+    """Return the contents of the file."""
+    document = {
+        "verdict": run.verdict.value,
+        "seed": run.seed,
+        "effort": run.effort,
+        "strict": run.strict,
+        "failed": [*_failed_test_ids(run), *run.earlier_failures],
+        "warnings": list(run.warnings),
+        "unchecked": list(run.unchecked),
+        "caveats": caveats(run.verdict, run.rows) or "",
+        "techniques": [_encode_row(row) for row in run.rows],
+        "failures": [_encode_failure(outcome) for outcome in run.outcomes if outcome.result.status.is_problem],
+    }
+    return json.dumps(document, indent=1) + "\n"
+
+
+def _failed_test_ids(run: Run) -> list[str]:
+    """Return what ``fencepost replay`` should run. An error about a whole file is not a check that could run again."""
+    statuses = failing_statuses(strict=run.strict)
+    return [
+        outcome.test_id for outcome in run.outcomes if outcome.result.status in statuses and not outcome.is_unjudged
+    ]
+
+
+def _encode_row(row: Row) -> JsonObject:
+    return {
+        "file": row.file,
+        "technique": row.technique,
+        "verdict": _STATUS_VALUES[row.status],
+        "checks": row.checks,
+        "failures": row.failures,
+        "seconds": row.seconds,
+        "did": row.stats.by_key(),
+        "untried": row.skipped,
+        "timed_out": [f"{part} {position}" for part, position in row.timeouts],
+        "unseen_drivers": row.unseen_drivers,
+        "races": [_encode_races(lineup, group) for lineup, group in by_lineup(row.explored).items()],
+    }
+
+
+def _encode_races(lineup: Lineup, group: ExploredGroup) -> JsonObject:
+    return {
+        "actors": [list(operations) for operations in lineup],
+        "scenarios": group.scenarios,
+        "complete_scenarios": group.complete_scenarios,
+        "schedules": group.schedules,
+        "complete": group.is_complete,
+        "preemption_bound": group.preemption_bound,
+        "polled": group.polled,
+    }
+
+
+def _encode_failure(outcome: Outcome) -> JsonObject:
+    result = outcome.result
+    return {
+        "test": outcome.test_id,
+        "file": outcome.file,
+        "technique": outcome.check.technique,
+        "seed": outcome.check.seed,
+        "verdict": _STATUS_VALUES[result.status],
+        "headline": result.message,
+        **(_encode_finding(result.finding, outcome.check.technique) if result.finding else _NO_FINDING),
+        "program": (result.finding and result.finding.script) or standalone(result.reproducer),
+        "did": result.stats.by_key(),
+        "seconds": result.seconds,
+        "timed_out": "",  # a check that timed out is not a failure, but readers may rely on the key
+        "disturbed": result.disturbed,
+        "writer": result.writer or "",
+        "unseen_drivers": result.unseen_drivers,
+        "again": outcome.rerun_command,
+    }
+
+
+def _encode_finding(finding: Finding, technique: str) -> JsonObject:
+    diagnostic = finding.diagnostic
+    return {
+        "kind": diagnostic.kind.value,
+        "severity": diagnostic.kind.severity.value,
+        "location": _encode_location(diagnostic.location) if diagnostic.location else None,
+        "clauses": [clause.sentence for clause in finding.clauses],
+        "reasons": [clause.source for clause in finding.clauses],
+        "variants": finding.variants,
+        "hints": finding.hints,
+        "followed": finding.followed_variant or "",
+        "script": finding.script,
+        "harm": _WORKER_RANKS.get(diagnostic.kind, 0) if technique in _WORKER_TECHNIQUES else 0,
+        "undisturbed": finding.without_fault,
+        "lanes": [[_NO_ACTOR if entry.actor is None else entry.actor, entry.text] for entry in diagnostic.timeline],
+        "rows": [[row.actual, row.expected] for row in finding.state],
+        "files": list(finding.files),
+    }
+
+
+def _encode_location(location: Location) -> JsonObject:
+    return {"file": relative_path(location.path), "line": location.line, "function": location.function}

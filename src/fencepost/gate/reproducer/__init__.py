@@ -1,0 +1,13 @@
+"""Writes the timeline of a failed trial as a program that shows the bug.
+
+A reproducer is plain Python on the code under test. This package represents source code as a list of lines.
+
+- ``writer`` is the entry point. It returns a ``Draft``: the code, and the ``Expectation`` of what it does when run.
+- ``symptoms`` says which part of a violation the program must show.
+- ``steps`` writes the steps of a timeline, and ``calls`` a single call, with ``inliner`` and ``literals``.
+- ``listing`` writes the programs that a violation gives line by line.
+- ``faults`` holds the built-in faults, which render themselves with the helpers in ``fault_writer``.
+- ``check_file`` supplies the imports and definitions that a program needs, and ``names`` its variables.
+- ``formatting`` turns a draft into the text for the user. ``fencepost.gate.runner.confirmation`` runs that text.
+- ``standalone`` replaces imports from Fencepost by their source.
+"""

@@ -1,0 +1,257 @@
+"""Checks, their results, and the verdict on a run.
+
+``to_json`` and ``from_json`` are the encoding for the pipe to the runner process, and may change freely. The public
+``verdict.json`` has a format of its own, in ``fencepost.gate.report.verdict_json``.
+"""
+
+import random
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, field, replace
+from enum import Enum, StrEnum, auto
+from typing import Any, Self
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import one_line, printable_lines
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.gate.explored import ExploredRace
+from fencepost.gate.stats import Stat, Stats
+
+CALL_TIMEOUT_S = 20.0  # no healthy call takes this long: drivers wait for a lock for a few seconds at most
+CHECK_TIMEOUT_S = 60.0
+SEED_LIMIT = 10**6  # a seed should be short enough to type
+
+JsonObject = dict[str, Any]
+
+Variants = tuple[str, ...]
+"""A path through the variants of a model: the ``repr`` of a variant, then of a variant of that one, and so on."""
+
+
+def random_seed() -> int:
+    """Return a seed for a run that was not given one."""
+    return random.randrange(SEED_LIMIT)
+
+
+@dataclass(frozen=True)
+class Check:
+    """One part of one technique: the unit of work that gets a process, and a result, of its own."""
+
+    technique: str
+    part: str
+    seed: int = 0
+    effort: float = 1
+    """Scales how much is tried at random, and the time limit."""
+    solution: str | None = None
+    """For an exercise, the path of a solution to check in place of the file that the runner loaded."""
+    variants: Variants = ()
+    """The variant of the model to check against; empty for the model itself."""
+    patience_s: float = CALL_TIMEOUT_S
+    """A call that takes longer is reported as a hang."""
+    limit_s: float = CHECK_TIMEOUT_S
+    """The check is killed after this time, at an effort of 1."""
+
+    @property
+    def name(self) -> str:
+        """The name on the command line and in reports, such as ``kill[short]``."""
+        return f"{self.technique}[{self.part}]"
+
+    def to_json(self) -> JsonObject:
+        return asdict(self)
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        return cls(**data | {"variants": tuple(data["variants"])})
+
+
+class Status(Enum):
+    """The status of a check, from best to worst."""
+
+    PASSED = auto()
+    SKIPPED = auto()
+    """The check found nothing, but had to leave out some or all of its work."""
+    TIMED_OUT = auto()
+    """The check ran out of time before it found anything."""
+    WARNING = auto()
+    """The target does something unwise that its contract does not forbid, or its framework has a weakness."""
+    KNOWN = auto()
+    """The check failed, and the user marked it as a known failure."""
+    ERROR = auto()
+    """The check could not decide, because of a mistake in the check file or in Fencepost."""
+    FAILED = auto()
+    """The target violates a guarantee."""
+
+    @property
+    def found_nothing(self) -> bool:
+        """Whether the check has neither a finding nor an error."""
+        return self in (Status.PASSED, Status.SKIPPED, Status.TIMED_OUT)
+
+    @property
+    def is_problem(self) -> bool:
+        """Whether the check has a finding or an error."""
+        return not self.found_nothing
+
+    @staticmethod
+    def worst(statuses: Iterable["Status"]) -> "Status":
+        """Return the worst of these statuses, or ``PASSED`` if there are none."""
+        return max(statuses, key=lambda status: status.value, default=Status.PASSED)
+
+
+class Verdict(StrEnum):
+    """The conclusion of a whole run."""
+
+    VALID = "valid"
+    INVALID = "invalid"
+    UNKNOWN = "unknown"
+
+    @property
+    def exit_status(self) -> int:
+        return {Verdict.VALID: 0, Verdict.INVALID: 1, Verdict.UNKNOWN: 2}[self]
+
+
+@dataclass(frozen=True)
+class Citation:
+    """A sentence of the target's contract, and the source that justifies it."""
+
+    sentence: str
+    source: str
+
+
+@dataclass(frozen=True)
+class StateRow:
+    """One part of the final state, next to what the model expects there."""
+
+    actual: str
+    expected: str
+
+
+class Reproduction(Enum):
+    """What happened when Fencepost ran a reproducer."""
+
+    CONFIRMED = auto()
+    """It showed the bug."""
+    NOT_SHOWN = auto()
+    """It ran, but did not show the bug."""
+    NOT_RUN = auto()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Finding:
+    """The evidence for a violation, beyond the message and the reproducer of its ``Result``."""
+
+    diagnostic: Diagnostic
+    reproduction: Reproduction = Reproduction.NOT_RUN
+    reproduction_detail: str = ""
+    """Unless the reproducer is confirmed: what it did instead, or why it was not run."""
+    python_path: list[str] = field(default_factory=list)
+    """The directories of the project from which the reproducer imports, relative to the working directory."""
+    clauses: list[Citation] = field(default_factory=list)
+    """The clauses of the contract that are violated."""
+    script: list[str] = field(default_factory=list)
+    """The reproducer of a finding about a whole worker. Unlike ``Result.reproducer``, it needs no tool pasted in."""
+    state: list[StateRow] = field(default_factory=list)
+    files: dict[str, bytes] = field(default_factory=dict)
+    """The contents of the storage, by relative path, if they are the evidence."""
+    without_fault: bool = False
+    """Whether shrinking showed that the violation needs neither a fault nor a second client."""
+    depends_on_timing: bool = False
+    """Whether its check can pass by chance when it is repeated."""
+    framework: str | None = None
+    """The name of the framework within which the cause lies wholly, if the user's code is not at fault."""
+    variants: list[str] = field(default_factory=list)
+    """The variants of the model that allow what was observed."""
+    hints: list[str] = field(default_factory=list)
+    """The members of ``variants`` with which the target also passes a sequential replay."""
+    followed_variant: str | None = None
+    """The variant that the check used in place of the model, because the target follows it when there are no faults."""
+
+    def printable(self) -> Self:
+        """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
+        return replace(
+            self,
+            diagnostic=self.diagnostic.printable(),
+            reproduction_detail=one_line(self.reproduction_detail),
+            script=printable_lines(self.script),
+            state=[StateRow(one_line(row.actual), one_line(row.expected)) for row in self.state],
+        )
+
+    def to_json(self) -> JsonObject:
+        return asdict(self) | {
+            "diagnostic": self.diagnostic.to_json(),
+            "reproduction": self.reproduction.name,
+            "files": {name: content.hex() for name, content in self.files.items()},
+        }
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        decoded = {
+            "diagnostic": Diagnostic.from_json(data["diagnostic"]),
+            "reproduction": Reproduction[data["reproduction"]],
+            "clauses": [Citation(**clause) for clause in data["clauses"]],
+            "state": [StateRow(**row) for row in data["state"]],
+            "files": {name: bytes.fromhex(content) for name, content in data["files"].items()},
+        }
+        return cls(**data | decoded)
+
+
+@dataclass(frozen=True)
+class Result:
+    """The status of one check, and what it tried."""
+
+    status: Status
+    message: str = ""
+    """One line: what went wrong, why the check was skipped, or where it timed out. Empty if it passed."""
+    reproducer: list[str] = field(default_factory=list)
+    """The lines of a script that shows the violation or the error."""
+    finding: Finding | None = None
+    """Present if the status is ``FAILED``, ``KNOWN`` or ``WARNING``."""
+    output: list[str] = field(default_factory=list)
+    """Lines for the user to read although nothing was found, such as the return values of a file without a model."""
+    stats: Stats = field(default_factory=Stats)
+    seconds: float = 0
+    disturbed: list[str] = field(default_factory=list)
+    """The operations that met a fault or a concurrent call during a call."""
+    explored: list[ExploredRace] = field(default_factory=list)
+    """The races whose schedules the check explored."""
+    writer: str | None = None
+    """The operation into which the check is meant to inject faults, if that operation writes."""
+    unseen_drivers: list[str] = field(default_factory=list)
+    """The drivers that the target uses and whose statements Fencepost cannot intercept."""
+
+    is_applicable: bool = True
+    """False if the check was skipped because it has nothing to try on this target."""
+
+    @classmethod
+    def from_config_error(cls, error: ConfigError) -> Self:
+        return cls(Status.ERROR, str(error), list(error.program))
+
+    @property
+    def failed(self) -> bool:
+        """Whether this result rules out the verdict ``valid``. As in pytest, that includes errors."""
+        return self.status in (Status.FAILED, Status.ERROR)
+
+    def printable(self) -> Self:
+        """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
+        return replace(
+            self,
+            message=one_line(self.message),
+            reproducer=printable_lines(self.reproducer),
+            finding=self.finding.printable() if self.finding else None,
+            output=printable_lines(self.output),
+        )
+
+    def to_json(self) -> JsonObject:
+        return vars(self) | {
+            "status": self.status.name,
+            "finding": self.finding.to_json() if self.finding else None,
+            "stats": [[asdict(stat), count] for stat, count in self.stats.items()],
+            "explored": [vars(race) for race in self.explored],
+        }
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        decoded = {
+            "status": Status[data["status"]],
+            "finding": Finding.from_json(data["finding"]) if data["finding"] else None,
+            "stats": Stats({Stat(**stat): count for stat, count in data["stats"]}),
+            "explored": [ExploredRace.from_json(race) for race in data["explored"]],
+        }
+        return cls(**data | decoded)

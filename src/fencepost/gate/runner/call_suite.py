@@ -1,0 +1,250 @@
+"""The checks of a target whose functions Fencepost calls: a check file, or the solution of an exercise."""
+
+import gc
+import importlib
+import math
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post, post_internal_error
+from fencepost.gate.engine.baseline import Baseline
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.engine.inferred import InferredModel
+from fencepost.gate.engine.lock_model import LockModel, reduced_coverage_warnings
+from fencepost.gate.engine.lock_recognition import find_lock
+from fencepost.gate.engine.unobserved import unobserved_data_warnings
+from fencepost.gate.exercises.exercise import Exercise
+from fencepost.gate.registry import checks_in_order, techniques_for
+from fencepost.gate.report import endings
+from fencepost.gate.results import Check, Result, Status, Variants
+from fencepost.gate.runner.check_job import CheckJob, Report
+from fencepost.gate.runner.child import Hang
+from fencepost.gate.runner.confirmation import Confirmer
+from fencepost.gate.runner.protocol import Ready, TechniqueInfo
+from fencepost.gate.runner.suite import Suite, reporting_failed
+from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
+from fencepost.gate.runner.variants import WHOLE_REPLAY, best_variant
+from fencepost.gate.settings import RunSettings
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.base import Profile
+from fencepost.gate.techniques.replay import Replay, repeat_baseline
+
+SOFT_LIMIT_SHARE = 0.55  # of the hard limit; the remaining time is needed to tell a slow call from a hang
+STATES_PER_VARIANT = 100  # a replay of this many states is enough to tell the variants of a model apart
+MIN_VARIANT_EFFORT = 0.25  # in a larger model, the replay still covers at least this share of the states
+MAX_HINTS = 5  # each hint costs a replay
+
+CheckFunction = Callable[[CheckContext], None]
+
+
+class CallSuite(Suite):
+    """Explores the model of a target, and runs each check in a fork that inherits the exploration.
+
+    ``path`` is the file as the user named it, for error messages.
+    """
+
+    def __init__(
+        self, path: str, target: Target, supervisor: Supervisor, confirmer: Confirmer, settings: RunSettings
+    ) -> None:
+        self._confirmer = confirmer
+        self._target = target
+        self._supervisor = supervisor
+        self._settings = settings
+        self._explorations: dict[Variants, Exploration] = {(): Exploration(target)}
+        self._replays: dict[Variants, Result] = {}
+        self._may_reuse_handles = True
+        self._may_use_threads = True
+        self._require_working_file(path)
+        self._techniques = {technique.name: technique for technique in techniques_for(self._target)}
+
+    def describe(self) -> Ready:
+        techniques = self._techniques.values()
+        infos = {
+            technique.name: TechniqueInfo(technique.summary, technique.profile.runs_in_chaos)
+            for technique in techniques
+        }
+        return Ready(checks_in_order(techniques, self._target), extra_checks=[], techniques=infos)
+
+    def run(self, check: Check) -> Result:
+        technique = self._techniques[check.technique]
+        report = self._run(technique.run, technique.profile, check)
+        if self._may_follow_a_variant(report.result) and not technique.profile.checks_the_model:
+            followed, _ = best_variant(self._replay)
+            if followed:
+                # The ``replay`` technique reports that the target follows a variant instead of the model. Run this
+                # check again with that variant, so that it can find other bugs.
+                check = replace(check, variants=followed)
+                report = self._run(technique.run, technique.profile, check)
+        if technique.profile.only_warns and report.result.status is Status.FAILED:
+            report = replace(report, result=replace(report.result, status=Status.WARNING))
+        return self._with_hints(self._confirmer.complete(report, check), check)
+
+    # Before the first check
+
+    def _require_working_file(self, path: str) -> None:
+        """Raise ``ConfigError`` for a mistake that every check would run into, so that it is reported once."""
+        imported = self._run(
+            CheckContext.import_code, Profile(needs_exploration=False), Check("import", part="")
+        ).result
+        if imported.status.is_problem:
+            raise ConfigError(f"cannot import {path}: {imported.message}")
+
+        if self._target.traits.may_have_mistakes:
+            opened = self._run(_open_and_close, Profile(), Check("open", part="")).result
+            if opened.status is Status.ERROR:
+                raise ConfigError(opened.message, opened.reproducer)
+
+        if isinstance(self._target.model, InferredModel):
+            self._use_lock_model_if_needed(self._target.model.baseline)
+        if isinstance(self._target.model, InferredModel):
+            self._target.model.require_useful_calls()
+            self._target.model.choose_probes()
+            report = self._run(repeat_baseline, Profile(), Check("repeat", part=""))
+            repeated = report.result
+            if repeated.status is Status.FAILED:
+                repeated = replace(repeated, reproducer=self._confirmer.text_of(report))
+                raise endings.not_repeatable(repeated, self._target)
+            if repeated.status is Status.ERROR:
+                raise ConfigError(repeated.message, repeated.reproducer)
+            for warning in unobserved_data_warnings(self._target, self._target.model):
+                post(Topic.UNCHECKED, warning)
+
+    def _use_lock_model_if_needed(self, baseline: Baseline) -> None:
+        if lock := find_lock(self._target, baseline):
+            model = LockModel(self._target, baseline, lock)
+            self._target = replace(self._target, model=model)
+            self._explorations = {(): Exploration(self._target)}
+            for warning in reduced_coverage_warnings(self._target, model):
+                post(Topic.UNCHECKED, warning)
+
+    # Variants of the model
+
+    def _may_follow_a_variant(self, result: Result) -> bool:
+        """Return whether the result suggests that the target follows a variant, which takes many replays to confirm."""
+        if not self._target.model.variants:
+            return False
+        if result.finding:
+            return bool(result.finding.variants) or result.finding.without_fault
+        return result.status is Status.ERROR
+
+    def _with_hints(self, result: Result, check: Check) -> Result:
+        """Add hints to a finding: the variants that allow what was observed, and that also pass a replay."""
+        if result.finding is None or check.part == WHOLE_REPLAY:  # ``best_variant`` tries the variants itself
+            return result
+        candidates = result.finding.variants[:MAX_HINTS]
+        hints = [name for name in candidates if not self._replay((*check.variants, name)).failed]
+        return replace(result, finding=replace(result.finding, hints=hints))
+
+    def _replay(self, variants: Variants) -> Result:
+        """Return the result of a replay against a variant of the model."""
+        if variants not in self._replays:
+            state_count = sum(len(space.states) for space in self._explorations[()].spaces)
+            effort = max(MIN_VARIANT_EFFORT, STATES_PER_VARIANT / state_count)
+            replay = self._techniques[Replay.name]
+            check = Check(replay.name, WHOLE_REPLAY, effort=effort, variants=variants)
+            self._replays[variants] = self._run(replay.run, replay.profile, check).result
+        return self._replays[variants]
+
+    def _exploration(self, variants: Variants) -> Exploration:
+        if variants not in self._explorations:
+            parent = self._exploration(variants[:-1]).target
+            model = next(model for model in parent.model.variants if repr(model) == variants[-1])
+            self._explorations[variants] = Exploration(replace(parent, model=model))
+        return self._explorations[variants]
+
+    # One check
+
+    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> Report:
+        exploration = self._exploration(check.variants)
+        if isinstance(self._target.model, InferredModel | LockModel):
+            self._target.model.baseline.restart_if_dead()
+        try:
+            _prepare_for_fork(exploration, profile, check)
+        except ConfigError as error:
+            return Report(Result.from_config_error(error))
+        except Exception as error:  # noqa: BLE001 - the user's model can raise anything
+            post_internal_error(error, f"while exploring {self._target.name}")
+            return Report(endings.exploration_failed(error, self._target))
+
+        started = time.monotonic()
+        ending = self._supervise(function, profile, check, exploration)
+        if isinstance(ending, Hang) and self._give_up_shortcuts(ending, profile):
+            started = time.monotonic()
+            ending = self._supervise(function, profile, check, exploration)
+        report = self._report_of(ending, check)
+        result = replace(report.result, seconds=time.monotonic() - started)
+        if profile.injects_faults and exploration.is_writer(check.part):
+            result = replace(result, writer=check.part)
+        return replace(report, result=result)
+
+    def _give_up_shortcuts(self, hang: Hang, profile: Profile) -> bool:
+        """Turn off, from now on, each shortcut that may have caused a hang. Return whether there was one."""
+        has_coroutines = any(map(self._target.is_coroutine, self._target.model.operations))
+        # A coroutine may await a thread that waits for a paused actor's lock in memory. The scheduler cannot see that.
+        suspects_threads = self._may_use_threads and profile.races_in_threads and has_coroutines
+        if suspects_threads:
+            self._may_use_threads = False
+        if hang.activity.on_reused_handle:
+            self._may_reuse_handles = False
+        return suspects_threads or hang.activity.on_reused_handle
+
+    def _supervise(
+        self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
+    ) -> Report | Hang | Exit | Killed:
+        def run_on_solution(context: CheckContext) -> None:
+            if check.solution and isinstance(context.target, Exercise):
+                context.target.solution = Path(check.solution)  # this runs in the child, so later checks are unaffected
+            function(context)
+
+        job = CheckJob(
+            function=run_on_solution,
+            profile=profile,
+            check=check,
+            exploration=exploration,
+            settings=self._settings,
+            may_reuse_handles=self._may_reuse_handles,
+            may_use_threads=self._may_use_threads,
+        )
+        limits = _limits(check, profile, must_finish=self._target.traits.must_finish_checks)
+        try:
+            return self._supervisor.run(job, limits)
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
+            return Report(reporting_failed(error, check, self._target.name))
+
+    def _report_of(self, ending: Report | Hang | Exit | Killed, check: Check) -> Report:
+        match ending:
+            case Report():
+                return ending
+            case Hang(activity, draft, stats, diagnostic):
+                diagnostic = diagnostic or endings.unexplained_hang(activity.call, check)
+                return Report(replace(endings.fatal_call(diagnostic, self._target, check), stats=stats), draft)
+            case Exit(activity):
+                return Report(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
+            case Killed(seconds):
+                return Report(endings.killed_at_limit(seconds))
+
+
+def _open_and_close(context: CheckContext) -> None:
+    with context.session:
+        pass
+
+
+def _limits(check: Check, profile: Profile, *, must_finish: bool) -> Limits:
+    limit_s = check.limit_s * max(1, check.effort)
+    if must_finish:
+        return Limits(soft_s=math.inf, hard_s=limit_s * profile.limit_factor, call_s=check.patience_s)
+    return Limits(soft_s=limit_s * SOFT_LIMIT_SHARE, hard_s=limit_s, call_s=check.patience_s)
+
+
+def _prepare_for_fork(exploration: Exploration, profile: Profile, check: Check) -> None:
+    """Do the slow preparations in this process, so that every child inherits them."""
+    if not profile.needs_exploration:
+        return
+    exploration.explore_for(check.part)
+    for module in profile.slow_imports:
+        importlib.import_module(module)
+    gc.freeze()  # otherwise a garbage collection in the child would touch, and so copy, every page of states

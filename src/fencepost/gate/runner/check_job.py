@@ -1,0 +1,193 @@
+"""Runs a technique in the process of a check, and turns its return or its exception into a ``Report``."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from random import Random
+from typing import TypeGuard
+
+from fencepost.base.errors import ConfigError, DeadlineExceeded, Unsupported, exception_chain
+from fencepost.base.notices import post_internal_error
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.gate.diagnosis.diagnose import as_reported, diagnose
+from fencepost.gate.engine.activity import Activity
+from fencepost.gate.engine.context import CheckContext, Coverage
+from fencepost.gate.engine.deadline import Deadline
+from fencepost.gate.engine.effect_oracle import UNCOMPARED
+from fencepost.gate.engine.exploration import Exploration
+from fencepost.gate.report import endings
+from fencepost.gate.report.findings import result_of_violation
+from fencepost.gate.reproducer.draft import Draft
+from fencepost.gate.reproducer.writer import write_reproducer
+from fencepost.gate.results import Check, Result, Status
+from fencepost.gate.runner.child import Hang, Job, Workspace
+from fencepost.gate.settings import RunSettings
+from fencepost.gate.stats import Stats
+from fencepost.gate.techniques.atomicity import FIRST_OPEN
+from fencepost.gate.techniques.base import Profile
+from fencepost.gate.techniques.simplify import with_fixed_schedule, without_faults
+from fencepost.gate.violations.problems import CallHangs, Problem, ProcessExited
+from fencepost.gate.violations.violation import Violation
+from fencepost.program.call_sites import raising_stack
+from fencepost.storage.interception.tracing import record_hang
+
+
+@dataclass(frozen=True)
+class Report:
+    """The result of a check. If it has a reproducer, that is still a draft, which the runner completes."""
+
+    result: Result
+    draft: Draft | None = None
+
+
+@dataclass(kw_only=True)
+class CheckJob(Job[Report]):
+    """Runs one check by calling ``function``. The check can pass only if the function returns."""
+
+    function: Callable[[CheckContext], None]
+    profile: Profile
+    check: Check
+    exploration: Exploration
+    settings: RunSettings
+    may_reuse_handles: bool
+    may_use_threads: bool
+
+    # A signal handler calls ``describe_hang`` in the middle of ``run``, so ``run`` keeps what it needs in these fields.
+    _active_context: CheckContext | None = field(default=None, init=False)
+    """The context that is running calls. Shrinking may switch to a second context."""
+    _technique_stats: Stats = field(default_factory=Stats, init=False)
+    """The stats of the first context, which are the ones to report even after that switch."""
+
+    def run(self, workspace: Workspace) -> Report:
+        check = self.check
+        context = CheckContext(
+            exploration=self.exploration,
+            part=check.part,
+            effort=check.effort,
+            random=Random(f"{check.seed} {check.technique} {check.part}"),
+            scratch=workspace.scratch,
+            settings=self.settings,
+            activity=workspace.activity,
+            deadline=workspace.deadline,
+            may_reuse_handles=self.may_reuse_handles,
+            may_use_threads=self.may_use_threads,
+        )
+        self._active_context = context
+        self._technique_stats = context.stats
+        error: BaseException | None = None
+        try:
+            with workspace.deadline.enforced():
+                self.function(context)
+        except BaseException as raised:  # noqa: BLE001 - every exception becomes a result
+            error = raised
+        workspace.exit_if_stray_fork()
+        _count_uncompared_effects(context)
+
+        report = Report(_result_of_return(context)) if error is None else self._report_error(context, error)
+        coverage = context.coverage
+        result = replace(
+            report.result, stats=coverage.stats, disturbed=sorted(coverage.disturbed), explored=coverage.explored
+        )
+        return replace(report, result=result)
+
+    def describe_hang(self, activity: Activity) -> Hang:
+        record_hang()
+        diagnostic, draft = self._explain_unfinished(CallHangs(activity.call, self.check.patience_s))
+        if draft is not None:
+            draft = replace(draft, waits_forever=activity.waits_forever)
+        return Hang(activity, draft, self._technique_stats, diagnostic)
+
+    def _explain_unfinished(self, problem: Problem) -> tuple[Diagnostic, Draft | None]:
+        """Explain a call that has not returned. There is no reproducer unless the recorded steps lead to the call."""
+        target = self.exploration.target
+        session = self._active_context.current_session if self._active_context else None
+        if session is None:
+            return diagnose(Violation(problem), target), None
+        progress = session.progress
+        steps = [*progress.completed, *(progress.pending or progress.aborted)]
+        violation = Violation(problem, steps=steps, layout=session.layout)
+        return diagnose(violation, target), self._draft(violation) if progress.is_reproducible else None
+
+    def _report_error(self, context: CheckContext, error: BaseException) -> Report:
+        check = self.check
+        if isinstance(error, Unsupported):
+            return Report(endings.skipped(error))
+        if isinstance(error, ConfigError):
+            return Report(Result.from_config_error(error))
+        if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
+            diagnostic, draft = self._explain_unfinished(ProcessExited(type(error).__name__, raising_stack(error)))
+            return Report(endings.fatal_call(diagnostic, context.target, check), draft)
+        if _is_genuine_violation(error, context.deadline):
+            report = self._report_violation(error)
+            return self._simpler_report(context, error) or report
+
+        # ``DeadlineExceeded`` can interrupt any line, so an exception that follows it also counts as a timeout.
+        if isinstance(error, DeadlineExceeded) or context.deadline.was_raised:
+            return self._report_masked_violation(context, error) or Report(endings.timed_out(context.coverage))
+
+        post_internal_error(error, f"in {check.name} of {context.target.name}, seed {check.seed}")
+        fallback = Report(Result(Status.ERROR, endings.describe_error(error)))
+        return self._report_masked_violation(context, error) or fallback
+
+    def _report_masked_violation(self, context: CheckContext, error: BaseException) -> Report | None:
+        """Report the violation that was being handled when ``error`` was raised, if there is one.
+
+        The violation still counts if shrinking or cleanup then failed or ran out of time. It is not simplified, because
+        that would take more of the shrinking and cleanup that just went wrong.
+        """
+        for cause in exception_chain(error):
+            if _is_genuine_violation(cause, context.deadline):
+                return self._report_violation(cause)
+        return None
+
+    def _simpler_report(self, context: CheckContext, violation: Violation) -> Report | None:
+        """Look for a reproducer that needs no fault, or else for one that does not depend on timing."""
+        if self.profile.only_warns or violation.framework:
+            return None
+        try:
+            with context.deadline.enforced():
+                simpler = without_faults(context, violation)
+                needs_no_fault = simpler is not None
+                if simpler is None and self.profile.depends_on_timing:
+                    self._active_context = _with_new_session_and_coverage(context)
+                    simpler = with_fixed_schedule(self._active_context, violation)
+        except BaseException as error:  # noqa: BLE001 - the caller falls back on the original violation
+            if isinstance(error, Exception) and not context.deadline.was_raised:
+                post_internal_error(error, f"while shrinking a finding of {self.check.name}")
+            return None
+        if _is_genuine_violation(simpler, context.deadline):
+            return self._report_violation(simpler, without_fault=needs_no_fault)
+        return None
+
+    def _report_violation(self, violation: Violation, *, without_fault: bool = False) -> Report:
+        target = self.exploration.target
+        result = result_of_violation(
+            violation, target, self.check, without_fault=without_fault, depends_on_timing=self.profile.depends_on_timing
+        )
+        return Report(result, self._draft(violation))
+
+    def _draft(self, violation: Violation) -> Draft:
+        target = self.exploration.target
+        return write_reproducer(as_reported(violation, target), target, is_new_storage=self.check.part == FIRST_OPEN)
+
+
+def _count_uncompared_effects(context: CheckContext) -> None:
+    oracle = context.current_session.effect_oracle if context.current_session else None
+    if oracle and oracle.uncompared_count:
+        context.stats[UNCOMPARED] += oracle.uncompared_count
+
+
+def _result_of_return(context: CheckContext) -> Result:
+    # A technique can also return after ``DeadlineExceeded``, if the code under test caught that exception.
+    if context.coverage.stopped_early or context.deadline.was_raised:
+        return endings.timed_out(context.coverage)
+    return endings.completed(context)
+
+
+def _is_genuine_violation(error: BaseException | None, deadline: Deadline) -> TypeGuard[Violation]:
+    """Return whether this is a violation that came before the deadline interrupted the code under test."""
+    return isinstance(error, Violation) and not deadline.may_have_caused(error)
+
+
+def _with_new_session_and_coverage(context: CheckContext) -> CheckContext:
+    """Return a copy of the context for trials that must not count in the report."""
+    return replace(context, coverage=Coverage())  # ``replace`` resets ``current_session``, an ``init=False`` field

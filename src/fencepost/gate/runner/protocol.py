@@ -1,0 +1,98 @@
+"""The messages between a ``Runner`` and its process, each of which is one line of JSON.
+
+The process is started as ``python -m fencepost.gate.runner PATH``, and the conversation goes like this::
+
+    client (stdin)      process (stdout)
+    RunSettings    ->
+                   <-   Ready
+    Check          ->                       any number of times
+                   <-   Result
+
+Instead of any response, the process may send a ``Refusal`` and exit. It also exits as soon as its stdin is closed.
+The settings are a message and not arguments, because every user of the machine can read a command line.
+"""
+
+import json
+from dataclasses import asdict, dataclass, field
+from typing import Self, TypeVar
+
+from fencepost.gate.results import Check, JsonObject, Result
+from fencepost.gate.settings import RunSettings
+
+
+@dataclass(frozen=True)
+class TechniqueInfo:
+    """What the commands need to know about a technique, which they do not import."""
+
+    summary: str
+    """One sentence for the HTML report; may be empty."""
+    in_chaos: bool
+    """Whether ``fencepost chaos`` runs the technique."""
+
+
+@dataclass(frozen=True)
+class Ready:
+    """The file is loaded, and these are its checks."""
+
+    checks: list[Check]
+    """The checks of a full run, in the order in which to run them."""
+    extra_checks: list[Check]
+    """Checks that run only if the user names them."""
+    techniques: dict[str, TechniqueInfo]
+    """The techniques by name. Every technique of ``checks`` and ``extra_checks`` is included."""
+
+    def to_json(self) -> JsonObject:
+        return asdict(self)
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        return cls(
+            checks=[Check.from_json(check) for check in data["checks"]],
+            extra_checks=[Check.from_json(check) for check in data["extra_checks"]],
+            techniques={name: TechniqueInfo(**info) for name, info in data["techniques"].items()},
+        )
+
+
+@dataclass(frozen=True)
+class Refusal:
+    """The file cannot be checked. The runner makes the text printable, because only the runner knows all passwords."""
+
+    message: str
+    reproducer: list[str] = field(default_factory=list)
+
+    def to_json(self) -> JsonObject:
+        return asdict(self)
+
+    @classmethod
+    def from_json(cls, data: JsonObject) -> Self:
+        return cls(**data)
+
+
+Message = RunSettings | Ready | Check | Result | Refusal
+MessageT = TypeVar("MessageT", bound=Message)
+
+_MESSAGE_TYPES: dict[str, type[Message]] = {
+    "RunSettings": RunSettings,
+    "Ready": Ready,
+    "Check": Check,
+    "Result": Result,
+    "Refusal": Refusal,
+}
+
+
+def encode(message: Message) -> str:
+    """Return the line for a message, including its line break."""
+    return json.dumps({"type": type(message).__name__, "body": message.to_json()}) + "\n"
+
+
+def decode(line: str | bytes) -> Message:
+    """Return the message in a line."""
+    envelope = json.loads(line)
+    return _MESSAGE_TYPES[envelope["type"]].from_json(envelope["body"])
+
+
+def expect(expected: type[MessageT], message: Message) -> MessageT:
+    """Return the message. Raise ``TypeError`` unless it has the expected type."""
+    if not isinstance(message, expected):
+        raise TypeError(f"expected {expected.__name__}, received {type(message).__name__}")
+    return message

@@ -1,0 +1,186 @@
+"""The interpreter in which a reproducer is run: ``python -m fencepost.gate.runner.recorder PROGRAM``.
+
+It installs the guard, and runs the program unchanged. Whatever the program prints with one of the expected labels is
+appended to a log, as a value rather than as text, so that it can be compared with what the check recorded.
+"""
+
+import builtins
+import contextlib
+import json
+import os
+import runpy
+import signal
+import sys
+import threading
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any, NoReturn, Self
+
+from fencepost.base.errors import exception_chain
+from fencepost.gate.engine.normalization import normalize
+from fencepost.gate.reproducer.expectation import EXPECTED, UNCAUGHT, Outcome, Printed, Thrown
+from fencepost.model.base import LOCKED
+from fencepost.model.generated import masked
+from fencepost.program import versions
+from fencepost.storage import guard
+from fencepost.storage.busy import is_busy
+from fencepost.storage.guard.addresses import ServerKind, ServerURL
+from fencepost.storage.redis.confinement import Confinement
+from fencepost.storage.redis.interceptor import RedisInterceptor, WatchedServer
+
+VARIABLE = "FENCEPOST_RECORDER"
+FINISHED = "finished"
+"""The line of the log that says that the program has reached its end, or has raised an exception."""
+LEFTOVER_THREAD_S = 4  # a call that a tool has paused resumes within this time, and may still print its outcome
+
+_patches = contextlib.ExitStack()  # never closed: threads of the code under test may outlive the program
+
+
+@dataclass(frozen=True, kw_only=True)
+class Recording:
+    """The settings of the recorder. They are in the environment, because the URL may hold a password."""
+
+    log: str
+    labels: list[str]
+    generated: Mapping[str, Collection[str]]
+    """For some labels, the places in their values that the check ignored."""
+    normalizes: bool
+    """Whether the check normalized its results, as it does for a file without a model."""
+    storage_url: str
+    """Empty for files."""
+    owns_server: bool
+
+    @property
+    def environment(self) -> dict[str, str]:
+        return {VARIABLE: json.dumps(asdict(self))}
+
+    def read(self) -> tuple[list[Outcome], bool]:
+        """Return the outcomes so far, and whether the program has finished."""
+        *lines, _incomplete = Path(self.log).read_text(encoding="utf-8").split("\n")
+        return [_decode(line) for line in lines if line != FINISHED], FINISHED in lines
+
+
+def _decode(line: str) -> Outcome:
+    fields = json.loads(line)
+    if "names" in fields:
+        return Thrown(fields["label"], tuple(fields["names"]), fields["message"])
+    return Printed(fields["label"], fields["value"])
+
+
+class Repr(str):
+    """Replaces ``repr`` in the program's own namespace, so that the recorder still gets the value that it prints."""
+
+    __slots__ = ("value",)
+    value: object
+
+    def __new__(cls, value: object) -> Self:
+        text = super().__new__(cls, repr(value))
+        text.value = value
+        return text
+
+    def __reduce__(self) -> tuple[type[str], tuple[str]]:
+        return str, (str(self),)  # a function of the check file may pickle or copy it
+
+
+class Recorder:
+    """Appends to the log from any thread, and from any fork."""
+
+    def __init__(self, recording: Recording) -> None:
+        self._recording = recording
+        # Opened now: the tools count each file that is opened during a call as a failpoint.
+        self._log = os.open(recording.log, os.O_WRONLY | os.O_APPEND)
+
+    def print(self, *values: object, **options: Any) -> None:
+        """Replaces the builtin ``print``."""
+        match values:
+            case [str(text)] if text.startswith(EXPECTED):
+                self._record(Printed(EXPECTED))
+            case [str(label), *rest] if label in self._recording.labels:
+                self._record(self._outcome(label, rest))
+            case _:
+                _real_print(*values, **options)
+
+    def record_uncaught(self, error: BaseException | None) -> None:
+        if error is not None:
+            self._record(_thrown(UNCAUGHT, error))
+
+    def record_end(self) -> None:
+        os.write(self._log, f"{FINISHED}\n".encode())
+
+    def _outcome(self, label: str, values: list[object]) -> Outcome:
+        if not values:
+            return Printed(label)
+        value = values[0].value if isinstance(values[0], Repr) else values[0]
+        error = sys.exception()
+        if error is not None and value is error:
+            return _thrown(label, error)
+        # Normalizing an iterator would run code that does not run for the user, who only prints it.
+        if self._recording.normalizes and not isinstance(value, Iterator):
+            value = normalize(value)
+        return Printed(label, repr(masked(value, self._recording.generated.get(label, ()))))
+
+    def _record(self, outcome: Outcome) -> None:
+        os.write(self._log, f"{json.dumps(asdict(outcome))}\n".encode())
+
+
+_real_print = builtins.print
+
+
+def _thrown(label: str, error: BaseException) -> Thrown:
+    names = [type(error).__name__]
+    if error.__cause__ is not None:  # an error of ``observe`` is recorded by its cause
+        names.append(type(error.__cause__).__name__)
+    if any(map(is_busy, exception_chain(error))):
+        names.append(LOCKED.error)
+    return Thrown(label, tuple(names), str(error))
+
+
+def install() -> Recorder:
+    """Guard this interpreter, and record its outcomes until it exits."""
+    recording = Recording(**json.loads(os.environ[VARIABLE]))
+    recorder = Recorder(recording)
+    guard.install_in_worker(recording.storage_url, owns_server=recording.owns_server)
+    if recording.storage_url and not recording.owns_server:
+        _confine_to_borrowed_database(ServerURL.parse(recording.storage_url))
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # the runner ignores it, and a new process inherits that
+    builtins.print = recorder.print
+    sys.excepthook = lambda _type, error, _traceback: recorder.record_uncaught(error)
+    threading.excepthook = lambda arguments: recorder.record_uncaught(arguments.exc_value)
+    # A reproducer for two versions of a library starts further interpreters, which need all this as well.
+    startup = "import fencepost.gate.runner.recorder as _recorder; _recorder.install(); repr = _recorder.Repr"
+    versions.INTERPRETER_LOOP = f"{startup}\n{versions.INTERPRETER_LOOP}"
+    return recorder
+
+
+def _confine_to_borrowed_database(url: ServerURL) -> None:
+    """The guard knows the database of a PostgreSQL connection. On Redis, each command can select another."""
+    if url.kind is ServerKind.REDIS:
+        interceptor = RedisInterceptor()
+        interceptor.server = WatchedServer(url.endpoint, Confinement(url).confine)
+        _patches.enter_context(interceptor.installed())
+
+
+def main(program: str) -> NoReturn:
+    recorder = install()
+    sys.argv = [program]
+    try:
+        runpy.run_path(program, {"repr": Repr}, run_name="__main__")
+    except SystemExit:
+        os._exit(0)
+    except BaseException as error:  # noqa: BLE001 - it is an outcome
+        recorder.record_uncaught(error)
+    for thread in threading.enumerate():
+        if thread is not threading.current_thread() and not thread.daemon and not _is_pool_thread(thread):
+            thread.join(LEFTOVER_THREAD_S)
+    recorder.record_end()
+    os._exit(0)  # a thread that the bug has leaked must not keep the process alive
+
+
+def _is_pool_thread(thread: threading.Thread) -> bool:
+    """Such a thread waits for more work until the interpreter exits."""
+    return thread.name.startswith("ThreadPoolExecutor")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

@@ -1,0 +1,102 @@
+"""Forks a process for each job, enforces its time limits, and cleans up after it."""
+
+import os
+import signal
+from dataclasses import dataclass
+from functools import partial
+from typing import TypeVar, cast
+
+from fencepost.base.host.orphans import Reaper
+from fencepost.gate.engine.activity import Activity, ActivityMonitor
+from fencepost.gate.engine.deadline import DEADLINE_SIGNAL, HANG_SIGNAL
+from fencepost.gate.engine.fork import Fork
+from fencepost.gate.engine.stopwatch import Stopwatch
+from fencepost.gate.runner.child import Hang, Job, run_job
+from fencepost.gate.target.environment import STORAGE_DIRECTORY, Environment
+from fencepost.program.processes import signal_process_group
+from fencepost.storage.scratch import scratch_directory
+
+OutcomeT = TypeVar("OutcomeT")
+
+POLL_S = 0.5
+ENDLESS_WAIT_S = 2.0
+"""The patience with a call that waits forever on the virtual clock. It may yet be waiting for a server."""
+HANG_REPORT_S = 2.0  # how long a hanging child gets to send its reproducer
+
+
+@dataclass(frozen=True, kw_only=True)
+class Limits:
+    """The time limits of a job. Time in which its processes wait for a CPU does not count."""
+
+    soft_s: float
+    """After this time, the job is asked to stop."""
+    hard_s: float
+    """After this time, the job is killed."""
+    call_s: float
+    """A call that takes longer than this counts as a hang."""
+
+
+@dataclass(frozen=True)
+class Exit:
+    """The child exited without sending anything."""
+
+    activity: Activity
+
+
+@dataclass(frozen=True)
+class Killed:
+    """The child was killed at its hard limit."""
+
+    seconds: float
+
+
+class Supervisor:
+    """Runs the jobs of one loaded file, one at a time. Create it before the file is imported."""
+
+    def __init__(self, environment: Environment) -> None:
+        self._environment = environment
+        self._reaper = Reaper()
+
+    def run(self, job: Job[OutcomeT], limits: Limits) -> OutcomeT | Hang | Exit | Killed:
+        """Run a job in a child, and return how it ended. If the job raises an exception, raise it here."""
+        with scratch_directory() as scratch:
+            activity = ActivityMonitor()
+            child = Fork(partial(run_job, job, scratch, activity))
+            try:
+                return cast("OutcomeT | Hang | Exit | Killed", _watch(child, activity, limits))
+            finally:
+                signal_process_group(signal.SIGKILL, child.pid)
+                child.kill()
+                self.kill_orphans()
+                self._environment.storage.remove(scratch / STORAGE_DIRECTORY)
+
+    def kill_orphans(self) -> None:
+        """Kill every process that a job or an import left behind."""
+        self._reaper.kill_all(except_children=self._environment.resources.services)
+
+
+def _watch(child: Fork, monitor: ActivityMonitor, limits: Limits) -> object:
+    """Wait for the child's message, and signal the child when a limit is reached."""
+    stopwatch = Stopwatch(child.pid)
+    elapsed_s = 0.0
+    kill_at_s = limits.hard_s
+    activity = Activity()
+    activity_since_s = 0.0
+    hang: Hang | None = None
+    while elapsed_s < kill_at_s:
+        if child.pipe.poll(POLL_S):
+            message = child.receive()
+            return Exit(monitor.current()) if message is None else message
+        elapsed_s = stopwatch.elapsed()
+        if monitor.current() != activity:
+            activity = monitor.current()
+            activity_since_s = elapsed_s
+        patience_s = min(limits.call_s, ENDLESS_WAIT_S) if activity.waits_forever else limits.call_s
+        if hang is None and activity.call and elapsed_s - activity_since_s > patience_s:
+            hang = Hang(activity)  # the fallback, in case the child hangs in C and cannot run its signal handler
+            kill_at_s = elapsed_s + HANG_REPORT_S
+            os.kill(child.pid, HANG_SIGNAL)
+        elif elapsed_s > limits.soft_s:
+            # This repeats at every poll, because the code under test may swallow the exception.
+            os.kill(child.pid, DEADLINE_SIGNAL)
+    return hang or Killed(kill_at_s)

@@ -1,0 +1,185 @@
+"""The checks of a whole worker. They start real worker processes, and use neither a model nor ``techniques``."""
+
+import math
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from fencepost.base.errors import ConfigError, Unsupported
+from fencepost.base.notices import post_internal_error
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Kind, Trigger
+from fencepost.gate.report import endings
+from fencepost.gate.report.findings import citations
+from fencepost.gate.reproducer.standalone import standalone
+from fencepost.gate.results import Check, Finding, Reproduction, Result, Status
+from fencepost.gate.runner.child import Hang, Job, Workspace
+from fencepost.gate.runner.protocol import Ready, TechniqueInfo
+from fencepost.gate.runner.suite import Suite, reporting_failed
+from fencepost.gate.runner.supervisor import Exit, Killed, Limits, Supervisor
+from fencepost.gate.stats import Stat, Stats
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.baseline import Baseline, observe_baseline
+from fencepost.gate.workers.confirmation import Confirmation, confirm
+from fencepost.gate.workers.diagnosis import diagnose
+from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.script import Reproducer, write_reproducer
+from fencepost.gate.workers.slow import check_slow
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.gate.workers.verdict import check_event, check_together, concurrent_jobs
+
+OutcomeT = TypeVar("OutcomeT")
+
+MIN_LIMIT_FACTOR = 2  # stretches the time limit of a check, because real workers take seconds to start
+
+TOGETHER_PART = "1"
+"""The name of the only part of the technique ``TOGETHER``."""
+
+INJECTED_FAULTS = Stat("workers disturbed", plural="faults injected")
+CONCURRENT_JOBS_RUN = Stat("jobs done by several workers", plural="jobs run by concurrent workers")
+SLOW_JOB_SECONDS = Stat("seconds of a slow job", plural="seconds in one job")
+
+
+@dataclass(frozen=True)
+class _WorkerJob(Job[OutcomeT | Result]):
+    """Calls a function with the scratch directory. An exception becomes a ``Result``."""
+
+    function: Callable[[Path], OutcomeT]
+    check: Check
+    target_name: str
+
+    def run(self, workspace: Workspace) -> OutcomeT | Result:
+        try:
+            return self.function(workspace.scratch)
+        except Unsupported as error:
+            return Result(Status.SKIPPED, str(error))
+        except ConfigError as error:
+            return Result.from_config_error(error)
+        except Exception as error:  # noqa: BLE001 - the code under test runs elsewhere, so this is our own bug
+            post_internal_error(error, f"in {self.check.name} of {self.target_name}, seed {self.check.seed}")
+            return Result(Status.ERROR, endings.describe_error(error))
+
+
+@dataclass(frozen=True)
+class _Failure:
+    """What a check that has found a problem sends to the runner."""
+
+    diagnostic: Diagnostic
+    evidence: Evidence
+    stats: Stats
+
+
+class WorkerSuite(Suite):
+    """Runs the worker once without faults to find its failpoints, and then offers checks at those failpoints."""
+
+    def __init__(self, target: WorkerTarget, supervisor: Supervisor) -> None:
+        self._target = target
+        self._supervisor = supervisor
+        self._baseline = self._observe_baseline()
+        self._confirmations_by_bug: dict[tuple[Kind, Trigger], Confirmation] = {}
+
+    def describe(self) -> Ready:
+        parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: [TOGETHER_PART]}
+        ranks = {}
+        for technique, names in parts.items():
+            for turn, part in enumerate(names):
+                # The techniques take turns. ``STOPPED`` goes first, since every worker gets stopped in production.
+                ranks[Check(technique, part)] = (turn, technique != Event.STOPPED)
+        return Ready(
+            checks=sorted(ranks, key=ranks.__getitem__),
+            extra_checks=[Check(event.value, part) for event in Event for part in self._baseline.all_parts()],
+            techniques={name: TechniqueInfo(messages.SUMMARIES[name], in_chaos=True) for name in parts},
+        )
+
+    def run(self, check: Check) -> Result:
+        started = time.monotonic()
+        outcome = self._supervise(partial(self._check, check), check)
+        result = self._result_of(outcome, check) if isinstance(outcome, _Failure) else outcome
+        return replace(result, seconds=time.monotonic() - started)
+
+    def _observe_baseline(self) -> Baseline:
+        check = Check("baseline", part="")
+        first = self._supervise(partial(observe_baseline, self._target), check)
+        if isinstance(first, Baseline):
+            return first
+        # An import that creates its tables unconditionally works only on a new storage, so try again with one.
+        second = self._supervise(partial(observe_baseline, self._target, import_sets_up=True), check)
+        if isinstance(second, Baseline):
+            return second
+        raise ConfigError(first.message)
+
+    def _check(self, check: Check, scratch: Path) -> Result | _Failure:
+        duplicate = self._baseline.duplicate
+        if duplicate and not duplicate.is_warning:  # any other check would blame its fault for the same duplicate
+            return _Failure(diagnose(duplicate), duplicate, Stats())
+        if check.technique == TOGETHER:
+            evidence = check_together(self._target, self._baseline, scratch)
+            stats = Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(concurrent_jobs(self._baseline))})
+        elif check.technique == Event.SLOW:
+            evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
+            stats = Stats({SLOW_JOB_SECONDS: math.ceil(held_s)})
+        else:
+            evidence = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
+            stats = Stats({INJECTED_FAULTS: 1})
+        if evidence is None:
+            return Result(Status.PASSED, stats=stats)
+        return _Failure(diagnose(evidence), evidence, stats)
+
+    def _result_of(self, failure: _Failure, check: Check) -> Result:
+        diagnostic = failure.diagnostic
+        is_warning = failure.evidence.is_warning
+        advice = messages.NO_LEFTOVERS if diagnostic.kind is Kind.LEFTOVER_DATA else messages.NO_NEEDLESS_DUPLICATES
+        lines, script, confirmation = self._reproduce(failure, check)
+        finding = Finding(
+            diagnostic=diagnostic,
+            reproduction=confirmation.reproduction,
+            reproduction_detail=confirmation.detail,
+            clauses=citations([advice]) if is_warning else [],
+            script=script,
+        )
+        status = Status.WARNING if is_warning else Status.FAILED
+        return Result(status, diagnostic.message, lines, finding, stats=failure.stats)
+
+    def _reproduce(self, failure: _Failure, check: Check) -> tuple[list[str], list[str], Confirmation]:
+        """Return the reproducer, its standalone form, and what happened when that was run.
+
+        Writing and running are jobs with their own time limits, because a finding must not be lost over its reproducer.
+        """
+        written = self._supervise(lambda _scratch: self._write(failure), check)
+        if isinstance(written, Result):
+            return [], [], Confirmation(Reproduction.NOT_RUN, f"it could not be written: {written.message}")
+        reproducer, script = written
+        return reproducer.lines, script, self._confirm(failure.diagnostic, reproducer, script, check)
+
+    def _write(self, failure: _Failure) -> tuple[Reproducer, list[str]]:
+        reproducer = write_reproducer(self._target, self._baseline.traits, failure.evidence, failure.diagnostic.message)
+        return reproducer, standalone(reproducer.lines)
+
+    def _confirm(self, diagnostic: Diagnostic, reproducer: Reproducer, script: list[str], check: Check) -> Confirmation:
+        """Run the reproducer, unless a similar one was tried: each takes seconds, and one bug fails many checks."""
+        if reproducer.obstacle:
+            return Confirmation(Reproduction.NOT_RUN, reproducer.obstacle)
+        bug = (diagnostic.kind, diagnostic.trigger)
+        if bug in self._confirmations_by_bug:
+            return self._confirmations_by_bug[bug]
+        outcome = self._supervise(partial(confirm, self._target, reproducer, script), check)
+        confirmation = Confirmation(Reproduction.NOT_RUN, outcome.message) if isinstance(outcome, Result) else outcome
+        self._confirmations_by_bug[bug] = confirmation.for_similar_findings(check.name)
+        return confirmation
+
+    def _supervise(self, function: Callable[[Path], OutcomeT], check: Check) -> OutcomeT | Result:
+        # There is no soft limit, because a run that is stopped early proves nothing.
+        limits = Limits(soft_s=math.inf, hard_s=check.limit_s * max(MIN_LIMIT_FACTOR, check.effort), call_s=math.inf)
+        try:
+            ending = self._supervisor.run(_WorkerJob(function, check, self._target.name), limits)
+        except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
+            return reporting_failed(error, check, self._target.name)
+        if isinstance(ending, Killed):
+            return endings.killed_at_limit(ending.seconds)
+        if isinstance(ending, Exit | Hang):
+            return endings.fatal_call(endings.unexplained_exit(), target=None, check=check)
+        return ending

@@ -1,0 +1,83 @@
+"""Prepares a process for importing the code under test: the storage, the interceptors and the environment."""
+
+import contextlib
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from fencepost.base.patching import patched
+from fencepost.gate.target.source import Source
+from fencepost.storage.base import Storage
+from fencepost.storage.files.storage import FileStorage
+from fencepost.storage.guard import environment as variables
+from fencepost.storage.guard.rules import guard
+from fencepost.storage.interception.django_client import DjangoClientInterceptor
+from fencepost.storage.interception.instruments import Instruments
+from fencepost.storage.resources import Resources
+from fencepost.storage.scratch import scratch_directory
+
+STORAGE_DIRECTORY = "storage"
+"""The name of the directory, within a scratch directory, that belongs to the code under test."""
+
+_permanent_patches: list[contextlib.ExitStack] = []
+"""Keeps the patches alive. Otherwise the garbage collector would finalize their context managers and undo them."""
+
+
+@dataclass(frozen=True)
+class Environment:
+    """The storage and the instruments that are in place before the code under test is imported."""
+
+    instruments: Instruments
+    resources: Resources
+    storage: Storage[Any]
+    import_directory: Path
+    """The directory of the storage during the import. Each check later gets its own directory."""
+
+    def hide_other_servers(self) -> None:
+        """Point ``DATABASE_URL`` and the like at our storage, and away from the user's own servers."""
+        file_address = FileStorage(self.instruments, self.resources).address(self.import_directory)
+        variables.add_secrets()
+        variables.hide_other_servers(self.storage.kind, Path(file_address), guard.policy)
+
+
+@contextlib.contextmanager
+def prepared_environment(source: Source, database: str, *, undo_patches: bool = False) -> Iterator[Environment]:
+    """Install all interceptors, and run the storage that a check file needs within the context.
+
+    ``database`` is the URL given by ``--database``, or empty. The guard must be installed already.
+
+    The interceptors stay until the process exits, unless ``undo_patches`` is set. That is because the threads and
+    ``atexit`` handlers of the code under test outlive the context, and may still import modules or use a borrowed
+    database.
+    """
+    patches = contextlib.ExitStack()
+    if not undo_patches:
+        _permanent_patches.append(patches)
+    instruments = Instruments()
+    try:
+        patches.enter_context(patched(sys, "path", [*sys.path, *source.import_path]))
+        patches.enter_context(instruments.installed())
+        patches.enter_context(DjangoClientInterceptor().installed())
+        with Resources() as resources:
+            variables.add_secrets()
+            storage = source.storage.create(instruments, resources, database)
+            for interceptor in storage.interceptors():
+                patches.enter_context(interceptor.installed())
+            environment = Environment(instruments, resources, storage, _create_import_storage(storage, resources))
+            environment.hide_other_servers()
+            yield environment
+    finally:
+        if undo_patches:
+            patches.close()
+
+
+def _create_import_storage(storage: Storage[Any], resources: Resources) -> Path:
+    """Create an empty storage and return its directory. Applications often connect to it at import time."""
+    directory = resources.enter_context(scratch_directory()) / STORAGE_DIRECTORY
+    directory.mkdir()
+    if storage.kind:
+        storage.restore(directory, None)
+        guard.import_storage = guard.storage
+    return directory

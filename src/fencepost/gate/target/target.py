@@ -1,0 +1,104 @@
+"""The code under test, together with everything that the engine must know to check it."""
+
+import inspect
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from types import ModuleType
+from typing import Any
+
+from fencepost.gate.target.direct_state import DirectState
+from fencepost.gate.target.effects import Effects
+from fencepost.gate.target.frameworks import uses_web_framework
+from fencepost.gate.target.functions import CheckFunction, CloseStyle, function_of
+from fencepost.gate.target.options import Options
+from fencepost.gate.target.setup import CompletedSetup
+from fencepost.gate.violations.violation import Clause
+from fencepost.model.base import WAIT, Model
+from fencepost.model.generated import Places
+from fencepost.storage.base import Storage
+from fencepost.storage.interception.instruments import Instruments
+
+
+@dataclass(frozen=True, kw_only=True)
+class Traits:
+    """What the engine may assume about a target. The defaults are for a user's check file, of which little is known."""
+
+    has_plain_calls: bool = False
+    """No operation reads a clock, sleeps, is a coroutine or returns a ticket, so calls need no bookkeeping."""
+    has_stateless_handles: bool = False
+    """All state is in the storage. A client needs no thread of its own, and a process can serve many trials."""
+    may_wrap_lock_errors: bool = True
+    """An error that was raised while a lock error was being handled counts as a lock error, whatever its type."""
+    may_have_mistakes: bool = True
+    """The user wrote the module that calls the code under test, so an error in it may be a typo, not a bug."""
+    must_finish_checks: bool = False
+    """A check must not stop early for lack of time, and so spends none on shrinking."""
+
+
+@dataclass(eq=False, kw_only=True)
+class Target:
+    """A check file that has been imported. ``docs/check-file-reference.md`` describes its functions."""
+
+    name: str
+    module: ModuleType
+    model: Model
+    storage: Storage[Any]
+    instruments: Instruments
+    options: Options = field(default_factory=Options)
+    is_inferred: bool = False
+    """Whether the file has no ``MODEL``. Its results are then normalized, and a ticket stands for a whole result."""
+    generated_in: Callable[[str], Places] = lambda _function: ()
+    """Returns where the results of an operation, or of ``observe``, have values that differ in each run."""
+    traits: Traits = field(default_factory=Traits)
+    direct_state: DirectState | None = None
+    """Reads and writes the state without calling the code under test, if the model describes the stored rows."""
+    effects: Effects | None = None
+    """What the check file lists in ``EFFECTS``, if anything."""
+    setup: CompletedSetup | None = None
+    """Present once the function with ``@fencepost.setup`` has run."""
+    close_style: CloseStyle = CloseStyle.PLAIN
+    """How the last handle was closed, for the reproducer of a file without a ``close`` function."""
+
+    def import_code(self) -> None:
+        """Import any code under test that ``module`` did not import itself. Each check calls this in its process."""
+
+    def clauses_on(self, topic: str) -> Sequence[Clause]:  # noqa: ARG002 - for subclasses
+        """Return the clauses of the target's contract that cover a technique or an operation."""
+        return ()
+
+    def defines(self, name: str) -> bool:
+        """Return whether the module has one of the optional functions, such as ``wait`` or ``forked``."""
+        return hasattr(self.module, name)
+
+    def function(self, name: str) -> CheckFunction:
+        return function_of(self.module, name)
+
+    def is_coroutine(self, name: str) -> bool:
+        """Return whether the module has a coroutine function of this name."""
+        return callable(getattr(self.module, name, None)) and self.function(name).is_coroutine
+
+    @property
+    def depends_on_time(self) -> bool:
+        """Whether time can pass between operations, so that the storage's clock must follow Python's."""
+        return self.is_inferred or hasattr(self.model, WAIT)
+
+    @property
+    def observer(self) -> Callable[[str], object] | None:
+        """The function that reads the state at an address. Without one, the model's probes are called."""
+        return getattr(self.module, "observe", None)
+
+    @property
+    def may_keep_connection(self) -> bool:
+        """Whether a web framework may hold a connection that outlives the handles, because nothing closes it."""
+        return uses_web_framework() and not self.defines("close")
+
+    def close(self, handle: Any) -> object:
+        """Close a handle, and record how in ``close_style``. The caller must await the result if it is awaitable."""
+        if self.defines("close"):
+            return self.module.close(handle)
+        if not hasattr(handle, "close"):
+            self.close_style = CloseStyle.NONE
+            return None
+        result = handle.close()
+        self.close_style = CloseStyle.AWAITED if inspect.isawaitable(result) else CloseStyle.PLAIN
+        return result

@@ -1,0 +1,125 @@
+"""Runs one schedule of a race, and checks it against the model."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.process_host import ActorExited
+from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.trial import Trial
+from fencepost.gate.reproducer.faults import Scheduled
+from fencepost.gate.reproducer.turns import turns_of
+from fencepost.gate.stats import Stat
+from fencepost.gate.techniques.interleave.actors import ActorLog, Actors
+from fencepost.gate.techniques.interleave.races import Race
+from fencepost.gate.violations.problems import Deadlock, ProcessExited
+from fencepost.gate.violations.timeline import FaultEvent
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.base import Call
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.schedules.executions import Execution, HiddenWait
+from fencepost.schedules.strategies import Chooser
+
+SCHEDULES = Stat("interleavings", plural="schedules")
+RIVAL_CALLS = Stat("calls within another", plural="concurrent calls", singular="concurrent call")
+
+
+def count_schedule(context: CheckContext, call: Call, rival_calls: int) -> None:
+    context.count_fault(call, SCHEDULES)
+    context.count_fault(call, RIVAL_CALLS, rival_calls)
+
+
+class Hosting(Enum):
+    """Where the actors run, from the fastest to the most faithful."""
+
+    REUSED_HANDLES = auto()
+    THREADS = auto()
+    """On new handles."""
+    PROCESSES = auto()
+
+
+@dataclass(eq=False)
+class ScheduleFailed(Exception):
+    """An execution has an outcome that the model forbids."""
+
+    race: Race
+    hosting: Hosting
+    execution: Execution
+    violation: Violation
+
+
+class ThreadsDiffer(Exception):
+    """The code under test does not behave in threads as it does in processes."""
+
+
+@dataclass(frozen=True)
+class Trials:
+    """The trials of one race. ``run`` is the ``Run`` of a search."""
+
+    session: Session
+    race: Race
+    hosting: Hosting
+
+    def run(self, choose: Chooser) -> Execution:
+        """Run and check one execution. Raise ``ScheduleFailed``, ``ThreadsDiffer`` or ``Inconclusive``."""
+        actors = Actors(self.session, self.race)
+        reuse = self.session.reuse
+        with reuse.on_reused_handles() if self.hosting is Hosting.REUSED_HANDLES else reuse.on_new_handles():
+            trial = Trial(self.session, self.race.scenario)
+            prefix = list(trial.steps)
+            execution = self._execute(actors, choose)
+            raise_actors_error(trial, execution)
+            trial.steps[:] = prefix
+            try:
+                _check(trial, execution)
+            except Violation as violation:
+                raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
+        return execution
+
+    def _execute(self, actors: Actors, choose: Chooser) -> Execution:
+        if self.hosting is Hosting.PROCESSES:
+            return actors.run_in_processes(choose)
+        try:
+            return actors.run_in_threads(choose)
+        except HiddenWait:  # a lock in memory keeps only threads apart, so it would hide the races between processes
+            raise ThreadsDiffer from None
+
+
+def actor_logs(execution: Execution) -> list[ActorLog]:
+    """Return what each actor of an execution from ``Trials.run`` has done."""
+    values = [execution.outcomes[actor].value for actor in sorted(execution.outcomes)]
+    return [value for value in values if isinstance(value, ActorLog)]
+
+
+def raise_actors_error(trial: Trial, execution: Execution) -> None:
+    """Raise what was no result of a call, such as ``SystemExit`` or a mistake in the check file."""
+    for outcome in execution.outcomes.values():
+        if isinstance(outcome.error, ActorExited):
+            raise trial.violation(ProcessExited())
+        if outcome.error is not None:
+            raise outcome.error
+
+
+def _check(trial: Trial, execution: Execution) -> None:
+    actors = actor_logs(execution)
+    if not actors[0].operations:  # its call needs an object that the prefix has not returned
+        return
+    operations = [operation for actor in actors for operation in actor.operations]
+    if execution.deadlocked:
+        raise _deadlock(trial, execution, operations)
+    trial.check_race(FaultEvent(Scheduled(turns_of(execution)), operations[0], tuple(operations[1:])))
+    trial.check_final_state()
+
+
+def _deadlock(trial: Trial, execution: Execution, operations: Sequence[Operation]) -> Violation:
+    """Return the violation, without the results that the calls got only because the scheduler ended their wait."""
+    stuck = []
+    reached = [operation for operation in operations if operation.client not in execution.deadlocked]
+    for actor in execution.deadlocked:
+        *returned, last = [operation for operation in operations if operation.client == actor]
+        stuck.append(replace(last, result=INDETERMINATE))
+        reached += [*returned, stuck[-1]]
+    first, *rivals = sorted(reached, key=lambda operation: operation.client)
+    trial.record_unchecked(FaultEvent(Scheduled(turns_of(execution)), first, tuple(rivals)))
+    return trial.violation(Deadlock(tuple(stuck)))

@@ -1,0 +1,183 @@
+"""Kills a process in the middle of a call. The call must be atomic, and other processes must be able to continue.
+
+For each failpoint of the call, in turn:
+
+1. A new process makes the call, and pauses at the failpoint.
+2. psutil kills it there, with SIGKILL.
+3. Another process reads what is left, or continues with it.
+
+A killed call may or may not have taken effect. At a fault hook, the model says which of the two is correct.
+"""
+
+import signal
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from multiprocessing.connection import Connection
+from typing import NoReturn
+
+import psutil
+
+from fencepost.findings.kinds import Trigger
+from fencepost.findings.traces import CallTrace
+from fencepost.gate.engine.calling import Tickets
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.trial import Trial
+from fencepost.gate.reproducer.faults import Killed
+from fencepost.gate.stats import Stat
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.atomicity import (
+    CrashChecker,
+    parts_with_first_open,
+    scenarios_with_first_open,
+    start_trial,
+)
+from fencepost.gate.techniques.base import Profile, ScenarioTechnique
+from fencepost.gate.techniques.forked_calls import portable_tickets, record_kill
+from fencepost.gate.techniques.kill_at_effects import killed_at_effects
+from fencepost.gate.techniques.tally import tally
+from fencepost.gate.violations.problems import ProcessExited
+from fencepost.gate.violations.timeline import CancelledCall, FaultEvent
+from fencepost.model.base import Call
+from fencepost.model.explore import Scenario
+from fencepost.model.history import INDETERMINATE, Operation
+from fencepost.model.queries import steps
+from fencepost.storage.interception.failpoints import Failpoint, at_failpoint
+from fencepost.storage.interception.tracing import append_fault
+
+MAX_SCENARIOS = 8
+
+KILLS = Stat("processes killed", plural="kill points", singular="kill point")
+KILLS_AT_HOOKS = Stat("at a hook", plural="at fault hooks", singular="at a fault hook")
+NO_FAILPOINT = "the call has no failpoint, so the process was killed only after the call had returned"
+
+
+@dataclass(frozen=True)
+class Pause:
+    """The point at which a process waits to be killed."""
+
+    failpoint: Failpoint | None
+    """None if the call has returned."""
+    is_open: bool
+    """Whether the handle is open. The first failpoints belong to ``open``, not to the call."""
+    trace: CallTrace
+    tickets: Tickets
+    """With them, probes can ask for what the call has returned."""
+
+
+class Kill(ScenarioTechnique):
+    name = "kill"
+    summary = "Kills the process at each failpoint of a call, and checks that the call is atomic."
+    profile = Profile(runs_in_chaos=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return parts_with_first_open(target)
+
+    def run(self, context: CheckContext) -> None:
+        checker = CrashChecker(context)
+        with context.session:
+            for scenario in scenarios_with_first_open(context, MAX_SCENARIOS):
+                _kill_at_each_failpoint(context, checker, scenario)
+        _note_missing_failpoints(context)
+
+    def run_scenario(self, context: CheckContext, scenario: Scenario) -> None:
+        _kill_at_each_failpoint(context, CrashChecker(context), scenario)
+
+
+def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenario: Scenario) -> None:
+    for trial in killed_at_effects(context, scenario):
+        checker.check(trial)
+        context.count_fault(scenario.call, KILLS, during_call=False)  # only a failpoint shows that the storage is seen
+
+    # Such as {"after-claim": False, "after-commit": True}: whether the change survives a kill at each hook.
+    hooks = context.target.model.hooked(scenario.before, scenario.call, scenario.after, scenario.result)
+    passed: list[Failpoint] = []
+    while True:
+        trial = start_trial(context, scenario)
+        pause = _kill_at(trial, scenario.call, failpoint_number=len(passed))
+        failpoint = pause.failpoint
+        is_hook = failpoint is not None and failpoint.text in hooks
+        _record_outcome(trial, scenario, pause, passed, hooks)
+        checker.check(trial)
+
+        context.count_fault(scenario.call, KILLS, during_call=pause.is_open and failpoint is not None)
+        tally(context.stats, KILLS_AT_HOOKS, happened=is_hook)
+        if failpoint is None:
+            return
+        passed.append(failpoint)
+
+
+def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
+    """Make the call in a new process, and kill it at this failpoint, or after the call if it never gets there."""
+
+    def make_call(pipe: Connection) -> None:
+        trace = CallTrace()
+
+        def wait_for_kill(failpoint: Failpoint | None) -> NoReturn:
+            tickets = {}
+            if failpoint is None:
+                tickets = portable_tickets(trial.session) if trial.session.target.is_inferred else {}
+                append_fault(trace, Trigger.KILL, "killed by SIGKILL after the call returned")
+            else:
+                record_kill(failpoint)
+            pipe.send(Pause(failpoint, trial.session.clients.any_open, trace, tickets))
+            while True:  # ``pause()`` returns after any signal that has a handler, so call it again
+                signal.pause()
+
+        with at_failpoint(failpoint_number, wait_for_kill):
+            trial.call(call, trace=trace)
+        wait_for_kill(None)
+
+    with trial.session.fork(make_call) as fork:
+        pause: Pause | None = fork.receive()
+        victim = psutil.Process(fork.pid)
+        victim.kill()
+        victim.wait()
+    if pause is None:
+        trial.record_unchecked(Operation(call, INDETERMINATE))
+        raise trial.violation(ProcessExited())
+    trial.session.progress.tickets.update(pause.tickets)
+    return pause
+
+
+def _record_outcome(
+    trial: Trial,
+    scenario: Scenario,
+    pause: Pause,
+    passed: Sequence[Failpoint],
+    hooks: Mapping[str, bool],
+) -> None:
+    """Record the killed call. Its effect is uncertain, unless it had already returned or was at a hook."""
+    failpoint = pause.failpoint
+    operation = Operation(scenario.call, INDETERMINATE, trace=pause.trace)
+    if failpoint is None:
+        trial.check(FaultEvent(Killed(statement=None), operation))
+        if not isinstance(scenario.call, CancelledCall):  # a cancelled call may end without having done its work
+            _require_effect(trial, scenario)
+    elif failpoint.text in hooks:
+        trial.remark(f"the process is killed at the fault hook {failpoint.text}")
+        trial.check(operation)
+        if hooks[failpoint.text]:
+            _require_effect(trial, scenario)
+        else:
+            trial.states = {scenario.before}
+    else:
+        statements = [earlier for earlier in passed if earlier.text not in hooks]  # a reproducer counts no hooks
+        trial.check(FaultEvent(Killed(statement=len(statements) + 1), operation))
+
+
+def _require_effect(trial: Trial, scenario: Scenario) -> None:
+    """Allow only the states in which the call took effect."""
+    trial.states = {after for after, _ in steps(trial.model, scenario.before, scenario.call)}
+
+
+def _note_missing_failpoints(context: CheckContext) -> None:
+    """Count an operation on files as disturbed even if it writes without any failpoint, and note that in the report.
+
+    A single ``unlink`` is such a write. On a server, a write without a failpoint means that Fencepost missed the
+    statements, so there the operation still counts as undisturbed.
+    """
+    coverage = context.coverage
+    killed_only_after_return = context.stats[KILLS] > 0 and not coverage.disturbed
+    if killed_only_after_return and context.exploration.is_writer(context.part) and context.target.storage.kind is None:
+        coverage.disturbed.add(context.part)
+        coverage.gap = NO_FAILPOINT

@@ -1,0 +1,92 @@
+"""Makes every transition of the model on the target, one call at a time and without any fault."""
+
+from collections.abc import Iterable, Sequence
+from functools import partial
+
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.shrink import shrink_calls, shrink_scenario
+from fencepost.gate.engine.trial import Trial
+from fencepost.gate.stats import STEPS, TOTAL, Stat
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.base import Profile, Technique
+from fencepost.gate.violations.violation import Violation
+from fencepost.model.explore import Scenario, StateSpace
+
+PART_COUNT = 12
+
+DETOURS = Stat("also by another way", plural="repeated via a longer path")
+UNREACHED = Stat("on ways that it does not choose", plural="unreachable")
+REPETITIONS = Stat("calls again", plural="repeated calls", singular="repeated call")
+
+
+class Replay(Technique):
+    """The part "3-of-12" covers every twelfth state, beginning with the third."""
+
+    name = "replay"
+    summary = "Runs every transition of the model against the real code, and raises an error in each fault hook."
+    profile = Profile(injects_faults=False, checks_the_model=True, runs_first=True)
+
+    def parts(self, target: Target) -> Sequence[str]:
+        if target.is_inferred:  # ``repeat_baseline`` does this job before any check runs
+            return []
+        return [f"{number}-of-{PART_COUNT}" for number in range(1, PART_COUNT + 1)]
+
+    def run(self, context: CheckContext) -> None:
+        number, part_count = map(int, context.part.split("-of-"))
+        with context.session:
+            for space in context.exploration.spaces:
+                indices = sorted(context.sample(range(number - 1, len(space.states), part_count)))
+                self.replay_states(context, space, indices)
+                # The report adds up all parts, so only the first one counts the total.
+                context.stats[TOTAL] += space.transitions.total() if number == 1 else 0
+
+    def replay_states(self, context: CheckContext, space: StateSpace, indices: Sequence[int]) -> None:
+        """Make every transition that starts in the states with these indices."""
+        _replay(context, map(space.scenarios, context.tracked(indices, "state")), is_detour=False)
+        if context.effort >= 1:
+            _replay(context, map(space.scenarios_by_detour, indices), is_detour=True)
+
+
+def _replay(context: CheckContext, scenarios_by_state: Iterable[Iterable[Scenario]], *, is_detour: bool) -> None:
+    """Check a new storage, and then make these transitions.
+
+    A *detour* reaches a state by a sequence of calls other than the shortest one. It reveals side effects of those
+    calls that the model does not have.
+    """
+    session = context.session
+    Trial(session).check_final_state()
+    for scenarios in map(list, scenarios_by_state):
+        if scenarios and not session.verify_prefix(scenarios[0]):
+            # Either a call on the way is wrong, or the model allows several outcomes and the target chooses another.
+            prefix = session.snapshots.after(scenarios[0].prefix).operations
+            if violation := shrink_calls(session, context.deadline, prefix):
+                raise violation
+            context.stats[UNREACHED] += 0 if is_detour else len(scenarios)
+            continue
+        for scenario in scenarios:
+            try:
+                session.reuse.run(partial(_make_transition, session, scenario), may_reuse=is_detour)
+            except Violation as violation:
+                raise shrink_scenario(session, context.deadline, scenario) or violation from None
+            context.stats[DETOURS if is_detour else STEPS] += 1
+
+
+def _make_transition(session: Session, scenario: Scenario) -> bool:
+    trial = Trial(session, scenario)
+    trial.call_and_check(scenario.call)
+    trial.check_final_state()
+    return True  # tells ``HandleReuse`` not to repeat the trial: it has no fault that it could have missed
+
+
+def repeat_baseline(context: CheckContext) -> None:
+    """Check that a target without a model repeats the results of its baseline, on a handle that stays open.
+
+    If it does not, Fencepost cannot tell which results are correct. The target may be random on purpose, its handle may
+    keep state outside of the storage, or it may have a bug.
+    """
+    with context.session as session:
+        for scenario in context.exploration.scenarios:
+            if violation := shrink_scenario(session, context.deadline, scenario):
+                raise violation
+            context.stats[REPETITIONS] += 1

@@ -1,0 +1,106 @@
+"""Lets two threads share one handle: the second makes a few calls while the first is paused in the middle of its own.
+
+The first thread pauses at each moment that ``moments`` finds. In every other round, the second thread pauses too, until
+the first call returns. If one thread has to wait for the other, both continue. Threads can also switch within a C
+function, so one part lets both run at full speed.
+
+Some sequential order of the calls must explain their results, the final state, and the next call on the handle.
+"""
+
+from collections.abc import Sequence
+from functools import partial
+
+from fencepost.base.errors import Unsupported
+from fencepost.gate.engine.clients import FIRST_CLIENT
+from fencepost.gate.engine.context import CheckContext
+from fencepost.gate.engine.exploration import operation_parts
+from fencepost.gate.engine.session import Session
+from fencepost.gate.engine.trial import Trial
+from fencepost.gate.reproducer.faults import ThreadPreempted, ThreadsRacing
+from fencepost.gate.stats import Stat
+from fencepost.gate.target.target import Target
+from fencepost.gate.techniques.base import Technique
+from fencepost.gate.techniques.moments import Moment, moments_of
+from fencepost.gate.techniques.rivals import draw_rivals, run_and_shrink
+from fencepost.gate.violations.timeline import Fault, FaultEvent
+from fencepost.model.base import Call, Raised
+from fencepost.model.explore import Scenario
+from fencepost.model.history import Operation
+from fencepost.program.moments import no_moment
+from fencepost.program.threads import at_once, preempt_at_moment
+
+MAX_SCENARIOS = 8
+ROUNDS = 4  # each round draws new rivals
+RACES_PER_ROUND = 40  # at full speed, the calls rarely overlap, so try many times
+FULL_SPEED = "full speed"
+SQLITE_THREAD_ERROR = "in that same thread"  # from sqlite3, for a connection with check_same_thread=True
+
+RIVAL_CALLS = Stat("calls in another thread", plural="concurrent calls", singular="concurrent call")
+
+
+class Threads(Technique):
+    name = "threads"
+    summary = "Pauses a call at each possible thread switch, and runs other calls on the same handle."
+
+    def parts(self, target: Target) -> Sequence[str]:
+        return [*operation_parts(target), FULL_SPEED] if target.options.threads else []
+
+    def run(self, context: CheckContext) -> None:
+        at_full_speed = context.part == FULL_SPEED
+        with context.session as session:
+            scenarios = context.short_scenarios(MAX_SCENARIOS) if at_full_speed else context.scenarios(MAX_SCENARIOS)
+            for scenario in scenarios:
+                if context.target.model.between(scenario.before, scenario.call):
+                    continue  # the call commits more than once, so it is not atomic: ``interleave`` checks it
+                moments = [None] * RACES_PER_ROUND if at_full_speed else moments_of(session, scenario)
+                _race_at_each_moment(context, scenario, moments)
+
+
+def _race_at_each_moment(context: CheckContext, scenario: Scenario, moments: Sequence[Moment | None]) -> None:
+    for round_number in range(ROUNDS):
+        rival_pause = None
+        if round_number % 2 == 1 and moments:
+            rival_pause = context.random.choice(moments)
+        rivals = draw_rivals(context.random, context.target.model, scenario)
+        for moment in moments:
+            operations = run_and_shrink(partial(_race, context.session, scenario, moment), rival_pause, rivals)
+            context.count_fault(scenario.call, RIVAL_CALLS, len(operations))
+
+
+def _race(
+    session: Session, scenario: Scenario, moment: Moment | None, rival_pause: Moment | None, rivals: Sequence[Call]
+) -> Sequence[Operation]:
+    """Run the rivals in a second thread, at this moment or, with None, at full speed. Return their operations."""
+    trial = Trial(session, scenario)
+    own_operations: list[Operation] = []
+    rival_operations: list[Operation] = []
+
+    def make_call() -> None:
+        own_operations.append(trial.call(scenario.call))
+
+    def make_rival_calls() -> None:
+        for rival in filter(trial.can_call, rivals):
+            rival_operations.append(trial.call(rival))  # noqa: PERF401 - keep those that were made if one raises
+
+    session.clients.open()
+    session.target.instruments.untrace_shared_connections()
+    fault: Fault
+    if moment is None:
+        fault = ThreadsRacing()
+        at_once(make_call, make_rival_calls)
+    else:
+        fault = ThreadPreempted(moment.at, rival_pause.at if rival_pause else None)
+        rival_matcher = rival_pause.matcher() if rival_pause else no_moment
+        preempt_at_moment(make_call, moment.matcher(), make_rival_calls, rival_matcher)
+
+    if any(map(_was_refused, rival_operations)):
+        raise Unsupported("the handle cannot be used from a second thread")
+    if rival_operations:
+        (operation,) = own_operations
+        trial.check(FaultEvent(fault, operation, tuple(rival_operations)))
+        trial.check_recovery(clients=[FIRST_CLIENT])
+    return rival_operations
+
+
+def _was_refused(operation: Operation) -> bool:
+    return isinstance(operation.result, Raised) and SQLITE_THREAD_ERROR in operation.result.message

@@ -1,0 +1,216 @@
+"""Runs a worker without any fault, to learn its failpoints, its pace, and how it stores an unfinished job."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+import psutil
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.evidence import Evidence
+from fencepost.gate.workers.pending import Rows, StoredWord, words_in
+from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, Run, WorkerTraits, start_run
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.program.deployment import ReachedFailpoint
+from fencepost.program.statement_labels import is_subscription
+from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
+
+LONG_JOBS_S = 4 * 3600  # the most that all jobs may take, by the clock of the worker
+LONG_JOBS_BUDGET_S = 15  # and in real time
+ACKNOWLEDGMENT_BUDGET_S = 3  # the real time in which to look for an acknowledgment that may never come
+# A worker that polls repeats its statements indefinitely, so only the first few failpoints of a label are recorded.
+MAX_OCCURRENCES_WHILE_WORKING = 12
+MAX_OCCURRENCES_WHEN_IDLE = 4
+
+UNSEEN_STORAGE = "its storage"
+"""The part that stands for all statements of a worker whose driver is not intercepted. Its checks are skipped."""
+EVENTS_OF_UNSEEN_STORAGE = frozenset({Event.KILLED, Event.STOPPED})
+
+
+@dataclass(frozen=True)
+class Failpoint:
+    """A failpoint that the worker reaches when nothing goes wrong."""
+
+    name: str
+    kind: WorkerFailpointKind
+    events: frozenset[Event]
+    """The events that are worth trying here by default."""
+    precedes_jobs: bool
+    """Whether all rows that ``put`` wrote are still unchanged at this failpoint."""
+
+
+@dataclass(frozen=True)
+class Baseline:
+    """What a run without faults shows about a worker. It can be pickled."""
+
+    failpoints: tuple[Failpoint, ...]
+    """The failpoints, in the order in which to check them."""
+    traits: WorkerTraits
+    duplicate: Evidence | None = None
+    """The evidence for a job that has completed more than once."""
+
+    @property
+    def sees_storage(self) -> bool:
+        """Whether any statement was intercepted."""
+        return any(failpoint.kind is WorkerFailpointKind.STATEMENT for failpoint in self.failpoints)
+
+    def parts(self, event: Event) -> list[str]:
+        """Return the parts that the technique of this event checks by default."""
+        parts = [failpoint.name for failpoint in self.failpoints if event in failpoint.events]
+        if not self.sees_storage and event in EVENTS_OF_UNSEEN_STORAGE:
+            parts.append(UNSEEN_STORAGE)
+        return parts
+
+    def all_parts(self) -> list[str]:
+        """Return the parts that a user may name, with any event."""
+        parts = [failpoint.name for failpoint in self.failpoints]
+        if not self.sees_storage:
+            parts.append(UNSEEN_STORAGE)
+        return parts
+
+
+def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: bool = False) -> Baseline:
+    """Let one worker run its jobs without any fault. Raise ``ConfigError`` unless they complete.
+
+    ``directory`` is an unused scratch directory. For ``import_sets_up``, see ``WorkerTraits``. Only trying can tell
+    whether it is needed, so after a failure the caller should try again with it, in a new directory. If the second
+    attempt fails as well, the first error is the one to report.
+    """
+    guarantee = target.config.guarantee_without_fault
+    with start_run(target, directory, FEW_JOBS, guarantee, WorkerTraits(import_sets_up)) as run:
+        deployment = run.deployment
+        recorder = _Recorder(run)
+        deployment.board.reports_statements = True
+        started = run.clock.poll()
+        worker = deployment.start_worker()
+
+        def has_exited() -> bool:
+            return worker.poll() is not None
+
+        def is_over() -> bool:
+            return not run.incomplete_job() or has_exited()
+
+        if not deployment.wait(RECOVERY_S, is_over, recorder.record) and not run.duplicated_job():
+            run.wait_for_long(is_over, LONG_JOBS_S, LONG_JOBS_BUDGET_S, recorder.record)
+        usual_s = run.clock.poll() - started
+        deployment.wait(QUIET_S, has_exited, recorder.record)  # let the worker acknowledge its last job
+        _require_completion(run, worker)
+        if not has_exited() and not run.duplicated_job():
+            usual_s += _wait_for_rest_of_job(run, recorder)
+        repeated = run.repeated_job()
+        duplicate = run.evidence(repeated, fault=None) if repeated else None
+        pending_words = recorder.words_of_jobs() - words_in(target.rows())
+
+    # Libraries tend to lose a job just after taking it, so check the failpoints of the worker's startup last.
+    failpoints = sorted(recorder.failpoints, key=lambda failpoint: failpoint.precedes_jobs)
+    return Baseline(tuple(failpoints), WorkerTraits(import_sets_up, usual_s, frozenset(pending_words)), duplicate)
+
+
+def _require_completion(run: Run, worker: psutil.Popen) -> None:
+    job = run.incomplete_job()
+    if job is None or run.duplicated_job():  # the latter is a finding
+        return
+    if repeated := run.repeated_job():
+        raise ConfigError(messages.baseline_duplicates_job(run.target.path, repeated.job, repeated.times))
+    raise ConfigError(messages.baseline_misses_job(run.target.path, job, worker.poll(), run.last_output(worker)))
+
+
+def _wait_for_rest_of_job(run: Run, recorder: "_Recorder") -> float:
+    """Wait for a last job that may still be running after its effect. Return the time that it needed for that."""
+    rows = run.target.rows()
+    started = run.clock.poll()
+    if (rest_s := recorder.expected_rest_of_job_s()) > 0:  # the jobs run one after the other
+        run.wait_for_long(lambda: False, rest_s + QUIET_S, LONG_JOBS_BUDGET_S, recorder.record)
+        is_acknowledged = run.target.rows() != rows
+    elif rows and rows == recorder.rows_at_last_effect:
+
+        def has_changed() -> bool:  # in more than a number, which may be the time of a heartbeat
+            now = run.target.rows()
+            return len(now) != len(rows) or words_in(now) != words_in(rows)
+
+        is_acknowledged = run.wait_for_long(has_changed, LONG_JOBS_S, ACKNOWLEDGMENT_BUDGET_S, recorder.record)
+    else:
+        return 0
+    return run.clock.poll() - started + QUIET_S if is_acknowledged else 0  # otherwise, the worker was only idle
+
+
+class _StorageState(NamedTuple):
+    first_seen_at: float  # on the warped clock, which is what ``time.monotonic`` returns in a worker
+    rows: Rows
+
+
+class _Recorder:
+    """Records the failpoints of a worker. It reads the storage at each one, to find out which follow a write."""
+
+    def __init__(self, run: Run) -> None:
+        self.failpoints: list[Failpoint] = []
+        self.rows_at_last_effect: Rows = frozenset()
+        self._run = run
+        self._rows_of_put = run.target.rows()
+        self._states = [_StorageState(first_seen_at=0, rows=self._rows_of_put)]
+        self._first_state_with_job: int | None = None  # the index in ``_states`` of the first change to a job
+        self._completion_times: list[float] = []
+
+    def record(self, reached: ReachedFailpoint) -> None:
+        """Record a failpoint at which the worker is waiting."""
+        if reached.report.kind is WorkerFailpointKind.JOB_DONE:
+            self._completion_times.append(self._run.clock.poll())
+            self.rows_at_last_effect = self._run.target.rows()
+        limit = MAX_OCCURRENCES_WHILE_WORKING if self._run.incomplete_job() else MAX_OCCURRENCES_WHEN_IDLE
+        if reached.occurrence > limit:
+            return
+        rows = self._run.target.rows()
+        if rows != self._states[-1].rows:
+            self._states.append(_StorageState(self._run.clock.warp.monotonic(), rows))
+
+        kind = reached.report.kind
+        precedes_jobs = self._rows_of_put <= rows
+        has_job = kind is not WorkerFailpointKind.STATEMENT or not precedes_jobs
+        if has_job and self._first_state_with_job is None and len(self._states) > 1:
+            self._first_state_with_job = len(self._states) - 1
+        self.failpoints.append(Failpoint(reached.name, kind, self._events_worth_trying(reached), precedes_jobs))
+
+    def expected_rest_of_job_s(self) -> float:
+        """Return how much longer the last job runs if it takes as long as the one before it. This may be negative."""
+        if len(self._completion_times) < 2:
+            return 0
+        *_, previous, last = self._completion_times
+        return last + (last - previous) - self._run.clock.poll()
+
+    def words_of_jobs(self) -> set[StoredWord]:
+        """Return all words that were stored about jobs, except those that came and went during the worker's startup."""
+        words = words_in(self._rows_of_put)
+        for state in self._states[self._first_state_with_job :]:
+            words |= words_in(state.rows)
+        return words
+
+    def _events_worth_trying(self, reached: ReachedFailpoint) -> frozenset[Event]:
+        if reached.report.is_implicit:  # it changes nothing, and the worker's code cannot act on its result
+            return frozenset()
+        if self._follows_write(reached.report):
+            events = set(Event)
+        elif reached.occurrence == 1:
+            # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
+            # what it read, so try only events that the worker survives.
+            events = {Event.STOPPED, Event.LIMITED}
+            if self._run.target.config.guarantees[Event.HELD_UP].forbids_duplicates:
+                events.add(Event.HELD_UP)  # a stale read can only make the worker repeat a job
+            if is_subscription(reached.report.label):
+                events.add(Event.UNANSWERED)  # the thread that listens may not survive it
+        else:
+            events = set()
+        # One slow job is enough, and each takes many seconds.
+        has_slow_job = any(Event.SLOW in failpoint.events for failpoint in self.failpoints)
+        if has_slow_job or self._run.target.config.accepts_slow_duplicates:
+            events.discard(Event.SLOW)
+        has_server = self._run.target.has_server
+        return frozenset(event for event in events if event.applies_to(reached.report, has_server=has_server))
+
+    def _follows_write(self, report: FailpointReport) -> bool:
+        if report.sent_at is None:  # the failpoint of a job, whose effect counts as a write
+            return True
+        # The failpoint of another thread may be the first to see this statement's write. So count any change that
+        # was first seen after the statement was sent.
+        return self._states[-1].first_seen_at > report.sent_at

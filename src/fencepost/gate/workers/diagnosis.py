@@ -1,0 +1,215 @@
+"""Explains the problem of a run as a diagnostic. Every claim in it rests on the recorded history."""
+
+import math
+from typing import assert_never
+
+from fencepost.base.text import counted, shorten
+from fencepost.findings.diagnostics import Diagnostic, Difference, Location
+from fencepost.findings.kinds import Trigger
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.findings import (
+    JobDuplicated,
+    JobForgotten,
+    JobLost,
+    JobNotReleased,
+    Leftover,
+    Problem,
+    SlowShutdown,
+    WorkerCrashed,
+    WorkerStalled,
+)
+from fencepost.gate.workers.history import History
+from fencepost.gate.workers.messages import describe_exit
+from fencepost.gate.workers.pending import StoredWord
+from fencepost.gate.workers.remedies import SIMULTANEOUS_S, remedy
+from fencepost.gate.workers.timeline import timeline_with_fault, timeline_without_fault
+from fencepost.program.worker_drivers import FETCH_LABEL_PREFIX
+from fencepost.program.worker_events import STOP_GRACE_S
+from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
+from fencepost.storage.guard.addresses import ServerKind
+
+ERROR_WIDTH = 200
+MAX_TRACES = 3
+TRIGGERS = {
+    Event.KILLED: Trigger.KILL,
+    Event.STOPPED: Trigger.SIGNAL,
+    Event.LIMITED: Trigger.SIGNAL,
+    Event.HELD_UP: Trigger.PAUSE,
+    Event.UNANSWERED: Trigger.CONNECTION_LOSS,
+    Event.SLOW: Trigger.SLOW_JOB,
+}
+
+
+def diagnose(evidence: Evidence) -> Diagnostic:
+    """Return the diagnostic for the problem of a run."""
+    problem = evidence.problem
+    history = evidence.history
+    if fault := evidence.fault:
+        report = fault.failpoint.report
+        struck = history.step_at_fault(report.caller_thread_id or report.thread_id)
+        timeline = timeline_with_fault(history, evidence.jobs, evidence.job, struck)
+        location = None if struck is None else history.location_at(struck)
+        trigger = TRIGGERS[fault.event]
+        condition = f"if {_condition(fault, evidence)}"
+    else:
+        crashed = problem.worker if isinstance(problem, WorkerCrashed) else None
+        timeline = timeline_without_fault(history, evidence.jobs, evidence.job, crashed)
+        location = _location_without_fault(problem, history)
+        if len(history.workers) > 1:
+            trigger = Trigger.CONCURRENCY
+            condition = f"if {len(history.workers)} workers run concurrently"
+        else:
+            trigger = Trigger.NONE
+            condition = "with a single worker and no fault"
+    return Diagnostic(
+        kind=problem.kind,
+        trigger=trigger,
+        message=f"{_consequence(problem)} {condition}",
+        location=location,
+        actors=timeline.actors,
+        timeline=timeline.entries,
+        difference=_difference(evidence),
+        notes=_notes(evidence),
+        help=remedy(evidence),
+    )
+
+
+def _consequence(problem: Problem) -> str:
+    match problem:
+        case JobLost(job):
+            return f"job {job!r} is lost"
+        case JobDuplicated(job, count):
+            how_often = "twice" if count == 2 else f"{count} times"
+            return f"job {job!r} runs {how_often}"
+        case JobNotReleased(job):
+            return f"job {job!r} is delayed"
+        case JobForgotten(job):
+            return f"job {job!r} is stuck until the worker exits"
+        case SlowShutdown(grace_s):
+            return f"shutdown takes more than {grace_s} s"
+        case WorkerCrashed():
+            return "a worker crashes"
+        case WorkerStalled():
+            return "the worker stays alive but takes no more jobs"
+        case Leftover():
+            return "a completed job is still stored as unfinished"
+        case _:
+            assert_never(problem)
+
+
+def _condition(fault: Fault, evidence: Evidence) -> str:
+    """Describe the fault and its failpoint, as a clause that follows "if"."""
+    moment = _moment(fault.failpoint.report, evidence.job, evidence.server)
+    match fault.event:
+        case Event.KILLED:
+            return f"the worker is killed {moment}"
+        case Event.STOPPED:
+            return f"the worker receives {evidence.history.first_signal().name} {moment}"
+        case Event.LIMITED:
+            return f"the worker's time limit expires ({evidence.history.first_signal().name}) {moment}"
+        case Event.HELD_UP:
+            return f"the worker is paused for longer than its lease {moment}"
+        case Event.UNANSWERED:
+            return f"the connection breaks before the response to {_verb(fault.failpoint.report)} arrives"
+        case Event.SLOW:
+            return f"it takes {counted(math.ceil(fault.duration_s), 'second')} while another worker is running"
+        case _:
+            assert_never(fault.event)
+
+
+def _moment(report: FailpointReport, affected_job: str | None, server: ServerKind | None) -> str:
+    job = "the job" if report.job == affected_job else f"job {report.job!r}"
+    if report.kind is WorkerFailpointKind.JOB_START:
+        return f"while running {job}"
+    if report.kind is WorkerFailpointKind.JOB_DONE:
+        return f"just after running {job}"
+    # A Redis command that blocks has its failpoint before the server has executed it.
+    return f"just after {'sending' if server is ServerKind.REDIS else 'executing'} {_verb(report)}"
+
+
+def _verb(report: FailpointReport) -> str:
+    """Return the first keyword of the statement at a failpoint."""
+    return report.label.removeprefix(FETCH_LABEL_PREFIX).partition(" ")[0].upper()
+
+
+def _location_without_fault(problem: Problem, history: History) -> Location | None:
+    """Return where a worker crashed, or the last query before the second start of a duplicated job."""
+    if isinstance(problem, WorkerCrashed):
+        return history.location_of_crash(problem.worker)
+    if isinstance(problem, JobDuplicated) and (restarts := history.starts_of(problem.job)[1:]):
+        statements = [other for other in history.statements_before(restarts[0]) if not history.steps[other].is_commit]
+        claim = history.location_at(statements[-1]) if statements else None
+        return claim or history.location_at(restarts[0])
+    return None
+
+
+def _difference(evidence: Evidence) -> Difference:
+    problem = evidence.problem
+    guarantee = evidence.guarantee.value
+    match problem:
+        case JobLost(job):
+            return Difference(f"job {job!r} completed", "0 times", "expected", (guarantee,))
+        case JobDuplicated(job, count):
+            expected = "once, since nothing failed" if evidence.is_warning else guarantee
+            return Difference(f"job {job!r} completed", counted(count, "time"), "expected", (expected,))
+        case JobNotReleased(job):
+            return Difference(f"before the lease expired, job {job!r} completed", "0 times", "expected", (guarantee,))
+        case JobForgotten(job):
+            return Difference(f"while worker 1 was alive, job {job!r} completed", "0 times", "expected", (guarantee,))
+        case SlowShutdown(grace_s):
+            subject = f"{grace_s} s after {evidence.history.first_signal().name}, worker 1 was"
+            return Difference(subject, "still running", "expected", ("it to have exited",))
+        case WorkerCrashed(worker, status):
+            name = evidence.history.name_of(worker)
+            return Difference(name, describe_exit(status), "expected", ("it to keep running",))
+        case WorkerStalled(job):
+            subject = f"a lease after job {job!r} was enqueued, worker 1 had"
+            return Difference(subject, "neither run it nor exited", "expected", ("it to do either",))
+        case Leftover(pending):
+            trace = _trace(pending, evidence.server)
+            return Difference("after all jobs completed, the storage has", trace, "expected", ("no unfinished job",))
+        case _:
+            assert_never(problem)
+
+
+def _notes(evidence: Evidence) -> list[str]:
+    notes = []
+    if evidence.exceeded_grace_period:
+        notes.append(f"worker 1 was killed because it did not exit within {STOP_GRACE_S} s, Docker's grace period")
+    if evidence.left_orphans:
+        notes.append("the main process of worker 1 exited before its children, which died with it, as in a container")
+    if isinstance(evidence.problem, WorkerCrashed) and evidence.problem.error:
+        name = evidence.history.name_of(evidence.problem.worker)
+        notes.append(f"{name} printed: {shorten(evidence.problem.error, ERROR_WIDTH)}")
+    if isinstance(evidence.problem, JobLost) and evidence.pending_words:
+        traces = [_trace(pending, evidence.server) for pending in sorted(evidence.pending_words)[:MAX_TRACES]]
+        notes.append(f"the storage still has {', '.join(traces)}, as it does while a job is unfinished")
+    if isinstance(evidence.problem, WorkerStalled):
+        if subscription := evidence.history.lost_subscription():
+            statement = shorten(subscription.subject, ERROR_WIDTH)
+            notes.append(f"the connection that had executed {statement} broke, and worker 1 did not execute that again")
+        notes.append("a supervisor restarts a worker only when it exits")
+    if isinstance(evidence.problem, JobDuplicated) and evidence.event in (None, Event.SLOW):
+        notes.extend(_notes_on_duplicate(evidence))
+    return notes
+
+
+def _notes_on_duplicate(evidence: Evidence) -> list[str]:
+    """Return the notes for a job that is duplicated although no worker and no connection has failed."""
+    notes = []
+    first, second = evidence.history.first_two_starts(evidence.job)
+    interval_s = second.time_s - first.time_s
+    if evidence.fault is None and interval_s > SIMULTANEOUS_S:
+        notes.append(f"the job ran again {interval_s:.1f} s after its first run")
+    if evidence.is_warning and evidence.fault:
+        notes.append('if no job takes this long, or it may then run again, add "slow": "at least once" to PROMISE')
+    elif evidence.is_warning:
+        notes.append("this is only a warning, because PROMISE permits duplicates here")
+    return notes
+
+
+def _trace(pending: StoredWord, server: ServerKind | None) -> str:
+    if server is ServerKind.REDIS:
+        return f"key {pending.table}"
+    return f"{pending.word!r} in table {pending.table}"

@@ -1,0 +1,63 @@
+"""Everything that is known about a run with a problem. Its diagnostic and its reproducer are derived from this."""
+
+from dataclasses import dataclass
+
+from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.findings import JobDuplicated, JobProblem, Leftover, Problem
+from fencepost.gate.workers.history import History
+from fencepost.gate.workers.pending import StoredWord
+from fencepost.gate.workers.records import OrphansKilled
+from fencepost.program.deployment import ReachedFailpoint
+from fencepost.storage.guard.addresses import ServerKind
+
+
+@dataclass(frozen=True)
+class Fault:
+    """An event, and the failpoint at which it was injected."""
+
+    event: Event
+    failpoint: ReachedFailpoint
+    duration_s: float = 0
+    """For a slow job: how long it had been running when it started again."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Evidence:
+    """The most severe problem of a run, and its circumstances."""
+
+    problem: Problem
+    fault: Fault | None
+    """None if the workers ran without any fault."""
+    history: History
+    jobs: tuple[str, ...]
+    guarantee: Guarantee
+    server: ServerKind | None
+    pending_words: frozenset[StoredWord]
+    """The traces of unfinished jobs that the storage holds at the end."""
+
+    @property
+    def job(self) -> str | None:
+        """The affected job, if the problem concerns one."""
+        return self.problem.job if isinstance(self.problem, JobProblem) else None
+
+    @property
+    def is_warning(self) -> bool:
+        """Whether the problem breaks no promise of the check file."""
+        if isinstance(self.problem, JobDuplicated):
+            return not self.guarantee.forbids_duplicates
+        return isinstance(self.problem, Leftover)
+
+    @property
+    def event(self) -> Event | None:
+        return self.fault.event if self.fault else None
+
+    @property
+    def exceeded_grace_period(self) -> bool:
+        """Whether the first worker was asked to stop, and then had to be killed."""
+        return self.event is Event.STOPPED and self.history.was_killed(self.history.workers[0])
+
+    @property
+    def left_orphans(self) -> bool:
+        """Whether the main process of the first worker exited before its children."""
+        return OrphansKilled(self.history.workers[0]) in self.history.records

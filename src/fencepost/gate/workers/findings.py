@@ -1,0 +1,80 @@
+"""What a check of a whole worker can find. ``diagnosis`` has the wording."""
+
+from dataclasses import dataclass
+from typing import ClassVar
+
+from fencepost.findings.kinds import Kind
+from fencepost.gate.workers.pending import StoredWord
+
+
+@dataclass(frozen=True)
+class JobLost:
+    """A job does not complete, even after two leases."""
+
+    kind: ClassVar = Kind.JOB_LOST
+    job: str
+
+
+@dataclass(frozen=True)
+class JobDuplicated:
+    """A job completes more often than guaranteed."""
+
+    kind: ClassVar = Kind.JOB_DUPLICATED
+    job: str
+    times: int
+
+
+@dataclass(frozen=True)
+class JobNotReleased:
+    """A worker that was asked to stop neither finishes its job nor releases it."""
+
+    kind: ClassVar = Kind.JOB_DELAYED
+    job: str
+
+
+@dataclass(frozen=True)
+class JobForgotten:
+    """A running worker holds a job that it will never run."""
+
+    kind: ClassVar = Kind.JOB_DELAYED
+    job: str
+
+
+@dataclass(frozen=True)
+class SlowShutdown:
+    """A worker that was asked to stop is still running after the grace period."""
+
+    kind: ClassVar = Kind.SLOW_SHUTDOWN
+    grace_s: int
+
+
+@dataclass(frozen=True)
+class WorkerCrashed:
+    """A worker exits with an error when it runs concurrently with others."""
+
+    kind: ClassVar = Kind.PROCESS_EXIT
+    worker: int
+    """As in ``Record.worker``."""
+    status: int
+    error: str
+    """The last error in its output, or else the last line."""
+
+
+@dataclass(frozen=True)
+class WorkerStalled:
+    """After a broken connection, a worker neither runs a new job nor exits."""
+
+    kind: ClassVar = Kind.WORKER_STALLED
+    new_job: str
+
+
+@dataclass(frozen=True)
+class Leftover:
+    """All jobs have completed, but the storage looks as if one had not. This is only a warning."""
+
+    kind: ClassVar = Kind.LEFTOVER_DATA
+    pending: StoredWord
+
+
+JobProblem = JobLost | JobDuplicated | JobNotReleased | JobForgotten
+Problem = JobProblem | SlowShutdown | WorkerCrashed | WorkerStalled | Leftover

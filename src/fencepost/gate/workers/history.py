@@ -1,0 +1,144 @@
+"""Queries on the records of a run: which step a fault struck, what preceded a job, and where in the code."""
+
+import itertools
+import signal
+from collections.abc import Iterable, Sequence
+
+from fencepost.findings.diagnostics import Location
+from fencepost.findings.locations import Locator, location_of
+from fencepost.gate.workers.records import Exited, FaultRecord, Raised, Record, Signaled, Started, Step, ThreadDied
+from fencepost.program.call_sites import CallStack
+from fencepost.program.statement_labels import is_subscription
+from fencepost.program.worker_protocol import WorkerFailpointKind
+
+CONTEXT_STATEMENTS = 4  # enough for a transaction that claims a job: BEGIN, SELECT, UPDATE, COMMIT
+
+
+class History:
+    """The records of the workers of one run. A *position* is an index into ``records``."""
+
+    def __init__(self, records: Sequence[Record]) -> None:
+        self.workers = [record.worker for record in records if isinstance(record, Started)]
+        """In the order in which they started. The producer is not among them."""
+        self.records = [record for record in records if record.worker in self.workers]
+        self.steps = {position: record for position, record in enumerate(self.records) if isinstance(record, Step)}
+        statements = [step for step in self.steps.values() if step.is_statement and not step.is_commit]
+        self._locator = Locator(None, [(step.subject, step.stack) for step in statements])
+        self._sites_of_jobs = {site for step in self.steps.values() if not step.is_statement for site in step.stack}
+
+    def name_of(self, worker: int) -> str:
+        return f"worker {self.workers.index(worker) + 1}"
+
+    def first_signal(self) -> signal.Signals:
+        """Return the first signal that was sent to a worker. There must be one."""
+        return next(record.signal for record in self.records if isinstance(record, Signaled))
+
+    def position_of_fault(self) -> int:
+        """Return the position of the first fault. There must be one."""
+        return next(position for position, record in enumerate(self.records) if isinstance(record, FaultRecord))
+
+    def had_fault(self, worker: int) -> bool:
+        return any(isinstance(record, FaultRecord) and record.worker == worker for record in self.records)
+
+    def was_killed(self, worker: int) -> bool:
+        """Return whether the deployment sent SIGKILL to this worker while it was running."""
+        return Signaled(worker, signal.SIGKILL) in self.records
+
+    def step_at_fault(self, thread_id: int) -> int | None:
+        """Return the position of the step at which this thread was paused for the first fault, if it was recorded."""
+        fault = self.position_of_fault()
+        earlier = [
+            position for position, step in self.steps.items() if position < fault and step.thread_id == thread_id
+        ]
+        return max(earlier, default=None)
+
+    def starts_of(self, job: str | None) -> list[int]:
+        """Return the positions at which this job started."""
+        start = (WorkerFailpointKind.JOB_START, job)
+        return [position for position, step in self.steps.items() if (step.kind, step.subject) == start]
+
+    def completed_jobs(self, workers: int) -> set[str]:
+        """Return the jobs that completed while no more than this many workers had been started."""
+        starts = [position for position, record in enumerate(self.records) if isinstance(record, Started)]
+        end = starts[workers] if workers < len(starts) else len(self.records)
+        steps = [step for position, step in self.steps.items() if position < end]
+        return {step.subject for step in steps if step.kind is WorkerFailpointKind.JOB_DONE}
+
+    def statements_before(self, position: int) -> list[int]:
+        """Return the positions of the last statements before a step, back to the previous job of its worker.
+
+        If the step's own thread executed any of them, those of other threads are left out.
+        """
+        step = self.steps[position]
+        if step.follows_gap:
+            return []
+        earlier = [other for other in reversed(self.steps) if other < position]
+        in_worker = [other for other in earlier if self.steps[other].worker == step.worker]
+        in_thread = [other for other in in_worker if self.steps[other].thread_id == step.thread_id]
+        for candidates in (in_thread, in_worker):
+            since_job = itertools.takewhile(lambda other: self.steps[other].is_statement, candidates)
+            if statements := self._first_few(since_job):
+                return sorted(statements)
+        return []
+
+    def statements_after_fault(self) -> list[int]:
+        """Return the positions of the statements that show how the first worker reacts to the fault."""
+        fault = self.position_of_fault()
+        return self._first_few(
+            position
+            for position, step in self.steps.items()
+            if position > fault and step.worker == self.workers[0] and step.is_statement
+        )
+
+    def location_at(self, position: int) -> Location | None:
+        """Return the line that executed a statement or called ``did``."""
+        step = self.steps[position]
+        if not step.is_statement:
+            return innermost(step.stack)
+        # The lines that start a worker, as in a console script, are in all of its stacks, and so explain nothing.
+        stack = tuple(site for site in step.stack if site not in self._sites_of_jobs and site.function != "<module>")
+        return self._locator.locate(stack) or innermost(step.stack)
+
+    def location_of_crash(self, worker: int) -> Location | None:
+        """Return the line of the last exception that this worker did not catch."""
+        stacks = [record.stack for record in self.records if isinstance(record, Raised) and record.worker == worker]
+        return innermost(stacks[-1]) if stacks else None
+
+    def dead_thread(self) -> ThreadDied | None:
+        """Return the first thread of the first worker that ended with an exception after the fault."""
+        later = self.records[self.position_of_fault() :]
+        deaths = (record for record in later if isinstance(record, ThreadDied) and record.worker == self.workers[0])
+        return next(deaths, None)
+
+    def lost_subscription(self) -> Step | None:
+        """Return the statement by which the first worker subscribed, unless it did so again after the fault."""
+        positions = [
+            position
+            for position, step in self.steps.items()
+            if step.worker == self.workers[0] and step.is_statement and is_subscription(step.subject)
+        ]
+        return self.steps[positions[-1]] if positions and positions[-1] < self.position_of_fault() else None
+
+    def first_two_starts(self, job: str | None) -> tuple[Step, Step]:
+        """Return the first two starts of a job that was duplicated."""
+        first, second, *_ = self.starts_of(job)
+        return self.steps[first], self.steps[second]
+
+    def exit_status(self, worker: int) -> int | None:
+        """Return the status with which this worker exited, or None if it is still running."""
+        statuses = [record.status for record in self.records if isinstance(record, Exited) and record.worker == worker]
+        return statuses[0] if statuses else None
+
+    def _first_few(self, statements: Iterable[int]) -> list[int]:
+        """Return the first of these positions, up to a statement that repeats: from there on, the worker polls."""
+        positions: dict[str, int] = {}
+        for position in itertools.islice(statements, CONTEXT_STATEMENTS):
+            if self.steps[position].subject in positions:
+                break
+            positions[self.steps[position].subject] = position
+        return list(positions.values())
+
+
+def innermost(stack: CallStack) -> Location | None:
+    """Return the innermost line of a stack, unless it is empty."""
+    return location_of(stack[0]) if stack else None

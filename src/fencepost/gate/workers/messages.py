@@ -1,0 +1,77 @@
+"""The wording of the checks of whole workers, apart from their diagnostics."""
+
+import signal
+from pathlib import Path
+
+from fencepost.gate.violations.violation import Clause, Force
+from fencepost.gate.workers.events import TOGETHER, Event
+
+SUMMARIES: dict[str, str] = {
+    Event.KILLED: "A worker is killed with all its processes, and the next one starts when the lease has expired.",
+    Event.STOPPED: "A worker is asked to stop, and the next one starts immediately. Jobs must be finished or released.",
+    Event.LIMITED: "A job exceeds its time limit, and the worker receives the signal that enforces the limit.",
+    Event.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
+    Event.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
+    Event.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
+    TOGETHER: "Several workers run concurrently, without any fault.",
+}
+NO_LEFTOVERS = Clause(
+    "left",
+    Force.ADVICE,
+    "When all jobs have completed, none is stored as unfinished.",
+    "Such entries accumulate, and look like stuck jobs.",
+)
+"""The clause that a ``Leftover`` violates."""
+NO_NEEDLESS_DUPLICATES = Clause(
+    "once",
+    Force.ADVICE,
+    "A job runs once, unless its worker or its connection fails.",
+    "At-least-once delivery permits more, but each repetition wastes work and repeats the job's effect.",
+)
+"""The clause that a ``JobDuplicated`` violates if ``PROMISE`` permits it."""
+
+# Why a check is skipped
+DRIVER_NOT_SEEN = "no statements were intercepted; the worker uses plain files or an unsupported driver"
+FAILPOINT_NOT_REACHED = "the worker did not reach this failpoint in this run"
+EVENT_DOES_NOT_APPLY = "this technique does not apply to this failpoint"
+EVENT_LOOP_NOT_SUPPORTED = "a job can be kept running only in the default event loop of asyncio"
+MACHINE_TOO_BUSY = "the job started again, but the machine is so busy that a heartbeat may have been late"
+CLOCK_CANNOT_BE_SET = "a job may be waiting for its lease to expire, and this server's clock cannot be advanced"
+
+
+def lease_not_reached(held_s: float, lease_s: float) -> str:
+    return (
+        f"a job ran for {int(held_s):,} s without a duplicate, but the lease is {lease_s:,g} s;"
+        " set LEASE_S to the real lease, shorten that, or raise --effort"
+    )
+
+
+def producer_failed(check_file: Path, error: str | None) -> str:
+    """Say that the jobs could not be enqueued. ``error`` is None if the producer is still running."""
+    outcome = "did not return" if error is None else f"failed: {error}"
+    return f"{check_file.name}: cannot enqueue the jobs: make() or put() {outcome}"
+
+
+def baseline_duplicates_job(check_file: Path, job: str, times: int) -> str:
+    """Say that a job completes more than once without any fault."""
+    return (
+        f"{check_file.name}: job {job!r} completed {times} times in a fault-free run;"
+        " check that the job calls did(job) only once, and that the worker acknowledges it"
+    )
+
+
+def baseline_misses_job(check_file: Path, job: str, exit_status: int | None, last_output: str) -> str:
+    """Say that a job does not complete without any fault. ``exit_status`` is None if the worker is still running."""
+    detail = "check that the job calls did(job), and shorten it if it takes long"
+    if exit_status is not None:
+        detail = f"the worker {describe_exit(exit_status)}"
+    output = f" (last output: {last_output})" if last_output else ""
+    return f"{check_file.name}: job {job!r} did not complete in a fault-free run; {detail}{output}"
+
+
+def describe_exit(status: int) -> str:
+    """Return the predicate for an exit status of ``subprocess``."""
+    if status >= 0:
+        return f"exits with status {status}"
+    names = {number.value: number.name for number in signal.Signals}
+    return f"is terminated by {names.get(-status, f'signal {-status}')}"

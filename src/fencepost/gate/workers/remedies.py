@@ -1,0 +1,130 @@
+"""The ``help`` line of a diagnostic: the usual fix for a problem, given its trigger and the storage."""
+
+from typing import assert_never
+
+from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.findings import (
+    JobDuplicated,
+    JobForgotten,
+    JobLost,
+    JobNotReleased,
+    Leftover,
+    SlowShutdown,
+    WorkerCrashed,
+    WorkerStalled,
+)
+from fencepost.gate.workers.history import History
+from fencepost.program.worker_events import STOP_GRACE_S
+from fencepost.program.worker_protocol import JobStyle
+from fencepost.storage.guard.addresses import ServerKind
+
+SIMULTANEOUS_S = 0.3  # two runs of a job that start within this time suggest a race, and not an expired lease
+
+
+def remedy(evidence: Evidence) -> str:
+    """Return the usual fix in one line."""
+    match evidence.problem:
+        case JobLost():
+            return _for_lost_job(evidence)
+        case JobDuplicated():
+            return _for_duplicated_job(evidence)
+        case JobNotReleased() | SlowShutdown():
+            return _graceful_shutdown(evidence)
+        case JobForgotten():
+            return "renew the lease of a job only while the worker runs it, or requeue its claimed jobs after an error"
+        case WorkerCrashed():
+            return "handle this error, or give each worker its own instance of the resource that they compete for"
+        case WorkerStalled():
+            return _for_stalled_worker(evidence.history)
+        case Leftover():
+            return "when a lease expires, resolve or delete the entries that its worker left behind"
+        case _:
+            assert_never(evidence.problem)
+
+
+def _for_lost_job(evidence: Evidence) -> str:
+    match evidence.event:
+        case None:
+            return _atomic_claim(evidence)
+        case Event.STOPPED:
+            return _graceful_shutdown(evidence)
+        case Event.LIMITED:
+            return "release the job when its time limit expires, wherever the signal interrupts the worker"
+        case _ if evidence.server is ServerKind.REDIS:
+            return "keep each job in a processing list (BLMOVE) until it completes, and requeue those of dead workers"
+        case _:
+            return "keep each job stored until it completes, and let other workers reclaim it when its lease expires"
+
+
+def _for_stalled_worker(history: History) -> str:
+    if history.dead_thread():
+        return "catch connection errors in that thread and reconnect, or let the process exit when the thread dies"
+    if history.lost_subscription():
+        return "after a connection error, reconnect, subscribe again, and look for jobs that arrived in the meantime"
+    return "after a connection error, open a new connection and resume fetching jobs, or let the process exit"
+
+
+def _for_slow_job(fault: Fault) -> str:
+    if fault.failpoint.report.job_style is JobStyle.BLOCKS_LOOP:
+        return "the job blocks the event loop: run it with asyncio.to_thread, and renew its lease while it runs"
+    return "keep the job claimed while it runs: renew its lease well before it expires, or set a shorter time limit"
+
+
+def _for_duplicate_without_fault(evidence: Evidence) -> str:
+    first, second = evidence.history.first_two_starts(evidence.job)
+    if first.thread_id == second.thread_id and not first.is_in_event_loop:
+        return "one thread ran the job twice: acknowledge or skip past it before the next fetch, and call did(job) once"
+    if second.time_s - first.time_s <= SIMULTANEOUS_S:
+        return _atomic_claim(evidence)
+    renewal = "claim each job until it is acknowledged: make its lease longer than the job, or renew it meanwhile"
+    return (
+        f"{renewal}; a job that blocks the event loop also stops a heartbeat task"
+        if first.is_in_event_loop
+        else renewal
+    )
+
+
+def _for_duplicated_job(evidence: Evidence) -> str:
+    if evidence.fault is None:
+        return _for_duplicate_without_fault(evidence)
+    match evidence.event:
+        case Event.SLOW:
+            return _for_slow_job(evidence.fault)
+        case Event.STOPPED:
+            return _graceful_shutdown(evidence)
+        case Event.UNANSWERED:
+            return "after a connection error, retry only the statement, not the job; or make the job idempotent"
+        case Event.LIMITED:
+            return "cancel the time limit as soon as the job has had its effect, and do not retry the job after that"
+        case _ if evidence.guarantee is Guarantee.AT_MOST_ONCE:
+            return "claim each job atomically before running it, and never requeue a job that has been claimed"
+        case Event.HELD_UP:
+            return 'a paused worker can outlive its lease: make the job idempotent, and set PROMISE to "at least once"'
+        case _:
+            return 'a kill can precede the acknowledgment: make the job idempotent, and set PROMISE to "at least once"'
+
+
+def _graceful_shutdown(evidence: Evidence) -> str:
+    history = evidence.history
+    stop = history.first_signal()
+    if isinstance(evidence.problem, SlowShutdown):
+        return f"on {stop.name}, stop polling, interrupt any wait, and exit within {STOP_GRACE_S} s"
+    if evidence.exceeded_grace_period:
+        return f"on {stop.name}, finish or release every claimed job, and exit within {STOP_GRACE_S} s"
+    if evidence.left_orphans:
+        return f"on {stop.name}, wait for the child processes, and acknowledge or release their jobs, before exiting"
+    if history.exit_status(history.workers[0]) == -stop:
+        return f"handle {stop.name}: finish and acknowledge the current job, or release it, before exiting"
+    return f"on {stop.name}, finish or release every claimed job before exiting, even one that was only just claimed"
+
+
+def _atomic_claim(evidence: Evidence) -> str:
+    if evidence.server is ServerKind.REDIS:
+        return "claim each job atomically, with a single command such as BLMOVE or with a Lua script"
+    if evidence.server is ServerKind.POSTGRES:
+        return "claim each job atomically: SELECT ... FOR UPDATE SKIP LOCKED, and mark it in the same transaction"
+    if any(step.is_statement for step in evidence.history.steps.values()):
+        return "claim each job atomically before running it, with a single UPDATE ... RETURNING or BEGIN IMMEDIATE"
+    return "claim each job atomically before running it, for example by renaming its file"

@@ -1,0 +1,284 @@
+"""One run of a worker on a fresh storage: its deployment, its clock, and the progress of its jobs."""
+
+import contextlib
+import os
+import re
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import psutil
+
+from fencepost.base.errors import ConfigError, Unsupported
+from fencepost.gate.engine.stopwatch import Stopwatch
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.bootstrap import write_sitecustomize
+from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.findings import JobDuplicated, Leftover, Problem
+from fencepost.gate.workers.history import History
+from fencepost.gate.workers.pending import StoredWord, words_in
+from fencepost.gate.workers.recording import RecordingDeployment
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.gate.workers.time_warp import TimeWarp
+from fencepost.program.deployment import JOB_DURATION_S, DeploymentClock, PausedWorker, ReachedFailpoint
+from fencepost.program.launcher import Launcher
+from fencepost.program.worker_protocol import JOB_NAMES
+
+FEW_JOBS = JOB_NAMES[:2]  # one job for the fault, and one that must not be affected
+QUIET_S = 1.5  # workers get their usual time and this much more to settle
+RECOVERY_S = 6  # the extra time for each incomplete job: a worker may look for abandoned jobs only every few seconds
+# The first worker, its successor, a third after a second lease, and a fourth if the first must be killed in the end.
+MAX_WORKERS_PER_RUN = 4
+JUMP_SHARE = 0.1  # a long jump adds at most this share to a wait, so that the first seconds pass in small steps
+ERROR_LINE = re.compile(r"^[\w.]+(?:Error|\.errors\.\w+): .*", re.MULTILINE)  # such as psycopg.errors.DeadlockDetected
+
+
+@dataclass(frozen=True)
+class WorkerTraits:
+    """What a run must know about its worker. The baseline run measures these values, and itself uses defaults."""
+
+    import_sets_up: bool = False
+    """Whether the check file can be imported only on an empty storage, as when it creates tables unconditionally."""
+    usual_s: float = 0
+    """How long a new worker takes to start and to complete ``FEW_JOBS``."""
+    pending_words: frozenset[StoredWord] = frozenset()
+    """The words that are stored only while a job is unfinished."""
+
+    @property
+    def has_long_jobs(self) -> bool:
+        """Whether the worker is so slow that its runs are fast-forwarded."""
+        return self.usual_s > RECOVERY_S
+
+    @property
+    def settle_s(self) -> float:
+        """The time in which a new worker does all that it usually does."""
+        return self.usual_s + QUIET_S
+
+    @property
+    def recovery_s(self) -> float:
+        """The extra time for each incomplete job."""
+        return max(RECOVERY_S, self.usual_s)
+
+
+class WarpedClock(DeploymentClock):
+    """A clock that skips the time in which workers are idle, and moves the clock of the storage along with it.
+
+    It measures the time that was available to the workers: skipped time counts, but waiting for a CPU does not.
+    """
+
+    def __init__(self, target: WorkerTarget, launcher: Launcher) -> None:
+        super().__init__(launcher.directory)
+        self.warp = TimeWarp(launcher.directory)
+        # Setting the shift to zero undoes the shifts of an earlier run, and tells whether the clock can be set at all.
+        self.moves_storage = target.storage.shift_clock(0)
+        self._target = target
+        self._launcher = launcher
+        self.stopwatch = Stopwatch(os.getpid())
+        self._oversleeping_pids: list[int] = []
+
+    def poll(self) -> float:
+        return self.stopwatch.elapsed() + self.warp.skipped_s
+
+    def skip_idle_time(self, waited_s: float, remaining_s: float) -> None:
+        """Jump ahead if everything is idle."""
+        if not self.moves_storage:
+            return
+        servers = self._target.resources.services
+        running = self._running_pids()
+        if self.warp.is_fast_forwarding:
+            oversleeping = [pid for pid in running if pid in self._oversleeping_pids]
+            skipped_ns = self.warp.fast_forward(running, servers, min(waited_s * JUMP_SHARE, remaining_s), oversleeping)
+        else:
+            skipped_ns = self.warp.jump(running, servers)
+        if skipped_ns:
+            self.advance(skipped_ns / 1e9)
+
+    def leap(self, seconds: float) -> None:
+        """Advance the monotonic clock along with the time of day, even if the workers are busy."""
+        self.advance(seconds)
+        self.warp.leap(round(seconds * 1e9))
+
+    @contextlib.contextmanager
+    def fast_forwarding(self) -> Iterator[None]:
+        """Make long jumps within the context."""
+        previous = self.warp.is_fast_forwarding
+        self.warp.is_fast_forwarding = True
+        try:
+            yield
+        finally:
+            self.warp.is_fast_forwarding = previous
+
+    @contextlib.contextmanager
+    def letting_oversleep(self, worker: psutil.Popen) -> Iterator[None]:
+        """Let long jumps pass the ends of this worker's waits within the context."""
+        self._oversleeping_pids.append(worker.pid)
+        try:
+            yield
+        finally:
+            self._oversleeping_pids.remove(worker.pid)
+
+    def poll_interval_s(self) -> float:
+        return self.warp.poll_interval_s()
+
+    def advance(self, seconds: float) -> None:
+        self._target.storage.shift_clock(self.board.clock_offset_ns / 1e9 + seconds)
+        super().advance(seconds)
+
+    def _running_pids(self) -> list[int]:
+        """Return the processes that must be idle before a jump. Those that are suspended or on standby are left out."""
+        alive = [process for process in self._launcher.processes if process.poll() is None]
+        return [process.pid for process in alive if process.status() != psutil.STATUS_STOPPED]
+
+
+class Run:
+    """A deployment, together with its jobs and the guarantee that applies to them. See ``start_run``."""
+
+    def __init__(
+        self, target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
+    ) -> None:
+        self.target = target
+        self.jobs = jobs
+        self.guarantee = guarantee
+        self.traits = traits
+        self.launcher = Launcher(
+            directory, target.name, target.config.command, working_directory=target.home, environment=target.environment
+        )
+        self.clock = WarpedClock(target, self.launcher)
+        self.deployment = RecordingDeployment(
+            self.launcher, clock=self.clock, settle_s=traits.settle_s, is_settled=self._is_settled
+        )
+
+    def start_paused(self, event: Event, failpoint: str) -> PausedWorker:
+        """Run the first worker up to this failpoint. Raise ``Unsupported`` if the event cannot be injected there."""
+        job_s = 0 if event is Event.SLOW else JOB_DURATION_S  # a pause would hold up a heartbeat task
+        worker = self.deployment.start_paused(failpoint, self.traits.usual_s + RECOVERY_S, job_s)
+        if worker is None:
+            raise Unsupported(messages.FAILPOINT_NOT_REACHED)
+        if not event.applies_to(worker.failpoint.report, has_server=self.target.has_server):
+            raise Unsupported(messages.EVENT_DOES_NOT_APPLY)
+        return worker
+
+    def evidence(self, problem: Problem, fault: Fault | None) -> Evidence:
+        """Return the evidence for a problem, from the run so far."""
+        return Evidence(
+            problem=problem,
+            fault=fault,
+            history=History(self.deployment.history.read()),
+            jobs=tuple(self.jobs),
+            guarantee=self.guarantee,
+            server=self.target.storage.kind,
+            pending_words=frozenset(self.stored_pending_words()),
+        )
+
+    def completions(self) -> dict[str, int]:
+        """Return how often each job has completed."""
+        return {job: self.deployment.completions[job] for job in self.jobs}
+
+    def incomplete_job(self) -> str | None:
+        """Return the first job that has not completed, whatever the guarantee."""
+        for job, times in self.completions().items():
+            if times == 0:
+                return job
+        return None
+
+    def owed_job(self) -> str | None:
+        """Return the first job that has not completed although the guarantee requires it."""
+        return self.incomplete_job() if self.guarantee.forbids_loss else None
+
+    def duplicated_job(self) -> JobDuplicated | None:
+        """Return the first job that has completed more often than the guarantee allows."""
+        return self.repeated_job() if self.guarantee.forbids_duplicates else None
+
+    def repeated_job(self) -> JobDuplicated | None:
+        """Return the first job that has completed more than once, whatever the guarantee."""
+        for job, times in self.completions().items():
+            if times > 1:
+                return JobDuplicated(job, times)
+        return None
+
+    def leftover(self) -> Leftover | None:
+        """Return a trace of an unfinished job that is still stored although all jobs have completed."""
+        if self.incomplete_job():
+            return None
+        words = self.stored_pending_words()
+        return Leftover(min(words)) if words else None
+
+    def stored_pending_words(self) -> set[StoredWord]:
+        """Return the traces of unfinished jobs that the storage holds now."""
+        return words_in(self.target.rows()) & self.traits.pending_words
+
+    def wait_for_owed_jobs(self) -> str | None:
+        """Wait for each owed job in turn. Return the first job that does not complete in time, or None if all do."""
+        while job := self.owed_job():
+            if not self._wait_until_done(job):
+                return job
+            self.deployment.settle()
+        return None
+
+    def wait_for_long(
+        self,
+        until: Callable[[], bool],
+        timeout_s: float,
+        budget_s: float,
+        observer: Callable[[ReachedFailpoint], None] | None = None,
+    ) -> bool:
+        """Fast-forward until the condition holds. Return False after ``timeout_s``, or ``budget_s`` of real time."""
+        stopwatch = self.clock.stopwatch
+        end_s = stopwatch.elapsed() + budget_s
+        with self.clock.fast_forwarding():
+            self.deployment.wait(timeout_s, lambda: until() or stopwatch.elapsed() > end_s, observer)
+        return until()
+
+    def last_output(self, process: psutil.Popen) -> str:
+        """Return the last error in the log of this process, or else the last line of the log."""
+        log = self.launcher.log_path(process).read_text(errors="replace").strip()
+        errors: list[str] = ERROR_LINE.findall(log)
+        return errors[-1] if errors else log.rpartition("\n")[2]
+
+    def _wait_until_done(self, job: str) -> bool:
+        return self.deployment.wait(self.traits.recovery_s, lambda: self.deployment.completions[job] > 0)
+
+    def _is_settled(self) -> bool:
+        """Return whether waiting longer cannot change the verdict. A duplicate can occur at any time."""
+        if self.guarantee.forbids_duplicates:
+            return self.duplicated_job() is not None
+        return self.incomplete_job() is None and self.leftover() is None
+
+
+@contextlib.contextmanager
+def start_run(
+    target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
+) -> Iterator[Run]:
+    """Reset the storage and enqueue the jobs. At the end of the context, kill all workers.
+
+    ``directory`` must not have been used by another run. Raise ``ConfigError`` if the jobs cannot be enqueued.
+    """
+    run = Run(target, directory, jobs, guarantee, traits)
+    with run.deployment:
+        if traits.import_sets_up:
+            for _ in range(MAX_WORKERS_PER_RUN):
+                _add_standby_worker(run)
+        target.reset_storage()
+        write_sitecustomize(directory, target.bootstrap_settings, standby=False)
+        producer = run.deployment.put(jobs)
+        if producer.poll() != 0:
+            error = None if producer.returncode is None else run.last_output(producer)
+            raise ConfigError(messages.producer_failed(target.path, error))
+        run.clock.warp.is_fast_forwarding = traits.has_long_jobs
+        yield run
+
+
+def new_directory(parent: Path) -> Path:
+    """Create a directory for another run. Its name is short, because it holds a socket."""
+    return Path(tempfile.mkdtemp(prefix="", dir=parent))
+
+
+def _add_standby_worker(run: Run) -> None:
+    """Start a worker that imports the check file on an empty storage, and then stops until it is needed."""
+    run.target.reset_storage()
+    write_sitecustomize(run.launcher.directory, run.target.bootstrap_settings, standby=True)
+    worker = run.launcher.spawn_standby_worker()
+    run.deployment.wait(RECOVERY_S, lambda: worker.status() in (psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE))

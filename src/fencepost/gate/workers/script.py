@@ -1,0 +1,279 @@
+"""Writes the reproducer of a finding.
+
+The reproducer is one file with two roles. Run as a script, it is the deployment. It also copies itself into the
+directory of the deployment as ``sitecustomize.py``, and under that name it prepares each process of the worker.
+"""
+
+import math
+import os
+import textwrap
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import assert_never
+
+from fencepost.gate.reproducer.draft import Draft
+from fencepost.gate.reproducer.fault_writer import Tool
+from fencepost.gate.reproducer.formatting import docstring, formatted
+from fencepost.gate.workers import symptoms
+from fencepost.gate.workers.bootstrap import DRIVERS
+from fencepost.gate.workers.config import WorkerConfig
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.findings import (
+    JobDuplicated,
+    JobForgotten,
+    JobLost,
+    JobNotReleased,
+    Leftover,
+    SlowShutdown,
+    WorkerCrashed,
+    WorkerStalled,
+)
+from fencepost.gate.workers.run import WorkerTraits
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.program import worker_events, worker_script
+from fencepost.program.deployment import STARTUP_TIMEOUT_S
+from fencepost.storage.guard.addresses import ServerKind
+from fencepost.storage.guard.environment import URL_VARIABLES
+
+TEMPLATE = """\
+{import_signal}from pathlib import Path
+
+from fencepost.program.inside import did
+{imports}
+from fencepost.program.worker_startup import join_deployment, put_jobs, run_worker
+
+JOBS = {jobs}
+CHECK_FILE = {file_name!r}
+SOURCE = {source}
+
+
+def main():
+    with scratch_deployment(__file__, CHECK_FILE, SOURCE, {options}) as deployment:
+        enqueue_or_exit(deployment, JOBS)
+{steps}
+
+
+if __name__ == "__main__":
+    main()
+elif __name__ == "sitecustomize":
+    # A worker process is starting. It imports did, put_jobs and run_worker from here.
+    join_deployment(str(Path(__file__).with_name(CHECK_FILE)), [{drivers}]{package})"""
+STEP_INDENT = " " * 8
+
+MAX_CONFIRMED_WAIT_S = 20  # a reproducer skips no time, so one that waits for longer is not run
+
+CLOCK_OBSTACLE = (
+    "unlike the check, it does not advance the database's clock, so it cannot tell this bug from an unexpired lease"
+)
+
+INJECTORS: dict[Event, Tool] = {
+    Event.KILLED: worker_events.kill_worker,
+    Event.STOPPED: worker_events.stop_worker,
+    Event.LIMITED: worker_events.exceed_time_limit,
+    Event.HELD_UP: worker_events.pause_worker,
+    Event.UNANSWERED: worker_events.lose_statement_result,
+}
+SERVER_SETUPS = {ServerKind.POSTGRES: worker_script.use_empty_postgres, ServerKind.REDIS: worker_script.use_empty_redis}
+
+# The stages of a run with a fault, by the number of workers that have started
+FIRST_SUCCESSOR = 2
+SECOND_SUCCESSOR = 3
+AFTER_FINAL_KILL = 4
+
+
+@dataclass(frozen=True)
+class Reproducer:
+    """A program that repeats a run and prints its outcome. It imports its tools from Fencepost."""
+
+    lines: list[str]
+    symptom: symptoms.Symptom
+    obstacle: str
+    """Why running it cannot confirm the problem, as a clause that starts with "it". Usually empty."""
+    depends_on_timing: bool
+    advances_clock: bool
+
+
+def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evidence, message: str) -> Reproducer:
+    """Return the reproducer of the finding with this message."""
+    settings = target.bootstrap_settings
+    drivers = [DRIVERS[name] for name in settings.drivers]
+    tools: set[Tool] = {worker_script.scratch_deployment, worker_script.enqueue_or_exit, *drivers}
+    options = [f"settle_s={math.ceil(traits.settle_s)}"]
+    if target.config.command:
+        options.append(f"command={[_with_url_variables(word) for word in target.config.command]!r}")
+    if evidence.server:
+        tools.add(SERVER_SETUPS[evidence.server])
+        options.append(f"use_server={SERVER_SETUPS[evidence.server].__name__}")
+
+    workers = _workers_needed(evidence)
+    fault = evidence.fault
+    steps, tools_of_steps = _steps(target.config, traits, evidence, workers)
+    tools.update(tools_of_steps)
+
+    symptom = _symptom(evidence, workers)
+    advances_clock = _advances_clock(evidence.event, workers)
+    is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
+
+    code = TEMPLATE.format(
+        import_signal="import signal\n" if evidence.event is Event.STOPPED else "",
+        imports="\n".join(_imports(tools)),
+        jobs=repr(list(evidence.jobs)) if fault else f"list({''.join(evidence.jobs)!r})",
+        file_name=f"{target.name}.py",
+        source=_check_file_literal(target.source),
+        options=", ".join(options),
+        steps=textwrap.indent("\n".join([*steps, *symptom.steps()]), STEP_INDENT),
+        drivers=", ".join(driver.__name__ for driver in drivers),
+        package=f", package={settings.package!r}" if settings.package else "",
+    )
+    draft = Draft(
+        lines=tuple(code.split("\n")),
+        obstacle=_obstacle(evidence, traits),
+        server_instructions=_instructions(evidence.server, advances_clock=advances_clock),
+        has_fault=fault is not None,
+        depends_on_timing=fault is None and workers > 1,
+    )
+    return Reproducer(
+        lines=[*docstring(draft, message, python_path=()), "", *formatted(draft.lines)],
+        symptom=symptom,
+        obstacle=draft.obstacle or (CLOCK_OBSTACLE if is_inconclusive else ""),
+        depends_on_timing=draft.depends_on_timing,
+        advances_clock=advances_clock,
+    )
+
+
+def _steps(
+    config: WorkerConfig, traits: WorkerTraits, evidence: Evidence, workers: int
+) -> tuple[list[str], list[Tool]]:
+    """Return the lines that repeat the run, and the tools that they use."""
+    fault = evidence.fault
+    if fault is None:
+        steps = [f"workers = [deployment.start_worker() for _ in range({workers})]", "deployment.settle()"]
+        if traits.has_long_jobs and workers > 1:
+            steps.append("deployment.settle()  # the second round of jobs")
+        return steps, []
+
+    steps = _steps_to_failpoint(fault, traits)
+    if isinstance(evidence.problem, WorkerStalled):
+        limits = f"lease_s={_lease(config)}, timeout_s={math.ceil(traits.recovery_s)}"
+        steps.append(f"has_reacted = takes_new_job(deployment, worker, {evidence.problem.new_job!r}, {limits})")
+        return steps, [worker_events.takes_new_job]
+    if fault.event is Event.SLOW:
+        steps.append(f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})")
+        return steps, [worker_events.outlast_lease]
+    tools = [INJECTORS[fault.event]]
+    if workers == AFTER_FINAL_KILL:
+        tools.append(worker_events.kill_worker)
+    return [*steps, *_steps_with_fault(config, fault, workers)], tools
+
+
+def _workers_needed(evidence: Evidence) -> int:
+    """Return how many workers the reproducer starts. A delay shows only until a later worker recovers the job."""
+    if isinstance(evidence.problem, JobNotReleased | SlowShutdown):
+        return FIRST_SUCCESSOR
+    if isinstance(evidence.problem, JobForgotten):
+        return SECOND_SUCCESSOR
+    return len(evidence.history.workers)
+
+
+def _advances_clock(event: Event | None, workers: int) -> bool:
+    if event is Event.STOPPED:
+        return workers > FIRST_SUCCESSOR
+    return event not in (None, Event.SLOW)
+
+
+def _lease(config: WorkerConfig) -> str:
+    return repr(config.lease_s).removesuffix(".0")
+
+
+def _steps_to_failpoint(fault: Fault, traits: WorkerTraits) -> list[str]:
+    timeout = f", timeout_s={math.ceil(traits.usual_s + STARTUP_TIMEOUT_S)}" if traits.has_long_jobs else ""
+    return [
+        f"worker = deployment.start_paused({fault.failpoint.name!r}{timeout})",
+        "assert worker, 'the worker did not reach the failpoint'",
+    ]
+
+
+def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[str]:
+    lease = _lease(config)
+    if fault.event is Event.STOPPED:
+        injection = f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"
+    else:
+        injection = f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"
+    steps = ["# This also starts the next worker.", injection]
+    if workers >= SECOND_SUCCESSOR:
+        steps.append(f"deployment.start_successor(delay_s={lease})")
+    if workers == AFTER_FINAL_KILL:
+        steps.append(f"kill_worker(deployment, worker, lease_s={lease})")
+    return steps
+
+
+def _symptom(evidence: Evidence, workers: int) -> symptoms.Symptom:
+    job = evidence.job if evidence.fault else None  # a race may hit any job
+    match evidence.problem:
+        case JobLost() | JobNotReleased() | JobForgotten():
+            completed = (
+                len(evidence.history.completed_jobs(workers).intersection(evidence.jobs)) if evidence.fault else 1
+            )
+            return symptoms.MissingJob(job, max_missing=len(evidence.jobs) - completed)
+        case JobDuplicated():
+            return symptoms.DuplicatedJob(job)
+        case SlowShutdown():
+            return symptoms.StillRunning()
+        case WorkerCrashed(status=status):
+            return symptoms.Crash(status)
+        case WorkerStalled():
+            return symptoms.Stall()
+        case Leftover():  # the output only tells the reader that all jobs have completed; see ``_obstacle``
+            return symptoms.MissingJob(None, max_missing=0)
+        case _:
+            assert_never(evidence.problem)
+
+
+def _obstacle(evidence: Evidence, traits: WorkerTraits) -> str:
+    if traits.import_sets_up:
+        return "it imports the check file in each worker, which fails unless the storage is empty; use make()"
+    if isinstance(evidence.problem, Leftover):
+        return "it leaves the data in the storage, but does not inspect it"
+    wait_s = max(traits.usual_s, evidence.fault.duration_s if evidence.fault else 0)
+    if wait_s > MAX_CONFIRMED_WAIT_S:
+        return f"it runs in real time, and takes more than {math.floor(wait_s)} s"
+    if evidence.is_warning:
+        return "it takes seconds, and shows only a warning"
+    return ""
+
+
+def _instructions(server: ServerKind | None, *, advances_clock: bool) -> tuple[str, ...]:
+    lines = [
+        "It needs the packages psutil and time-machine. Add the directories of your own",
+        "modules to PYTHONPATH. The workers run in a new temporary directory.",
+    ]
+    if server is ServerKind.POSTGRES:
+        lines.append("It also needs psycopg, whichever driver the worker uses.")
+    if server:
+        lines.append(f"Pass the URL of an empty {server} database as the only argument.")
+    if advances_clock:
+        lines.append("It advances only Python's clock, so a lease by the database's clock does not expire.")
+    return tuple(lines)
+
+
+def _imports(tools: Iterable[Tool]) -> list[str]:
+    names_by_module = defaultdict(list)
+    for tool in tools:
+        names_by_module[tool.__module__].append(tool.__name__)
+    return [f"from {module} import {', '.join(sorted(names))}" for module, names in sorted(names_by_module.items())]
+
+
+def _check_file_literal(source: str) -> str:
+    """Return the source of the check file as a string literal, readable if possible."""
+    source = source.replace("from fencepost import did", "from sitecustomize import did")
+    return repr(source) if "'''" in source else f"r'''{source.rstrip()}\n'''"
+
+
+def _with_url_variables(word: str) -> str:
+    """Replace the URL of this run's server, which will be gone, with the variable that the reproducer sets."""
+    for variable in URL_VARIABLES.values():
+        if url := os.environ.get(variable):
+            word = word.replace(url, f"${variable}")
+    return word

@@ -1,0 +1,94 @@
+"""The technique ``slow``: a job outlasts its lease, while its own worker and a second one keep running."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+from fencepost.base.errors import Unsupported
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.baseline import Baseline
+from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.findings import JobDuplicated
+from fencepost.gate.workers.run import FEW_JOBS, Run, new_directory, start_run
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.program.deployment import PausedWorker
+from fencepost.program.worker_protocol import JobStyle
+
+BUDGET_S = 15  # the real time in which to get as close to the lease as possible, at an effort of 1
+ATTEMPTS = 3
+STALL_WINDOW_S = 1  # a stall of the machine this shortly before a second start may have caused it
+
+
+class SlowOutcome(NamedTuple):
+    evidence: Evidence | None
+    held_s: float
+    """How long the job was kept running, by the clocks of the workers."""
+
+
+class _MachineStalled(Exception):
+    """The job has started again, but perhaps only because a heartbeat got no CPU."""
+
+
+def check_slow(target: WorkerTarget, baseline: Baseline, directory: Path, part: str, effort: float) -> SlowOutcome:
+    """Keep the job that starts at the failpoint ``part`` running, and see whether it also completes elsewhere.
+
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
+    """
+    guarantee = target.config.guarantees[Event.SLOW]
+    for _ in range(ATTEMPTS):
+        with start_run(target, new_directory(directory), FEW_JOBS, guarantee, baseline.traits) as run:
+            worker = run.start_paused(Event.SLOW, part)
+            if worker.failpoint.report.job_style is JobStyle.AWAITS_IN_OTHER_LOOP:
+                raise Unsupported(messages.EVENT_LOOP_NOT_SUPPORTED)
+            try:
+                return _prolong_job(run, worker, BUDGET_S * max(1, effort))
+            except _MachineStalled:
+                continue
+    raise Unsupported(messages.MACHINE_TOO_BUSY)
+
+
+def _prolong_job(run: Run, worker: PausedWorker, budget_s: float) -> SlowOutcome:
+    deployment = run.deployment
+    job = worker.failpoint.report.job or ""
+    deployment.prolong_job(worker)
+    started = run.clock.warp.monotonic()
+    has_restarted = _outlast_lease(run, job, budget_s)
+    now = run.clock.warp.monotonic()
+    if not has_restarted:
+        if not run.clock.moves_storage:
+            raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+        lease_s = run.target.config.lease_s
+        if now - started < lease_s:
+            raise Unsupported(messages.lease_not_reached(now - started, lease_s))
+        return SlowOutcome(None, now - started)
+
+    deployment.resume(worker.failpoint)
+    # If a time limit has ended the first attempt, the second one is an ordinary retry.
+    is_duplicated = deployment.wait(run.traits.recovery_s, lambda: deployment.completions[job] > 1)
+    if not is_duplicated:
+        return SlowOutcome(None, now - started)
+    if run.clock.warp.has_stalled_since(now - STALL_WINDOW_S):
+        raise _MachineStalled
+    fault = Fault(Event.SLOW, worker.failpoint, duration_s=now - started)
+    return SlowOutcome(run.evidence(JobDuplicated(job, deployment.completions[job]), fault), now - started)
+
+
+def _outlast_lease(run: Run, job: str, budget_s: float) -> bool:
+    """Let time pass until the job starts again, the lease is over, or the budget is spent. Return if it has started."""
+    deployment = run.deployment
+
+    def has_restarted() -> bool:
+        return deployment.starts[job] > 1
+
+    with run.clock.fast_forwarding():
+        second = deployment.start_worker()
+        if deployment.wait(run.traits.settle_s, has_restarted):
+            return True
+        # Any wait of the first worker may be that of its heartbeat. The second one only needs a turn after each step.
+        with run.clock.letting_oversleep(second):
+            if run.wait_for_long(has_restarted, run.target.config.lease_s, budget_s):
+                return True
+        if deployment.wait(run.traits.recovery_s, has_restarted):
+            return True
+        deployment.start_worker()  # some libraries look for expired leases only at startup
+        return deployment.wait(run.traits.settle_s, has_restarted)

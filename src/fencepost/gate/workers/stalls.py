@@ -1,0 +1,56 @@
+"""Finds a worker that is alive after a broken connection, but takes no more jobs. No supervisor would replace it."""
+
+from collections.abc import Callable
+
+import psutil
+
+from fencepost.base.errors import Unsupported
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.run import FEW_JOBS, Run
+from fencepost.program.worker_protocol import JOB_NAMES
+
+NEW_JOBS = JOB_NAMES[len(FEW_JOBS) :][:2]
+BACKOFF_S = 600  # a worker may wait this long before it reconnects
+BACKOFF_BUDGET_S = 3  # the real time in which to skip as much of that as possible
+MIN_BACKOFF_S = 35  # this much is allowed even if none of it can be skipped
+
+
+def has_stalled(run: Run, worker: psutil.Popen) -> bool:
+    """Enqueue new jobs, and return whether the only worker neither runs one of them nor exits.
+
+    Raise ``Unsupported`` if that is undecided, because the worker may be waiting for a lease that cannot expire.
+    """
+    deployment = run.deployment
+    first_job, second_job = NEW_JOBS
+
+    def has_reacted() -> bool:
+        return worker.poll() is not None or any(deployment.completions[job] for job in NEW_JOBS)
+
+    if run.traits.import_sets_up:  # no second producer could import the check file
+        return False
+    if has_reacted() or not deployment.put_more(first_job) or deployment.wait(run.traits.settle_s, has_reacted):
+        return False
+    with run.clock.fast_forwarding():
+        if _reacts_after_backoff(run, has_reacted):
+            return False
+        # If it has reconnected by now, it has only missed the notification of the first job.
+        if not deployment.put_more(second_job) or deployment.wait(run.traits.settle_s, has_reacted):
+            return False
+        _leap(run)
+        return not deployment.wait(run.traits.recovery_s, has_reacted)
+
+
+def _reacts_after_backoff(run: Run, has_reacted: Callable[[], bool]) -> bool:
+    started = run.clock.poll()
+    if run.wait_for_long(has_reacted, BACKOFF_S, BACKOFF_BUDGET_S):
+        return True
+    if not run.clock.moves_storage:
+        raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+    waited_s = run.clock.poll() - started
+    _leap(run)
+    return run.deployment.wait(max(run.traits.settle_s, MIN_BACKOFF_S - waited_s), has_reacted)
+
+
+def _leap(run: Run) -> None:
+    """End a longer back-off. The worker may also take no job until the lease of one that it has forgotten expires."""
+    run.clock.leap(max(run.target.config.lease_s, BACKOFF_S))

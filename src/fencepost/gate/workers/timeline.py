@@ -1,0 +1,171 @@
+"""Condenses the history of a run into the timeline of a diagnostic.
+
+A history has hundreds of records, most of them from idle workers that poll. The timeline keeps the faults, the jobs,
+and the statements around the fault and before each start of the affected job.
+"""
+
+import re
+import signal
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from fencepost.base.text import counted, shorten
+from fencepost.findings.diagnostics import Entry, Location, Role
+from fencepost.gate.workers.history import CONTEXT_STATEMENTS, History, innermost
+from fencepost.gate.workers.messages import describe_exit
+from fencepost.gate.workers.records import (
+    Disconnected,
+    Enqueued,
+    Exited,
+    OrphansKilled,
+    Prolonged,
+    Record,
+    Signaled,
+    Started,
+    ThreadDied,
+)
+from fencepost.program.worker_protocol import WorkerFailpointKind
+
+STATEMENT_WIDTH = 120
+MAX_STARTS = 3  # of a job that is duplicated without any fault, which may never end
+LONG_COLUMN_LIST = re.compile(r"(?<=^SELECT )(?:(?! FROM ).){40,}(?= FROM )", re.IGNORECASE)
+"""ORMs list every column, which would leave no room for the table and the condition."""
+
+FAULT_TEXTS: dict[type[Record], str] = {
+    OrphansKilled: "its child processes are killed",
+    Disconnected: "the response is lost",
+    Prolonged: "the job takes long",
+}
+
+
+class Timeline(NamedTuple):
+    """The columns and the rows of a timeline. A worker without any entry has no column."""
+
+    actors: list[str]
+    entries: list[Entry]
+
+
+def timeline_with_fault(history: History, jobs: Sequence[str], job: str | None, struck: int | None) -> Timeline:
+    """Return the timeline of a run with a fault at the step at position ``struck``. ``job`` is the affected job."""
+    victim = history.workers[0]
+    key_steps = history.starts_of(job)
+    if struck is not None:
+        key_steps.append(struck)
+        if history.steps[struck].kind is WorkerFailpointKind.JOB_DONE:
+            key_steps += [start for start in history.starts_of(history.steps[struck].subject) if start < struck]
+    shown = {*key_steps, *history.statements_after_fault()}
+    shown.update(statement for position in key_steps for statement in history.statements_before(position))
+    shown.update(
+        position
+        for position, step in history.steps.items()
+        if step.kind is WorkerFailpointKind.JOB_DONE and step.subject in jobs
+    )
+
+    writer = _Writer(history, jobs)
+    fault = history.position_of_fault()
+    omitted = 0  # counted only up to the fault: later, the number depends on how long the worker polls
+    for position, record in enumerate(history.records):
+        if omitted and (position in shown or position == fault):
+            writer.add(Role.NOTE, f"{counted(omitted, 'statement')} omitted", victim)
+            omitted = 0
+        if position in shown:
+            writer.add_step(position)
+        elif isinstance(record, Enqueued):
+            if job is None:  # such a job only shows whether the worker has stalled
+                writer.add_remark(f"job {record.job!r} is enqueued")
+        elif position not in history.steps:
+            writer.add_action(record)
+        elif position < fault and history.steps[position].is_statement:
+            omitted += 1
+    return writer.timeline()
+
+
+def timeline_without_fault(history: History, jobs: Sequence[str], job: str | None, crashed: int | None) -> Timeline:
+    """Return the timeline of concurrent workers: one job, and the last steps of a worker that crashed."""
+    shown = {position for position, step in history.steps.items() if not step.is_statement and step.subject == job}
+    starts = history.starts_of(job)
+    if later_starts := starts[MAX_STARTS:]:
+        shown = {position for position in shown if position < later_starts[0]}
+    shown.update(statement for start in starts[:MAX_STARTS] for statement in history.statements_before(start))
+    shown.update([position for position, step in history.steps.items() if step.worker == crashed][-CONTEXT_STATEMENTS:])
+
+    writer = _Writer(history, jobs)
+    if len(history.workers) > 1:
+        writer.add_remark(f"{len(history.workers)} workers start at the same time")
+    for position, record in enumerate(history.records):
+        if position in shown:
+            writer.add_step(position)
+        elif isinstance(record, Exited):
+            writer.add_action(record)
+    return writer.timeline()
+
+
+class _Writer:
+    """Turns records into entries."""
+
+    def __init__(self, history: History, jobs: Sequence[str]) -> None:
+        self._entries: list[Entry] = []  # until the columns are known, an actor is a ``Record.worker``
+        self._history = history
+        self._started_jobs: set[tuple[int, str]] = set()  # the starts that are shown, by worker and job
+        first, *between, last = jobs
+        self.add_remark(f"jobs {first!r} {'to' if between else 'and'} {last!r} are enqueued")
+
+    def timeline(self) -> Timeline:
+        actors = {entry.actor for entry in self._entries}
+        workers = [worker for worker in self._history.workers if worker in actors]
+        entries = [
+            entry if entry.actor is None else replace(entry, actor=workers.index(entry.actor))
+            for entry in self._entries
+        ]
+        return Timeline([self._history.name_of(worker) for worker in workers], entries)
+
+    def add(self, role: Role, text: str, worker: int, location: Location | None = None) -> None:
+        self._entries.append(Entry(role, text, worker, location))
+
+    def add_remark(self, text: str) -> None:
+        self._entries.append(Entry(Role.NOTE, text))
+
+    def add_step(self, position: int) -> None:
+        step = self._history.steps[position]
+        location = self._history.location_at(position)
+        if step.is_statement:
+            text = shorten(LONG_COLUMN_LIST.sub("...", step.subject), STATEMENT_WIDTH)
+            self.add(Role.ACCESS, text, step.worker, location)
+        elif step.kind is WorkerFailpointKind.JOB_START:
+            self._started_jobs.add((step.worker, step.subject))
+            self.add(Role.CALL, f"starts job {step.subject!r}", step.worker, location)
+        elif (step.worker, step.subject) in self._started_jobs:
+            self.add(Role.RESULT, f"completes job {step.subject!r}", step.worker)
+        else:
+            self.add(Role.CALL, f"runs job {step.subject!r}", step.worker, location)
+
+    def add_action(self, record: Record) -> None:
+        """Add a record that is not a step, if it is of interest."""
+        history = self._history
+        match record:
+            case Started(worker, delay_s) if worker != history.workers[0]:
+                when = f"{delay_s:g} s later" if delay_s else "immediately"
+                self.add_remark(f"{history.name_of(worker)} starts {when}")
+            case Signaled(worker, signal.SIGKILL):
+                self.add(Role.FAULT, "killed by SIGKILL", worker)
+            case Signaled(worker, signal.SIGSTOP):
+                self.add(Role.FAULT, "paused by SIGSTOP", worker)
+            case Signaled(worker, signal.SIGCONT):
+                self.add(Role.NOTE, "resumes", worker)
+            case Signaled(worker, number):
+                self.add(Role.FAULT, f"receives {number.name}", worker)
+            case OrphansKilled(worker) | Disconnected(worker) | Prolonged(worker):
+                self.add(Role.FAULT, FAULT_TEXTS[type(record)], worker)
+            case ThreadDied(worker, error_type, stack):
+                self.add(Role.CALL, f"a thread dies of {error_type}", worker, innermost(stack))
+            case Exited(worker, status) if self._is_notable(record):
+                self.add(Role.CALL, describe_exit(status), worker, history.location_of_crash(worker))
+            case _:
+                pass
+
+    def _is_notable(self, record: Exited) -> bool:
+        """Leave out an exit that the fault implies, and that of a worker that has just run out of jobs."""
+        if self._history.was_killed(record.worker):
+            return False
+        return record.status != 0 or self._history.had_fault(record.worker)

@@ -1,0 +1,195 @@
+"""The checks of a whole worker: in the end, each job must have completed as often as ``PROMISE`` says."""
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import assert_never
+
+import psutil
+
+from fencepost.base.errors import Unsupported
+from fencepost.gate.workers import messages
+from fencepost.gate.workers.baseline import UNSEEN_STORAGE, Baseline
+from fencepost.gate.workers.config import Guarantee
+from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.evidence import Evidence, Fault
+from fencepost.gate.workers.findings import (
+    JobForgotten,
+    JobLost,
+    JobNotReleased,
+    Problem,
+    SlowShutdown,
+    WorkerCrashed,
+    WorkerStalled,
+)
+from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, Run, new_directory, start_run
+from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
+from fencepost.gate.workers.target import WorkerTarget
+from fencepost.program import worker_events
+from fencepost.program.deployment import PausedWorker
+from fencepost.program.worker_protocol import JOB_NAMES
+from fencepost.storage.busy import is_busy_message
+
+CONCURRENT_WORKERS = 3
+MANY_JOBS_LIMIT_S = 20  # a worker that needs longer for its first two jobs gets only a few in ``check_together``
+CONCURRENT_LONG_JOBS = 5  # two rounds, the second of which leaves a worker idle
+
+
+def check_event(target: WorkerTarget, baseline: Baseline, directory: Path, event: Event, part: str) -> Evidence | None:
+    """Inject the event at the failpoint named ``part``. Return the evidence for a problem, or None if there is none.
+
+    ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
+    """
+    if part == UNSEEN_STORAGE:
+        raise Unsupported(messages.DRIVER_NOT_SEEN)
+    guarantee = target.config.guarantees[event]
+
+    def check(directory: Path, *, looks_for_stall: bool) -> Evidence | None:
+        with start_run(target, directory, FEW_JOBS, guarantee, baseline.traits) as run:
+            return _EventCheck(run, event, run.start_paused(event, part), looks_for_stall=looks_for_stall).run()
+
+    evidence = check(directory, looks_for_stall=True)
+    if evidence and isinstance(evidence.problem, WorkerStalled) and _stalls_anyway(target, baseline, directory):
+        return check(new_directory(directory), looks_for_stall=False)
+    return evidence
+
+
+def concurrent_jobs(baseline: Baseline) -> Sequence[str]:
+    """Return the jobs of ``check_together``."""
+    return JOB_NAMES[:CONCURRENT_LONG_JOBS] if baseline.traits.usual_s > MANY_JOBS_LIMIT_S else JOB_NAMES
+
+
+def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) -> Evidence | None:
+    """Let several workers run many jobs at full speed, to find races that no single failpoint shows.
+
+    ``directory`` is an unused scratch directory.
+    """
+    traits = baseline.traits
+    with start_run(target, directory, concurrent_jobs(baseline), target.config.guarantees[TOGETHER], traits) as run:
+        workers = [run.deployment.start_worker() for _ in range(CONCURRENT_WORKERS)]
+        # One worker may complete all jobs before the others start and crash, so do not end this wait early.
+        run.deployment.wait(traits.settle_s)
+        if traits.has_long_jobs:  # the last job runs while another worker is idle, and may take it over
+            run.deployment.wait(traits.settle_s, lambda: run.duplicated_job() is not None)
+
+        problems: list[Problem | None] = []
+        # While the workers repeat one long job, the others are only waiting for their turn.
+        if not (traits.has_long_jobs and run.duplicated_job()) and (job := _job_that_never_completes(run)):
+            problems.append(JobLost(job))
+        problems.append(run.duplicated_job())
+        problems.extend(_crash_of(run, worker) for worker in workers)
+        problems.append(run.repeated_job())
+        return _evidence(run, problems, fault=None) or baseline.duplicate
+
+
+def _job_that_never_completes(run: Run) -> str | None:
+    """Like ``Run.wait_for_owed_jobs``, but allow for workers that are all busy with long jobs."""
+    while job := run.wait_for_owed_jobs():
+        if not run.wait_for_long(lambda: run.owed_job() != job, run.target.config.lease_s, RECOVERY_S):
+            return job
+    return None
+
+
+def _stalls_anyway(target: WorkerTarget, baseline: Baseline, directory: Path) -> bool:
+    """Return whether the worker ignores new jobs even without a fault, as when it fetches jobs only at startup."""
+    with start_run(target, new_directory(directory), FEW_JOBS, Guarantee.AT_LEAST_ONCE, baseline.traits) as run:
+        worker = run.deployment.start_worker()
+        run.deployment.wait(baseline.traits.settle_s)
+        return has_stalled(run, worker)
+
+
+def _crash_of(run: Run, worker: psutil.Popen) -> WorkerCrashed | None:
+    status = worker.poll()
+    if not status:
+        return None
+    error = run.last_output(worker)
+    if is_busy_message(error):  # a lock timeout is expected under contention, and a supervisor would restart the worker
+        return None
+    return WorkerCrashed(run.deployment.index_of(worker), status, error)
+
+
+class _EventCheck:
+    """Injects an event into a paused worker, and then gives its successors time to complete the jobs."""
+
+    def __init__(self, run: Run, event: Event, worker: PausedWorker, *, looks_for_stall: bool) -> None:
+        self._run = run
+        self._event = event
+        self._worker = worker
+        self._config = run.target.config
+        self._delay: SlowShutdown | JobNotReleased | JobForgotten | None = None
+        self._loss: JobLost | None = None
+        self._looks_for_stall = looks_for_stall
+        self._stall: Evidence | None = None
+        self._fault = Fault(event, worker.failpoint)
+
+    def run(self) -> Evidence | None:
+        """Run the check to its end, and return the evidence for its most severe problem."""
+        self._inject()
+        if self._run.owed_job() and not self._run.duplicated_job():
+            self._allow_second_lease()
+        return (
+            _evidence(self._run, (self._loss, self._run.duplicated_job()), self._fault)
+            or self._stall
+            or _evidence(self._run, (self._delay, self._run.leftover()), self._fault)
+        )
+
+    def _inject(self) -> None:
+        deployment = self._run.deployment
+        match self._event:
+            case Event.KILLED:
+                worker_events.kill_worker(deployment, self._worker, self._config.lease_s)
+            case Event.STOPPED:
+                self._stop()
+            case Event.LIMITED:
+                worker_events.exceed_time_limit(deployment, self._worker, self._config.lease_s)
+            case Event.HELD_UP:
+                worker_events.pause_worker(deployment, self._worker, self._config.lease_s)
+            case Event.UNANSWERED:
+                self._disconnect()
+            case Event.SLOW:
+                raise ValueError("a slow job has a check of its own")
+            case _:
+                assert_never(self._event)
+
+    def _stop(self) -> None:
+        """Ask the worker to stop. It must exit in time, and leave no job waiting for its lease to expire."""
+        exits_in_time = worker_events.stop_worker(self._run.deployment, self._worker, self._config.stop_signal)
+        if not exits_in_time:
+            self._delay = SlowShutdown(worker_events.STOP_GRACE_S)
+        elif job := self._run.wait_for_owed_jobs():
+            self._delay = JobNotReleased(job)
+
+    def _disconnect(self) -> None:
+        """Break the connection. Until it exits, the worker must keep taking jobs: nothing else would replace it."""
+        run = self._run
+        run.deployment.disconnect(self._worker)
+        run.deployment.settle()
+        if self._looks_for_stall and has_stalled(run, self._worker.process):
+            self._stall = run.evidence(WorkerStalled(NEW_JOBS[0]), self._fault)
+        elif any(run.deployment.completions[job] for job in NEW_JOBS):
+            run.deployment.settle()  # let it acknowledge the new job before its lease expires
+        run.deployment.start_successor(self._config.lease_s)
+
+    def _allow_second_lease(self) -> None:
+        """Start one more worker a lease later, because some libraries recover a job in two steps.
+
+        A job that still does not complete counts as lost, unless killing the first worker releases it.
+        """
+        run = self._run
+        run.deployment.start_successor(self._config.lease_s)
+        # If the check has already found a problem, save the time of a long wait.
+        job = run.owed_job() if self._delay else run.wait_for_owed_jobs()
+        if job is None:
+            return
+        if not run.clock.moves_storage and not self._delay:
+            raise Unsupported(messages.CLOCK_CANNOT_BE_SET)
+        if self._worker.process.poll() is None:  # its heartbeat may be what keeps others from taking the job
+            worker_events.kill_worker(run.deployment, self._worker, self._config.lease_s)
+            self._delay = JobForgotten(job)
+        if run.incomplete_job() and run.clock.moves_storage and not run.duplicated_job():
+            self._loss = JobLost(job)
+
+
+def _evidence(run: Run, problems: Iterable[Problem | None], fault: Fault | None) -> Evidence | None:
+    """Return the evidence for the first of these problems that has occurred. They are ordered by severity."""
+    problem = next((problem for problem in problems if problem), None)
+    return run.evidence(problem, fault) if problem else None

@@ -1,0 +1,118 @@
+"""Guard the database drivers that can connect without Python's sockets, by wrapping their connect functions."""
+
+import contextlib
+import functools
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from itertools import zip_longest
+from typing import Any
+
+from fencepost.base.notices import Topic, post
+from fencepost.base.patching import patched
+from fencepost.program.imports import when_imported
+from fencepost.program.postgres_connect import Destination, Detour, intercept_connects
+from fencepost.storage.guard.addresses import DEFAULT_PORTS, Endpoint, ServerKind
+from fencepost.storage.guard.rules import guard
+
+_MYSQL_POSITIONAL = ("host", "user", "password", "database", "port", "unix_socket")
+"""The order of the positional parameters of a MySQL connection."""
+
+
+@contextlib.contextmanager
+def guarded() -> Iterator[None]:
+    """Check the connections of these drivers within the context, whenever they are imported."""
+    with (
+        intercept_connects(_check_postgres),
+        when_imported("MySQLdb.connections", functools.partial(_guard_mysql, "mysqlclient")),
+        when_imported("mariadb.connections", functools.partial(_guard_mysql, "mariadb")),
+        when_imported("mysql.connector.connection_cext", _guard_mysql_connector),
+        when_imported("apsw", _report_apsw),
+    ):
+        yield
+
+
+def _check_postgres(destination: Destination) -> Detour | None:
+    """Check every server that a driver may try, and send a connection to the storage through this process's proxy.
+
+    This includes the drivers that use Python's sockets: uvloop bypasses those, and a socket cannot change the database.
+    """
+    if not guard.is_watching:
+        return None
+    database = destination.database
+    password = None
+    endpoints = [guard.behind_proxy(endpoint) for endpoint in _postgres_endpoints(destination)]
+    if storage := guard.redirection(endpoints[0], database):
+        endpoints = [storage.endpoint]
+        database = storage.database
+        password = storage.password
+    for endpoint in endpoints:
+        guard.check_database(ServerKind.POSTGRES, endpoint, database=database)
+    proxy = guard.proxy_for(endpoints[0])
+    if proxy is None or proxy.port is None:
+        return None
+    return Detour(proxy.host, proxy.port, database, password)
+
+
+def _postgres_endpoints(destination: Destination) -> Iterator[Endpoint]:
+    """Yield each of the alternative servers that a destination names."""
+    if destination.socket_path:
+        yield Endpoint(destination.socket_path)
+        return
+    if destination.service:  # the service file may name any server, so use the name of the service as the host
+        yield Endpoint(destination.service)
+        return
+    ports = destination.port.split(",")
+    pairs = zip_longest(destination.hostaddr.split(","), destination.host.split(","))
+    for index, (address, host) in enumerate(pairs):
+        port = ports[min(index, len(ports) - 1)].strip()  # a single port applies to all hosts
+        number = int(port) if port.isdecimal() else DEFAULT_PORTS[ServerKind.POSTGRES]
+        yield Endpoint.of_postgres(address or host or "localhost", number)
+
+
+def _check_mysql(driver: str, host: str | None, port: int | str | None, unix_socket: str | None) -> None:
+    host = host or "localhost"
+    if unix_socket and host == "localhost":
+        endpoint = Endpoint(unix_socket)
+    else:
+        endpoint = Endpoint(host, int(port or DEFAULT_PORTS[ServerKind.MYSQL]))
+    guard.check_database(ServerKind.MYSQL, endpoint, unseen_driver=driver)
+
+
+def _guard_mysql(driver: str, connections: Any) -> AbstractContextManager[None]:
+    initialize = connections.Connection.__init__
+
+    @functools.wraps(initialize)
+    def checked(self: Any, *arguments: Any, **options: Any) -> None:
+        given = dict(zip(_MYSQL_POSITIONAL, arguments, strict=False)) | options
+        _check_mysql(driver, given.get("host"), given.get("port"), given.get("unix_socket"))
+        initialize(self, *arguments, **options)
+
+    return patched(connections.Connection, "__init__", checked)
+
+
+def _guard_mysql_connector(connection_cext: Any) -> AbstractContextManager[None]:
+    connection = connection_cext.CMySQLConnection
+    open_connection = connection._open_connection  # noqa: SLF001 - it runs after the option files are read
+
+    def checked(self: Any) -> None:
+        host = None if self.unix_socket else self.server_host
+        _check_mysql("mysql-connector-python", host, self.server_port, self.unix_socket)
+        open_connection(self)
+
+    return patched(connection, "_open_connection", checked)
+
+
+@contextlib.contextmanager
+def _report_apsw(apsw: Any) -> Iterator[None]:
+    """Report apsw as an unseen driver: it bypasses the module ``sqlite3``, where Fencepost intercepts statements."""
+
+    def report(connection: Any) -> None:
+        if connection.filename:  # not in memory
+            post(Topic.UNSEEN_DRIVER, "apsw")
+
+    apsw.connection_hooks.append(report)
+    try:
+        yield
+    finally:
+        if report in apsw.connection_hooks:  # the code under test may have replaced the hooks
+            apsw.connection_hooks.remove(report)

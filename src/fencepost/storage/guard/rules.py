@@ -1,0 +1,277 @@
+"""Decide whether a connection of the code under test is allowed, reported or refused.
+
+A *listener* is a server that the code under test runs in its own process. An *unseen driver* is a database driver
+whose statements Fencepost cannot intercept, so that it cannot inject faults between them.
+"""
+
+import contextlib
+import shlex
+import threading
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import NoReturn
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.notices import Topic, post
+from fencepost.base.patching import patched
+from fencepost.base.text import add_secret
+from fencepost.storage.guard import environment
+from fencepost.storage.guard.addresses import SCRATCH_PREFIX, Endpoint, ServerKind, ServerURL
+from fencepost.storage.guard.callers import calling_line
+from fencepost.storage.guard.policy import Policy
+
+_STORAGE_OPTIONS = {ServerKind.POSTGRES: "postgresql", ServerKind.REDIS: "redis"}
+"""The value of ``STORAGE`` with which a check file asks for each kind of server."""
+
+ProxyStarter = Callable[[ServerURL], Endpoint]
+"""Returns where the calling process's proxy for a server listens, and starts that proxy if necessary."""
+
+
+@dataclass
+class _Installation:
+    """Everything that the guard learns while it is installed."""
+
+    policy: Policy
+    storage: ServerURL | None = None
+    import_storage: ServerURL | None = None
+    owns_server: bool = False
+    listeners: set[Endpoint] = field(default_factory=set)
+    servers_by_proxy: dict[Endpoint, Endpoint] = field(default_factory=dict)
+    names_by_address: dict[str, str] = field(default_factory=dict)
+    layers: contextlib.ExitStack | None = None
+
+
+class _ThreadState(threading.local):
+    is_trusted = False
+
+
+class Guard:
+    """What this process may connect to. A fork inherits this state, and then switches to its own storage.
+
+    There is one instance, ``guard``, because what it protects exists once per process: the audit hooks, the socket
+    class, the drivers and the environment. The code under test calls their patches and cannot pass them a guard.
+    Besides, two guards would each refuse the storage of the other.
+
+    Outside of ``fencepost.storage.guard.installed``, the guard checks no connection and remembers nothing that it is
+    given.
+    """
+
+    def __init__(self) -> None:
+        self._installation: _Installation | None = None
+        self._in_setup = False
+        self._start_proxy: ProxyStarter | None = None
+        self._thread = _ThreadState()
+
+    def enforcing(self, policy: Policy) -> contextlib.AbstractContextManager[None]:
+        """Apply a policy within the context, starting without a storage. This patches no driver and no socket."""
+        return patched(self, "_installation", _Installation(policy))
+
+    def keep_alive(self, layers: contextlib.ExitStack) -> None:
+        """Keep a reference to the patches. Otherwise the garbage collector would undo them."""
+        if self._installation:
+            self._installation.layers = layers
+
+    @property
+    def is_installed(self) -> bool:
+        """Whether a policy is being enforced."""
+        return self._installation is not None
+
+    @property
+    def is_watching(self) -> bool:
+        """Whether the connections of the current thread are checked."""
+        return self._installation is not None and not self._thread.is_trusted
+
+    @property
+    def policy(self) -> Policy:
+        """What the user has allowed or forbidden."""
+        return self._installation.policy if self._installation else Policy()
+
+    @property
+    def storage(self) -> ServerURL | None:
+        """The server and the database that the code under test should use now."""
+        return self._installation.storage if self._installation else None
+
+    @property
+    def import_storage(self) -> ServerURL | None:
+        """The storage that the environment named while the check file was imported."""
+        return self._installation.import_storage if self._installation else None
+
+    @import_storage.setter
+    def import_storage(self, storage: ServerURL | None) -> None:
+        if self._installation:
+            self._installation.import_storage = storage
+
+    def use(self, storage: ServerURL, *, owns_server: bool) -> None:
+        """Point the code under test at this storage.
+
+        With ``owns_server``, it may use every database of the server. Otherwise it may use only the one in the URL.
+        """
+        if not self._installation:
+            return
+        if storage != self._installation.storage:
+            add_secret(storage.password)
+            environment.point_at(storage)
+        self._installation.storage = storage
+        self._installation.owns_server = owns_server
+
+    def trusted(self) -> contextlib.AbstractContextManager[None]:
+        """Do not check the connections of the current thread within the context, because they are Fencepost's own."""
+        return patched(self._thread, "is_trusted", value=True)
+
+    def allowing_unseen_drivers(self) -> contextlib.AbstractContextManager[None]:
+        """Let unseen drivers use the storage without being reported. Enter this only where no fault is injected."""
+        return patched(self, "_in_setup", value=True)
+
+    def proxying(self, start_proxy: ProxyStarter) -> contextlib.AbstractContextManager[None]:
+        """Send the PostgreSQL connections to the storage's server through a proxy within the context."""
+        return patched(self, "_start_proxy", start_proxy)
+
+    def proxy_for(self, endpoint: Endpoint) -> Endpoint | None:
+        """Return the proxy through which this process must reach an endpoint, or None if it connects directly."""
+        if self._start_proxy is None:
+            return None
+        for storage in self._storages():
+            if storage.endpoint.covers(endpoint):
+                with self.trusted():
+                    proxy = self._start_proxy(storage)
+                self.add_proxy(proxy, storage.endpoint)
+                return proxy
+        return None
+
+    def add_proxy(self, proxy: Endpoint, server: Endpoint) -> None:
+        """Treat the connections to a proxy like those to its server."""
+        if self._installation:
+            self._installation.servers_by_proxy[proxy] = server
+
+    def is_proxy(self, endpoint: Endpoint) -> bool:
+        """Return whether this endpoint was added as a proxy, in this process or before it was forked."""
+        return self._installation is not None and endpoint in self._installation.servers_by_proxy
+
+    def behind_proxy(self, endpoint: Endpoint) -> Endpoint:
+        """Return the server that a proxy leads to, and any other endpoint as it is.
+
+        The code under test can learn the address of a proxy from an open connection, and use it for another.
+        """
+        return self._installation.servers_by_proxy.get(endpoint, endpoint) if self._installation else endpoint
+
+    def add_listener(self, endpoint: Endpoint) -> None:
+        """Allow connections to a server that the code under test started itself."""
+        if self._installation:
+            self._installation.listeners.add(endpoint)
+
+    def remove_listener(self, endpoint: Endpoint) -> None:
+        """Undo ``add_listener``, if it was called for this endpoint."""
+        if self._installation:
+            self._installation.listeners.discard(endpoint)
+
+    def is_listener(self, endpoint: Endpoint) -> bool:
+        """Return whether the code under test started a server at this endpoint."""
+        if not self._installation:
+            return False
+        listeners = tuple(self._installation.listeners)  # a copy, since another thread may be adding one
+        return any(listener.covers(endpoint) for listener in listeners)
+
+    def remember_name(self, name: str, addresses: Iterable[str]) -> None:
+        """Record the IP addresses that a host name resolved to, because messages and ``--allow-host`` use the name."""
+        if self._installation:
+            self._installation.names_by_address.update(dict.fromkeys(addresses, name))
+
+    def name_of(self, host: str) -> str:
+        """Return the name that resolved to an IP address, or else the host itself."""
+        return self._installation.names_by_address.get(host, host) if self._installation else host
+
+    def redirection(self, endpoint: Endpoint, database: str) -> ServerURL | None:
+        """Return the current storage if a connection is aimed at the import's storage instead; otherwise None.
+
+        This happens when the code under test reads a URL from the environment during its import, and keeps it.
+        """
+        imported = self.import_storage
+        if not self.is_watching or imported is None or imported == self.storage:
+            return None
+        if imported.endpoint.covers(endpoint) and imported.database == database:
+            return self.storage
+        return None
+
+    def is_storage(self, endpoint: Endpoint) -> bool:
+        """Return whether this endpoint leads to the server of ``storage`` or of ``import_storage``."""
+        return any(storage.endpoint.covers(endpoint) for storage in self._storages())
+
+    def check_database(
+        self, kind: ServerKind, endpoint: Endpoint, *, database: str | None = None, unseen_driver: str | None = None
+    ) -> None:
+        """Raise ``ConfigError`` unless a database server is Fencepost's or allowed.
+
+        ``database`` is None if it is unknown. ``unseen_driver`` names the driver that connects, if Fencepost cannot see
+        its statements.
+        """
+        if not self.is_watching:
+            return
+        is_ours = self.is_storage(endpoint) and self._is_own_database(database)
+        if not is_ours and not self._is_local(endpoint):
+            if not self.policy.allows(endpoint):
+                self.refuse_database(kind, endpoint, database)
+            post(Topic.WARNING, f"--allow-host permits {kind} at {endpoint}, but its data is neither reset nor checked")
+        if unseen_driver and not (is_ours and self._in_setup):
+            post(Topic.UNSEEN_DRIVER, unseen_driver)
+
+    def check_other(self, endpoint: Endpoint, *, report: bool = True) -> None:
+        """Report a connection to something that is not a database; with ``--block-network``, raise ``ConfigError``."""
+        if not self.is_watching:
+            return
+        if self.is_storage(endpoint) or self._is_local(endpoint) or self.policy.allows(endpoint):
+            return
+        remedy = f"stub the calling function by listing it in EFFECTS, or pass {_allow_option(endpoint)}"
+        if self.policy.block_network:
+            self.refuse(f"{calling_line()}: blocked a connection to {endpoint} (--block-network); {remedy}")
+        if report:
+            post(
+                Topic.WARNING,
+                f"{calling_line()}: the code under test connects to {endpoint}, possibly thousands of times per run;"
+                f" {remedy} to allow the connection or --block-network to refuse it",
+            )
+
+    def refuse_database(
+        self, kind: ServerKind | None, endpoint: Endpoint, database: str | None = None, *, can_be_allowed: bool = True
+    ) -> NoReturn:
+        """Refuse a connection to a database. ``can_be_allowed`` says whether ``--allow-host`` would permit it."""
+        endpoint = environment.original_endpoint(endpoint)
+        refused = f"{kind or 'the server'} at {endpoint}"
+        if database:
+            refused = f"database {database} of {refused}"
+        remedy = self._how_to_reach_storage(kind)
+        if can_be_allowed:
+            remedy += f", or pass {_allow_option(endpoint)} to use that server anyway"
+        self.refuse(f"{calling_line()}: refused a connection to {refused}, which Fencepost does not own; {remedy}")
+
+    def refuse(self, message: str) -> NoReturn:
+        """End the run with this message, and raise it as a ``ConfigError``."""
+        post(Topic.REFUSED, message)  # raising is not enough: the code under test may catch the error and retry
+        raise ConfigError(message)
+
+    def _how_to_reach_storage(self, kind: ServerKind | None) -> str:
+        if kind is ServerKind.MYSQL:
+            return "MySQL is not supported, so use SQLite or PostgreSQL in the check file"
+        if self.storage and kind in (None, self.storage.kind):
+            return f"connect to the URL that open() receives (also in ${environment.URL_VARIABLES[self.storage.kind]})"
+        options = [_STORAGE_OPTIONS[kind]] if kind else _STORAGE_OPTIONS.values()
+        return f"set STORAGE = {' or '.join(map(repr, options))} in the check file to get a temporary server"
+
+    def _storages(self) -> list[ServerURL]:
+        return [storage for storage in (self.storage, self.import_storage) if storage is not None]
+
+    def _is_own_database(self, database: str | None) -> bool:
+        if database is None or (self._installation and self._installation.owns_server):
+            return True
+        return any(storage.database == database for storage in self._storages())
+
+    def _is_local(self, endpoint: Endpoint) -> bool:
+        """Return whether the endpoint is a listener, or a Unix socket in a scratch directory."""
+        is_in_scratch_directory = endpoint.is_unix and f"/{SCRATCH_PREFIX}" in endpoint.host
+        return is_in_scratch_directory or self.is_listener(endpoint)
+
+
+def _allow_option(endpoint: Endpoint) -> str:
+    return f"--allow-host {shlex.quote(str(endpoint))}"
+
+
+guard = Guard()

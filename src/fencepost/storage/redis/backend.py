@@ -1,0 +1,134 @@
+"""Makes each packet of commands a step, and each blocking command a wait in the scheduler."""
+
+import os
+import socket
+import weakref
+from collections.abc import Callable
+from typing import Protocol
+
+from fencepost.program.resp import RedisCommand, data_commands, encode_commands, split_commands
+from fencepost.schedules.actor import Actor, Backend, current_actor
+from fencepost.schedules.executions import Response
+from fencepost.schedules.footprints import OPAQUE
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.redis.blocking import BlockingCommand, blocking_command, may_block
+from fencepost.storage.redis.connection import AdminConnection
+from fencepost.storage.redis.footprints import CommandTable, as_reads, has_changed_nothing, key_accesses
+from fencepost.storage.redis.interceptor import describe_commands
+from fencepost.storage.redis.responses import execute_packet
+from fencepost.storage.redis.session import Session
+
+_WAITS_FOR_REPLICAS = (b"WAIT", b"WAITAOF")
+_PUBLISH = (b"PUBLISH", b"SPUBLISH")
+
+
+class ServerTime(Protocol):
+    """Sets the server's clock to Python's time."""
+
+    def sync(self) -> None:
+        """Let it run from there."""
+
+    def freeze(self) -> None:
+        """Stop it there."""
+
+
+class RedisBackend(Backend):
+    """The ``sender`` of the ``RedisInterceptor`` for the server at ``url``. Call ``close`` last."""
+
+    def __init__(self, url: ServerURL, server_time: ServerTime) -> None:
+        self._url = url
+        self._server_time = server_time
+        self._table = CommandTable(self._admin)
+        self._sessions: weakref.WeakKeyDictionary[socket.socket, Session] = weakref.WeakKeyDictionary()
+        self._admin_by_process: dict[int, AdminConnection] = {}
+        self._was_listening = False
+
+    def close(self) -> None:
+        for admin in self._admin_by_process.values():
+            admin.close()
+
+    def send(self, connection: socket.socket, packet: bytes, announce: Callable[[], None]) -> bool:
+        """Execute the packet, and return True, if it is an actor's."""
+        session = self._sessions.setdefault(connection, Session(self._url.database.encode()))
+        commands, _ = split_commands(packet)
+        actor = current_actor()
+        if actor is None:
+            for command in commands:
+                session.advance(command)
+            return False
+
+        if not commands:  # inline commands, which are not parsed
+            actor.touch([OPAQUE])
+            execute_packet(connection, packet, None, self._admin())
+        elif visible := data_commands(packet):
+            with actor.step(describe_commands(visible)):
+                announce()
+                self._execute_with_waits(actor, connection, commands)
+                actor.respond(Response())
+        else:  # a handshake, which only a new connection has
+            self._execute(actor, connection, commands)
+        return True
+
+    def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - part of the protocol
+        """Assume that an actor with a subscription has looked for messages, which can be about any key."""
+        if self._was_listening or self._is_listening():
+            actor.touch([OPAQUE])
+
+    def resume(self, actor: Actor) -> None:  # noqa: ARG002 - part of the protocol
+        self._was_listening = self._is_listening()
+
+    def _is_listening(self) -> bool:
+        return any(session.is_listening and connection.fileno() >= 0 for connection, session in self._sessions.items())
+
+    def _execute_with_waits(self, actor: Actor, connection: socket.socket, commands: list[RedisCommand]) -> None:
+        """Execute the commands together, except that others can run while one of them blocks."""
+        session = self._sessions[connection]
+        batch: list[RedisCommand] = []
+        for command in commands:
+            if may_block(command):
+                self._execute(actor, connection, batch)
+                batch = []
+                if not session.in_transaction and (blocking := blocking_command(command, self._table.keys(command))):
+                    batch.append(self._wait(actor, session, blocking))
+                    continue
+            batch.append(command)
+        self._execute(actor, connection, batch)
+
+    def _wait(self, actor: Actor, session: Session, blocking: BlockingCommand) -> RedisCommand:
+        """Wait as the server would, and return the command to send then."""
+        admin = self._admin()
+        while True:
+            self._server_time.freeze()
+            admin.execute("SELECT", session.database)
+            actor.touch(key_accesses(blocking.keys, writes=False))
+            if blocking.is_ready(admin):
+                return blocking.when_ready()
+            if not actor.wait_for_lock(can_time_out=blocking.can_time_out):
+                return blocking.after_timeout() if blocking.can_time_out else blocking.after_deadlock()
+
+    def _execute(self, actor: Actor, connection: socket.socket, commands: list[RedisCommand]) -> None:
+        if not commands:
+            return
+        session = self._sessions[connection]
+        effects = [session.advance(command) for command in commands]
+        names = {command[0].upper() for effect in effects for command in effect}
+        if names.isdisjoint(_WAITS_FOR_REPLICAS):
+            self._server_time.freeze()  # or a key could expire because an actor is slow
+        else:
+            self._server_time.sync()
+
+        # A response does not show that the subscribers have a message, too.
+        is_countable = not session.is_listening and names.isdisjoint(_PUBLISH)
+        count = len(commands) if is_countable else None
+        responses = execute_packet(connection, encode_commands(*commands), count, self._admin())
+        for index, effect in enumerate(effects):
+            accesses = {access for command in effect for access in self._table.accesses(command)}
+            has_failed = bool(responses) and has_changed_nothing(commands[index], responses[index])
+            actor.touch(as_reads(accesses) if has_failed else accesses)
+
+    def _admin(self) -> AdminConnection:
+        """Return a connection of this process. A fork cannot share its parent's."""
+        process = os.getpid()
+        if process not in self._admin_by_process:
+            self._admin_by_process[process] = AdminConnection(self._url)
+        return self._admin_by_process[process]

@@ -1,0 +1,83 @@
+"""A minimal Redis client, so that Fencepost works with whichever client library the user has, or none."""
+
+import os
+import socket
+from collections.abc import Sequence
+from typing import Any, Self
+
+from fencepost.program.resp import encode_commands
+from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.guard.rules import guard
+from fencepost.storage.redis.interceptor import send_unintercepted
+
+CONNECT_TIMEOUT_S = 10
+CRLF = b"\r\n"
+
+
+class RedisError(Exception):
+    """The server responded with an error."""
+
+
+class AdminConnection:
+    """A connection of Fencepost's own, which starts in database 0. Its commands are not failpoints.
+
+    A result is ``bytes``, an ``int``, None, or a list of those.
+    """
+
+    def __init__(self, url: ServerURL) -> None:
+        with guard.trusted():
+            self._socket = socket.create_connection((url.host, url.port), CONNECT_TIMEOUT_S)
+        self._socket.settimeout(None)
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # Avoid `makefile`: it calls `recv_into`, which a profiler would attribute to the code under test.
+        self._reader = os.fdopen(os.dup(self._socket.fileno()), "rb")
+        try:
+            if url.password:
+                self.execute("AUTH", url.user or "default", url.password)
+            self.execute("PING")  # fails while the server is still reading its log
+        except (OSError, RedisError):
+            self.close()
+            raise
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Close the connection, if it is open."""
+        self._reader.close()
+        self._socket.close()
+
+    def execute(self, *words: object) -> Any:
+        """Send one command, and return its result."""
+        (result,) = self.pipeline(words)
+        return result
+
+    def pipeline(self, *commands: Sequence[object]) -> list[Any]:
+        """Send the commands in one packet, and return their results."""
+        send_unintercepted(self._socket, encode_commands(*commands))
+        return [self._read_result() for _ in commands]
+
+    def _read_result(self) -> Any:
+        line = self._reader.readline()
+        value = line[1:].removesuffix(CRLF)
+        match line[:1]:
+            case b"":
+                raise ConnectionResetError("the server closed the connection")
+            case b"-":
+                raise RedisError(value.decode())
+            case b":":
+                return int(value)
+            case b"$":
+                return self._read_string(int(value))
+            case b"*":
+                return [self._read_result() for _ in range(int(value))]
+            case _:
+                return value
+
+    def _read_string(self, length: int) -> bytes | None:
+        if length < 0:
+            return None
+        return self._reader.read(length + len(CRLF))[:length]

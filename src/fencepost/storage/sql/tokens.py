@@ -1,0 +1,84 @@
+"""Splits SQL into statements and tokens. This is much faster than parsing, and enough for all but queries."""
+
+import re
+from enum import StrEnum, auto
+from functools import cache, lru_cache
+from typing import NamedTuple
+
+from fencepost.storage.sql.dialects import Dialect, lower
+
+_CACHED_TOKENS = 5_000
+
+
+class NotUnderstood(Exception):
+    """The statement may touch anything."""
+
+
+class Kind(StrEnum):
+    WORD = auto()
+    """A keyword or a name without quotes, in lower case."""
+    NAME = auto()
+    """A quoted name, without the quotes."""
+    STRING = auto()
+    """Its value."""
+    NUMBER = auto()
+    UNKNOWN_VALUE = auto()
+    """A parameter, or a string with escapes."""
+    SYMBOL = auto()
+
+
+class Token(NamedTuple):
+    kind: Kind
+    text: str
+
+    @property
+    def is_identifier(self) -> bool:
+        return self.kind is Kind.WORD or self.kind is Kind.NAME
+
+
+def split_statements(sql: str, dialect: Dialect) -> list[list[Token]]:
+    """Return the tokens of each statement that is not empty."""
+    statements: list[list[Token]] = [[]]
+    for match in _token_pattern(dialect).finditer(sql):
+        group = match.lastgroup or "invalid"
+        text = match[group]
+        if group == "string":
+            statements[-1].append(Token(Kind.STRING, text[1:-1].replace("''", "'")))
+        elif group == "unknown_value":
+            statements[-1].append(Token(Kind.UNKNOWN_VALUE, ""))
+        elif group == "semicolon":
+            statements.append([])
+        elif group != "comment":
+            statements[-1].append(_token(group, text, dialect))
+    return [tokens for tokens in statements if tokens]
+
+
+@cache
+def _token_pattern(dialect: Dialect) -> re.Pattern[str]:
+    letter = r"(?:[A-Za-z_]|[^\x00-\x7f])"
+    alternatives = (
+        rf"(?P<name>{dialect.quoted_name})",
+        rf"(?P<unknown_value>{dialect.special_string}|{dialect.parameter})",
+        rf"(?P<word>{letter}(?:[A-Za-z_0-9$]+|{letter})*+)",
+        r"(?P<string>'(?:[^']+|'')*+')",
+        r"(?P<number>\.?[0-9](?:[eE][+-][0-9]|[\w.])*)",
+        rf"(?P<symbol>::|[(),.:\[\]]|(?:(?!--|/\*){dialect.operator_character})+)",
+        # Whether comments nest depends on the dialect, so one that contains another is not understood.
+        rf"(?P<comment>{dialect.line_comment}|/\*(?:(?!/\*).)*?\*/|\Z)",
+        r"(?P<semicolon>;)",
+        r"(?P<invalid>.)",
+    )
+    return re.compile(rf"[ \t\n\r\f]*+(?:{'|'.join(alternatives)})", re.DOTALL)
+
+
+@lru_cache(_CACHED_TOKENS)
+def _token(group: str, text: str, dialect: Dialect) -> Token:
+    match group:
+        case "name":
+            quote = text[-1]
+            return Token(Kind.NAME, dialect.fold(text[1:-1].replace(quote * 2, quote)))
+        case "word":
+            return Token(Kind.WORD, lower(text))
+        case "invalid":
+            raise NotUnderstood
+    return Token(Kind(group), text)

@@ -1,0 +1,234 @@
+"""Makes each statement of ``sqlite3`` a step of the current actor."""
+
+import contextlib
+import gc
+import sqlite3
+import weakref
+from collections.abc import Iterator
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+
+from fencepost.schedules.actor import Actor, Backend, current_actor
+from fencepost.schedules.footprints import OPAQUE
+from fencepost.storage.sql.analyzer import Analyzer
+from fencepost.storage.sql.effects import Effects
+from fencepost.storage.sqlite import data
+from fencepost.storage.sqlite.calls import Call, CallHandler, Fetch, routed_to
+from fencepost.storage.sqlite.connections import RoutedConnection, is_open
+from fencepost.storage.sqlite.leftovers import Leftovers
+from fencepost.storage.sqlite.locks import Lock
+from fencepost.storage.sqlite.responses import Responder, is_busy_error
+from fencepost.storage.sqlite.session import Attempt, Session
+from fencepost.storage.sqlite.statements import Kind, Statement, classify, with_literals
+
+
+@dataclass(frozen=True, slots=True)
+class AnalyzedFile:
+    path: str
+    """As SQLite reports it: absolute, and without symbolic links."""
+    analyzer: Analyzer
+
+
+@contextlib.contextmanager
+def scheduled_sqlite() -> Iterator["SqliteBackend"]:
+    """Yield the backend for all connections that a ``SqliteInterceptor`` has opened, or opens within the context."""
+    backend = SqliteBackend()
+    with routed_to(backend):
+        yield backend
+
+
+class SqliteBackend(Backend, CallHandler):
+    """A fetch is no step: the lock that it releases counts for the actor's latest step.
+
+    So a query that is fetched at once is atomic, and one that is still unfinished at the next step keeps its lock.
+    """
+
+    def __init__(self) -> None:
+        self.analyzed: AnalyzedFile | None = None
+        """The database whose statements conflict by rows. In any other, a commit conflicts with every read."""
+        self.leftovers = Leftovers()
+        self._unpublished: set[Session] = set()
+        self._responder: Responder | None = None  # for the latest step
+        # The garbage collector would end these transactions at a time that no schedule repeats.
+        self._in_transaction: dict[Session, RoutedConnection] = {}
+
+    # For the actor
+
+    def catch_up(self, actor: Actor, *, finished: bool) -> None:
+        self._responder = None
+        if finished:
+            self._collect_abandoned_connections(actor)
+        while self._unpublished:
+            actor.touch(self._unpublished.pop().locks.publish())
+
+    def resume(self, actor: Actor) -> None:
+        """Do nothing: the locks of other actors show when SQLite calls the busy handler."""
+
+    def _collect_abandoned_connections(self, actor: Actor) -> None:
+        sessions = [session for session in list(self._in_transaction) if session.actor is actor]
+        references = {session: weakref.ref(self._in_transaction.pop(session)) for session in sessions}
+        if references:
+            gc.collect()  # a connection is in a cycle with its cache of statements
+        for session, reference in references.items():
+            if reference() is None:
+                session.locks.close()
+                self._unpublished.add(session)
+
+    # For the connections
+
+    def is_active(self) -> bool:
+        return current_actor() is not None
+
+    def is_unfinished(self, cursor: sqlite3.Cursor) -> bool:
+        session: Session | None = getattr(cursor.connection, "fencepost_session", None)
+        return session is not None and session.locks.is_unfinished(id(cursor))
+
+    def executing(self, call: Call) -> AbstractContextManager[None]:
+        actor = current_actor()
+        if actor is None or not is_open(call.connection):
+            earlier: Session | None = call.connection.fencepost_session
+            return earlier.used_by(None) if earlier else contextlib.nullcontext()
+        session = _session_of(call.connection, actor)
+        statement = classify(call.sql)
+        if session.is_private and not statement.changes_files:
+            return contextlib.nullcontext()
+        return self._scheduled(call, statement, session, actor)
+
+    @contextlib.contextmanager
+    def _scheduled(self, call: Call, statement: Statement, session: Session, actor: Actor) -> Iterator[None]:
+        if statement.journal_mode:
+            with session.used_by(actor):
+                if session.switches_wal(call.connection, statement.journal_mode):
+                    statement = Statement(Kind.OPAQUE)
+        is_step = session.is_step(statement.kind) or session.is_borrowed_by(actor)
+        text = with_literals(call.sql, call.parameters).strip() if is_step else ""
+
+        with actor.step(call.shown_as or text) if is_step else contextlib.nullcontext():
+            session = _session_of(call.connection, actor)  # another actor may have used the connection meanwhile
+            session.is_opaque |= statement.hides_locks
+            if is_step and (statement.kind is Kind.OPAQUE or session.is_opaque):
+                actor.touch([OPAQUE])
+            with session.used_by(actor), self._running(call, session, statement, text):
+                yield
+
+    @contextlib.contextmanager
+    def _running(self, call: Call, session: Session, statement: Statement, text: str) -> Iterator[None]:
+        """Follow a statement while it runs. It has a ``text`` if it is a step."""
+        connection = call.connection
+        attempt = session.attempt(connection, id(call.cursor or call), statement.kind)
+        effects = self._effects(session, text)
+        touched = self._data(session, effects, attempt)
+        responder = Responder(session.actor, call, statement.kind, effects) if text else None
+
+        if not session.is_private:
+            self.leftovers.add_connection(connection)
+        session.locks.start(attempt.key, attempt.locks)
+        self._unpublished.add(session)
+        has_rows = False
+        try:
+            with session.calling(connection, attempt):
+                yield
+        except BaseException as error:
+            if is_open(connection):
+                session.failed(connection, attempt, touched, was_busy=is_busy_error(error))
+                if responder:
+                    responder.failed(connection, error)
+            raise
+        else:
+            has_rows = bool(attempt.locks) and call.cursor is not None and call.cursor.description is not None
+            session.succeeded(connection, attempt, touched, is_batch=call.is_batch)
+            if statement.changes_files:
+                session.find_files(connection)
+            if responder:
+                responder.succeeded(call)
+                self._responder = responder
+        finally:
+            if has_rows and call.cursor is not None:
+                self.leftovers.add_cursor(call.cursor)
+            else:
+                session.locks.finish(attempt.key)
+            self._account_for(session, connection)
+
+    @contextlib.contextmanager
+    def fetching(self, fetch: Fetch) -> Iterator[None]:
+        connection = fetch.connection
+        session: Session = connection.fencepost_session
+        key = id(fetch.cursor)
+        actor = current_actor()
+        if actor is None or not session.actor.is_controlled or not is_open(connection):
+            yield
+            if fetch.is_last:
+                session.locks.finish(key)
+            return
+
+        responder = self._responder if self._responder and self._responder.is_for(fetch.cursor) else None
+        try:
+            with session.used_by(actor), session.calling(connection, session.continuation(connection, key)):
+                yield
+        except sqlite3.Error as error:
+            if not connection.in_transaction:
+                session.locks.end_transaction()
+            if responder:
+                responder.failed(connection, error)
+            raise
+        else:
+            if responder:
+                responder.fetched(fetch)
+        finally:
+            session.locks.advance(key)
+            if fetch.is_last:
+                session.locks.finish(key)
+            self._account_for(session, connection)
+
+    @contextlib.contextmanager
+    def closing(self, connection: RoutedConnection) -> Iterator[None]:
+        """Close as with a ROLLBACK. The locks of an unfinished cursor outlast its connection."""
+        actor = current_actor()
+        session = _session_of(connection, actor) if actor and is_open(connection) else None
+        if actor is None or session is None or not (session.is_step(Kind.ROLLBACK) or session.is_opaque):
+            yield
+            return
+        call = Call(connection, "ROLLBACK")
+        with actor.step("close()"), session.used_by(actor):
+            effects = self._effects(session, call.sql)
+            yield
+            session.locks.end_transaction()
+            self._account_for(session, connection)
+            actor.touch([OPAQUE] if session.is_opaque else [])
+            Responder(actor, call, Kind.ROLLBACK, effects).succeeded(call)
+
+    def _account_for(self, session: Session, connection: RoutedConnection) -> None:
+        if session.locks.held_by_transaction:
+            self._in_transaction[session] = connection
+        else:
+            self._in_transaction.pop(session, None)
+        if session.locks.has_unfinished_statements:
+            self._unpublished.add(session)  # they may be finished before the next step
+        else:
+            self._unpublished.discard(session)
+            session.actor.touch(session.locks.publish())
+
+    def _effects(self, session: Session, text: str) -> Effects | None:
+        if not text or self.analyzed is None or self.analyzed.path not in session.locks.files:
+            return None
+        effects = self.analyzed.analyzer.effects(text)
+        if effects.changes_schema:
+            self.analyzed.analyzer.distrust_catalog()
+            session.actor.touch([OPAQUE])
+        return effects
+
+    def _data(self, session: Session, effects: Effects | None, attempt: Attempt) -> data.Data:
+        writes = Lock.RESERVED in attempt.locks
+        if attempt.kind not in (Kind.READ, Kind.WRITE, Kind.MAY_WRITE, Kind.OPAQUE):
+            return data.Data()
+        if effects is None:
+            return data.whole_files(session.locks.files, writes=writes)
+        return data.rows(effects, writes=writes) if session.has_one_database else data.everything(writes=writes)
+
+
+def _session_of(connection: RoutedConnection, actor: Actor) -> Session:
+    session: Session | None = connection.fencepost_session
+    if session is None or not session.actor.is_controlled:
+        # It starts afresh, so that no footprint depends on an earlier execution.
+        session = connection.fencepost_session = Session(connection, actor)
+    return session

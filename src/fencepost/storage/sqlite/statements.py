@@ -1,0 +1,171 @@
+"""Tells from the first words of a statement which locks it needs. Unlike its rows, that takes no parser."""
+
+import functools
+import math
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from fencepost.storage.sql.quoting import string_literal
+
+MAX_LITERAL_LENGTH = 200
+"""A longer value remains a placeholder."""
+
+_COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
+_QUOTED = r"""'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]"""
+_TOKEN = re.compile(rf"{_COMMENT}|({_QUOTED}|\w+|[=(])", re.DOTALL)
+_PLACEHOLDER = re.compile(rf"{_COMMENT}|{_QUOTED}|\w[\w$]*|(\?\d*|[:@$]\w+)", re.DOTALL)
+
+_CHANGES_ROWS = frozenset({"INSERT", "UPDATE", "DELETE", "REPLACE"})
+_READING_PRAGMAS = frozenset(
+    {
+        *("DATA_VERSION", "FOREIGN_KEY_CHECK", "FOREIGN_KEY_LIST", "FREELIST_COUNT", "INDEX_INFO", "INDEX_LIST"),
+        *("INDEX_XINFO", "INTEGRITY_CHECK", "PAGE_COUNT", "QUICK_CHECK", "TABLE_INFO", "TABLE_LIST", "TABLE_XINFO"),
+    }
+)
+_STORED_PRAGMAS = frozenset({"APPLICATION_ID", "AUTO_VACUUM", "SCHEMA_VERSION", "USER_VERSION"})
+_WRITING_PRAGMAS = frozenset({"INCREMENTAL_VACUUM", "OPTIMIZE"})
+
+
+class Kind(Enum):
+    LOCAL = auto()
+    """No other connection can tell when it runs: a deferred BEGIN, a savepoint, most pragmas, ``SELECT 1``."""
+    READ = auto()
+    WRITE = auto()
+    """It changes rows, so it takes the write lock even if it matches none."""
+    MAY_WRITE = auto()
+    """For example, ``CREATE TABLE IF NOT EXISTS``."""
+    BEGIN_IMMEDIATE = auto()
+    BEGIN_EXCLUSIVE = auto()
+    COMMIT = auto()
+    RELEASE = auto()
+    """It commits if its savepoint has begun the transaction."""
+    ROLLBACK = auto()
+    OPAQUE = auto()
+    """It has rules of its own, as a checkpoint does, or is not understood."""
+
+
+@dataclass(frozen=True, slots=True)
+class Statement:
+    kind: Kind
+    changes_files: bool = False
+    """Whether the connection may have other databases afterwards: attached ones, or that of temporary tables."""
+    journal_mode: str | None = None
+    """The mode that it sets, in upper case."""
+    hides_locks: bool = False
+    """Whether the locks of the connection no longer follow from its statements afterwards."""
+
+
+@functools.lru_cache(maxsize=1024)
+def classify(sql: str) -> Statement:
+    words = [token.upper() for token in _TOKEN.findall(sql) if token]
+    match words:
+        case ["PRAGMA", *rest]:
+            return _classify_pragma([word.strip("'\"`[]") for word in rest])
+        case ["ATTACH" | "DETACH", *_]:
+            return Statement(Kind.LOCAL, changes_files=True)
+        case ["CREATE", *_]:
+            return Statement(Kind.MAY_WRITE, changes_files=True)
+        case ["BLOBOPEN"]:
+            return Statement(Kind.OPAQUE, hides_locks=True)
+        case _:
+            return Statement(_kind_of(words))
+
+
+def _kind_of(words: list[str]) -> Kind:  # noqa: C901 - a table of cases
+    match words:
+        case ["BEGIN", "IMMEDIATE", *_]:
+            return Kind.BEGIN_IMMEDIATE
+        case ["BEGIN", "EXCLUSIVE", *_]:
+            return Kind.BEGIN_EXCLUSIVE
+        case [] | ["BEGIN" | "SAVEPOINT" | "EXPLAIN", *_]:
+            return Kind.LOCAL
+        case ["COMMIT" | "END", *_]:
+            return Kind.COMMIT
+        case ["RELEASE", *_]:
+            return Kind.RELEASE
+        case ["ROLLBACK", *rest]:
+            return Kind.LOCAL if "TO" in rest else Kind.ROLLBACK
+        case [verb, *_] if verb in _CHANGES_ROWS:
+            return Kind.WRITE
+        case ["WITH", *rest] if not _CHANGES_ROWS.isdisjoint(rest):  # but REPLACE is also a function
+            return Kind.MAY_WRITE
+        case ["SELECT" | "VALUES" | "WITH", *rest]:
+            return Kind.READ if "FROM" in rest or "IN" in rest else Kind.LOCAL  # IN may name a table
+        case ["DROP" | "ALTER" | "ANALYZE" | "REINDEX", *_]:
+            return Kind.MAY_WRITE
+        case _:
+            return Kind.OPAQUE
+
+
+def _classify_pragma(words: list[str]) -> Statement:
+    end = next((index for index, word in enumerate(words) if word in ("=", "(")), len(words))
+    name = words[end - 1] if end else ""  # a schema may come before it
+    value = words[end + 1] if end + 1 < len(words) else None
+
+    if name in _WRITING_PRAGMAS or (name in _STORED_PRAGMAS and value is not None):
+        return Statement(Kind.MAY_WRITE)
+    if name in _READING_PRAGMAS or name in _STORED_PRAGMAS:
+        return Statement(Kind.READ)
+    if name == "WAL_CHECKPOINT":
+        return Statement(Kind.OPAQUE)
+    journal_mode = value if name == "JOURNAL_MODE" else None
+    return Statement(Kind.LOCAL, journal_mode=journal_mode, hides_locks=(name, value) == ("LOCKING_MODE", "EXCLUSIVE"))
+
+
+def with_literals(sql: str, parameters: object) -> str:
+    """Return a statement with the values of its parameters. One that needs an adapter remains a placeholder."""
+    if not isinstance(parameters, tuple | list | dict) or not parameters:
+        return sql  # to look into any other container would run code of the user's
+    pieces = []
+    position = 0
+    for start, end, number, name in _placeholders(sql):
+        literal = _literal(parameters, number, name)
+        if literal is not None:
+            space = " " if sql[start - 1 : start].isalnum() or sql[start - 1 : start] == "-" else ""
+            pieces += [sql[position:start], space, literal, " " if sql[end : end + 1].isalnum() else ""]
+            position = end
+    return "".join(pieces) + sql[position:]
+
+
+@functools.lru_cache(maxsize=1024)
+def _placeholders(sql: str) -> list[tuple[int, int, int, str]]:
+    """Return the start, the end, the number and the name of each placeholder, as SQLite numbers them."""
+    placeholders = []
+    numbers: dict[str, int] = {}
+    highest = 0
+    for match in _PLACEHOLDER.finditer(sql):
+        text = match[1]
+        if text is None:
+            continue
+        if text == "?":
+            number = highest + 1
+        elif text.startswith("?"):
+            number = int(text[1:])
+        else:
+            number = numbers.setdefault(text, highest + 1)
+        highest = max(highest, number)
+        placeholders.append((match.start(), match.end(), number, text[1:]))
+    return placeholders
+
+
+def _literal(parameters: Sequence[object] | Mapping[str, object], number: int, name: str) -> str | None:
+    if isinstance(parameters, Mapping):
+        return _as_literal(parameters[name]) if name in parameters else None
+    return _as_literal(parameters[number - 1]) if 0 < number <= len(parameters) else None
+
+
+def _as_literal(value: object) -> str | None:
+    # A subclass may have an adapter, so only the exact types count.
+    if value is None:
+        return "NULL"
+    if type(value) is bool or (type(value) is int and value.bit_length() <= 64):
+        return str(int(value))
+    if type(value) is float and math.isfinite(value):
+        return repr(value)
+    if type(value) is str and len(value) <= MAX_LITERAL_LENGTH and "\0" not in value:
+        return string_literal(value)
+    if type(value) is bytes and len(value) <= MAX_LITERAL_LENGTH:
+        return f"x'{value.hex()}'"
+    return None

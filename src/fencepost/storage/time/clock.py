@@ -1,0 +1,251 @@
+"""The time of day as the code under test reads it: frozen, and moved only by waits and sleeps.
+
+This module sets Python's time of day. SQLite's clock (``sqlite.clock``), the timestamps of files (``files.times``) and
+the clocks of servers (``server_clock``) follow it. Monotonic clocks keep running, and also count the sleeps that were
+skipped (``monotonic``).
+"""
+
+import contextlib
+import functools
+import importlib
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from datetime import UTC, datetime
+from types import FrameType, ModuleType
+from typing import TYPE_CHECKING, Any
+
+from fencepost.base.patching import like_builtin, patched
+from fencepost.program.call_sites import call_stack
+from fencepost.schedules.actor import current_actor
+from fencepost.storage.interception.base import Interceptor
+from fencepost.storage.interception.failpoints import report_blocked
+from fencepost.storage.time.monotonic import MonotonicClocks, advance_loop_time
+from fencepost.storage.time.running_calls import Peers, RunningCalls, has_other_tasks, helpers
+from fencepost.storage.time.sleeps import Company, Sleep, Sleeper
+
+if TYPE_CHECKING:
+    import asyncio
+
+START = datetime(2030, 1, 1, tzinfo=UTC).timestamp()
+"""The time at which every scenario begins."""
+
+# `asyncio.sleep` schedules this private function of asyncio, and no other timer does.
+_ASYNC_SLEEP_CALLBACK = "_set_result_unless_cancelled"
+
+
+@functools.cache
+def import_time_machine() -> ModuleType:
+    """Import ``time_machine`` without its optional import of pytest, which takes ten times as long as the rest.
+
+    Other projects avoid that cost, too: https://github.com/python-pendulum/pendulum/pull/926
+    """
+    if "pytest" in sys.modules:
+        return importlib.import_module("time_machine")
+    sys.modules["pytest"] = None  # type: ignore[assignment]  # makes `import pytest` raise ImportError
+    try:
+        return importlib.import_module("time_machine")
+    finally:
+        del sys.modules["pytest"]
+
+
+class _ThreadState(threading.local):
+    """Sleeps are skipped per thread: the background threads of a library keep sleeping in real time."""
+
+    sleeper: Sleeper | None = None  # None unless this thread skips its sleeps
+    call_depth = 0
+
+
+class _InCall:
+    """Lists this thread as running a call. Not a generator, whose ``next`` would count as a moment of the call."""
+
+    def __init__(self, calls: RunningCalls, thread: _ThreadState, sleeper: Sleeper | None) -> None:
+        self._calls = calls
+        self._thread = thread
+        self._sleeping = patched(thread, "sleeper", sleeper)
+
+    def __enter__(self) -> None:
+        self._sleeping.__enter__()
+        self._thread.call_depth += 1
+        self._calls.set_awake(is_awake=True)
+
+    def __exit__(self, *_: object) -> None:
+        self._thread.call_depth -= 1
+        self._calls.set_awake(is_awake=self._thread.call_depth > 0)
+        self._sleeping.__exit__()
+
+
+class VirtualClock(Interceptor):
+    """Controls the time of day of this process. It also intercepts ``time.sleep`` and the monotonic clocks."""
+
+    def __init__(self) -> None:
+        self.storage_lag_s: float = 0
+        """How far the storage's clock is behind Python's.
+
+        A check file with a ``wait`` function ages its stored data itself. The storage's clock must then leave those
+        waits out, or they would count twice.
+        """
+        self._time_machine = import_time_machine()  # here, so that forked processes need not import it again
+        self._traveller: Any = None  # time_machine's handle on the frozen time; its class depends on the version
+        self._before_advance: Callable[[], None] | None = None
+        self._real_sleep = time.sleep
+        self._thread = _ThreadState()
+        self._monotonic = MonotonicClocks()
+        self._calls = RunningCalls()
+        self._has_outside_holder = False
+
+    @contextlib.contextmanager
+    def installed(self) -> Iterator[None]:
+        """Replace ``time.sleep`` and the monotonic clocks within the context, for ``skipping_sleeps``."""
+
+        @functools.wraps(self._real_sleep)
+        def sleep(seconds: float) -> None:
+            sleeper = self._thread.sleeper
+            if sleeper is None or seconds < 0:  # the latter must raise its usual error
+                self._real_sleep(seconds)
+            else:
+                self._sleep(self._plan_sleep(sleeper, seconds))
+
+        with patched(time, "sleep", like_builtin(sleep)), self._monotonic.installed():
+            yield
+
+    @contextlib.contextmanager
+    def frozen(self) -> Iterator[None]:
+        """Stop the time of day at ``START`` within the context. Contexts may be nested.
+
+        The processes that are forked within the context take each other into account when they sleep.
+        """
+        self._monotonic.detach()
+        with (
+            self._time_machine.travel(START, tick=False) as traveller,
+            patched(self, "_traveller", traveller),
+            patched(self, "_calls", RunningCalls()),
+        ):
+            yield
+
+    @property
+    def is_frozen(self) -> bool:
+        """Whether this clock decides the time of day, which is the case within ``frozen``."""
+        return self._traveller is not None
+
+    def now(self) -> float:
+        """Return the time of day that the code under test sees, in seconds since the epoch."""
+        return time.time()
+
+    def real_ns(self) -> int:
+        """Return the time of day of the operating system, in nanoseconds since the epoch."""
+        if not self.is_frozen:
+            return time.time_ns()  # the escape hatch works only during a travel
+        real_ns: int = self._time_machine.escape_hatch.time.time_ns()
+        return real_ns
+
+    def move_to(self, timestamp: float) -> None:
+        """Set the frozen clock, forwards or backwards."""
+        self._traveller.move_to(timestamp)
+
+    def advance(self, seconds: float) -> None:
+        """Let time pass on the frozen clock."""
+        if self._before_advance is not None:
+            self._before_advance()
+        self._traveller.shift(seconds)
+
+    def advance_monotonic(self, seconds: float) -> None:
+        """Let time pass on the monotonic clocks, in this process and its forks."""
+        self._monotonic.advance(seconds)
+
+    def before_advance(self, callback: Callable[[], None]) -> AbstractContextManager[None]:
+        """Call ``callback`` within the context each time that time is about to pass."""
+        return patched(self, "_before_advance", callback)
+
+    def on_reading(self, callback: Callable[[FrameType], None]) -> AbstractContextManager[None]:
+        """Call ``callback`` within the context before each reading of the frozen clock, with the reader's frame."""
+        frozen_ns = self._traveller.time_ns
+
+        def time_ns() -> int:
+            frame = sys._getframe(1)  # noqa: SLF001 - documented
+            while frame.f_back and frame.f_globals is vars(self._time_machine):
+                frame = frame.f_back
+            callback(frame)
+            return int(frozen_ns())
+
+        return patched(self._traveller, "time_ns", time_ns)  # see ``run_since``
+
+    def run_since(self, real_ns: int) -> None:
+        """Let the frozen clock run at real speed, as if it had been started at the real time ``real_ns``.
+
+        Processes that pass the same value agree on the time, and so on which of their calls came first.
+        """
+        traveller = self._traveller
+        frozen_ns = type(traveller).time_ns
+
+        def running_ns() -> int:
+            return int(frozen_ns(traveller)) + self.real_ns() - real_ns
+
+        # time_machine's own `tick=True` starts at the first reading, which is different in each process. So override
+        # the method that all of its clocks read. The override ends with the traveller.
+        traveller.time_ns = running_ns
+
+    def skipping_sleeps(
+        self, longest_s: float, *, is_operation: bool = True, on_endless_wait: Callable[[], object] | None = None
+    ) -> AbstractContextManager[None]:
+        """Run a call within the context, whose sleeps advance the frozen clock; see ``sleeps``.
+
+        Unless the call waits for somebody else, a sleep takes at most ``longest_s`` of real time.
+        """
+        sleeper = Sleeper(longest_s=longest_s, is_operation=is_operation, on_endless_wait=on_endless_wait)
+        return _InCall(self._calls, self._thread, sleeper if self.is_frozen else None)
+
+    def keeping_sleeps(self) -> AbstractContextManager[None]:
+        """Run a call within the context whose sleeps are real. Other calls do not skip their wait for it."""
+        return _InCall(self._calls, self._thread, sleeper=None)
+
+    def holding_a_lock(self) -> AbstractContextManager[None]:
+        """Tell the calls within the context that Fencepost itself holds a lock, and will release it if they wait."""
+        return patched(self, "_has_outside_holder", value=True)
+
+    def skip_async_sleeps(self, loop: "asyncio.AbstractEventLoop", task: "asyncio.Future[Any]") -> None:
+        """Extend ``skipping_sleeps`` to ``asyncio.sleep`` in one task. Other tasks keep sleeping in real time.
+
+        This patches only ``loop``, which must belong to Fencepost. For each loop, only the latest task is affected.
+        """
+        real_call_later = type(loop).call_later
+
+        def call_later(delay: float, callback: Callable[..., object], *args: object, **kwargs: Any) -> object:
+            sleeper = self._thread.sleeper
+            is_sleep = getattr(callback, "__name__", "") == _ASYNC_SLEEP_CALLBACK
+            if is_sleep and sleeper is not None and sys.modules["asyncio"].current_task(loop) is task:
+                sleep = self._plan_sleep(sleeper, delay)
+                delay = sleep.real_s if has_other_tasks() else 0  # blocking the loop would keep them from running
+                advance_loop_time(loop, self._sleep(replace(sleep, real_s=sleep.real_s - delay)))
+            return real_call_later(loop, delay, callback, *args, **kwargs)
+
+        with contextlib.suppress(AttributeError):  # the methods of uvloop's loop are read-only
+            loop.call_later = call_later  # type: ignore[method-assign, assignment]
+
+    def _plan_sleep(self, sleeper: Sleeper, seconds: float) -> Sleep:
+        report_blocked()  # a call that sleeps is usually about to retry a lock
+        actor = current_actor()
+        if actor:
+            actor.note_sleep()
+        rivals = Peers.IDLE if self._has_outside_holder else self._calls.others()
+        takes_turns = self._has_outside_holder or actor is not None
+        company = Company(rivals=rivals, helpers=helpers(), takes_turns=takes_turns)
+        return sleeper.plan(seconds, call_stack(), company)
+
+    def _sleep(self, sleep: Sleep) -> float:
+        """Carry out a sleep, and return how far that has moved the monotonic clocks."""
+        started = self.now()
+        # If all calls wait, as for the lock of a killed process, they must not hold each other up.
+        self._calls.set_awake(is_awake=not (sleep.is_waiting and sleep.real_s))
+        try:
+            self._real_sleep(sleep.real_s)
+        finally:
+            self._calls.set_awake(is_awake=True)
+        elapsed = self.now() - started  # another client may have advanced the clock, or it may be running
+        self.advance(max(0.0, sleep.virtual_s - elapsed))
+        skipped_s = sleep.virtual_s - sleep.real_s if sleep.moves_monotonic_clocks else 0
+        self._monotonic.advance(skipped_s)
+        return skipped_s

@@ -1,0 +1,20 @@
+"""The rules for a lock cope with any history."""
+
+import pytest
+
+from fencepost.findings.traces import CallTrace
+from fencepost.gate.diagnosis.evidence import Evidence
+from fencepost.gate.diagnosis.locks import explain_holders
+from fencepost.gate.violations.problems import WrongResult
+from fencepost.gate.violations.violation import LockHolders, Violation
+from fencepost.model.base import Call
+from fencepost.model.history import Operation
+
+pytestmark = pytest.mark.unit
+
+
+def test_an_incorrect_result_of_the_very_first_call_is_explained():
+    lock = LockHolders("enter", "leave", refused=False)
+    first = Operation(Call("enter"), result=False, trace=CallTrace())
+    evidence = Evidence(Violation(WrongResult(first, (True,)), steps=[first], layout=lock))
+    assert explain_holders(evidence, None, lock).message == "enter() returns a wrong result"

@@ -1,0 +1,138 @@
+"""A check file without a model is compared with what it does without faults."""
+
+import pytest
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.runner import Check, Runner, RunSettings, Status
+from tests.check_files import run_check, run_checks, write_check_file
+
+OPEN = """
+import sqlite3, time
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None)
+    con.execute("CREATE TABLE IF NOT EXISTS jobs (id INTEGER PRIMARY KEY AUTOINCREMENT, text, at)")
+    return con
+"""
+ADD = """
+def add(con, text: str):
+    con.execute("INSERT INTO jobs (text, at) VALUES (?, ?)", (text, time.time()))
+"""
+ATOMIC_TAKE = """
+def take(con):
+    return con.execute("DELETE FROM jobs WHERE id = (SELECT min(id) FROM jobs) RETURNING id, text, at").fetchone()
+"""
+RACY_TAKE = """
+def take(con):
+    row = con.execute("SELECT id, text FROM jobs WHERE id = (SELECT min(id) FROM jobs)").fetchone()
+    if row:
+        con.execute("DELETE FROM jobs WHERE id = ?", row[:1])
+    return row
+"""
+CLAIM_AND_DONE = """
+def claim(con):
+    return con.execute("SELECT id FROM jobs WHERE at > 0 ORDER BY id LIMIT 1").fetchone()
+
+def done(con, claim):
+    return con.execute("DELETE FROM jobs WHERE id = ?", claim).rowcount == 1
+"""
+SERIAL_IDS = """
+import psycopg
+
+def open(url):
+    con = psycopg.connect(url, autocommit=True)
+    con.execute("CREATE TABLE IF NOT EXISTS jobs (id serial PRIMARY KEY, text text)")
+    return con
+
+def add(con, text: str):
+    con.execute("INSERT INTO jobs (text) VALUES (%s)", (text,))
+
+def all(con):
+    return con.execute("SELECT id, text FROM jobs ORDER BY id").fetchall()
+"""
+QUEUE = OPEN + ADD + ATOMIC_TAKE
+
+
+def quick(technique, part):
+    return Check(technique, part, seed=1, effort=0.2)
+
+
+ANSWERS = quick("answers", "all")
+
+
+@pytest.mark.slow
+def test_two_clients_that_take_the_same_job_are_found(tmp_path):
+    result = run_check(write_check_file(tmp_path, OPEN + ADD + RACY_TAKE), quick("interleave", "take"))
+    assert result.status is Status.FAILED
+    assert (
+        result.message
+        == "take() checks the table 'jobs' and then writes, but a concurrent take() changes it in between"
+    )
+
+
+@pytest.mark.slow
+def test_a_correct_queue_passes_although_its_results_hold_timestamps(tmp_path):
+    checks = [quick(technique, "take") for technique in ("blocked", "interleave", "interrupt", "kill", "syscalls")]
+    checks += [quick("crowd", "1"), quick("power_cut", "1")]
+    results = run_checks(write_check_file(tmp_path, QUEUE), *checks)
+    assert [result.message for result in results if result.failed] == []
+    assert all(result.stats for result in results)
+
+
+@pytest.mark.slow
+def test_a_server_may_skip_serial_numbers_after_a_crash(tmp_path):
+    results = run_checks(write_check_file(tmp_path, SERIAL_IDS), quick("server", "add"), quick("kill", "add"))
+    assert [(result.status, result.message) for result in results] == [(Status.PASSED, ""), (Status.PASSED, "")]
+
+
+def test_a_parameter_with_the_name_of_an_operation_receives_its_result(tmp_path):
+    table = run_check(write_check_file(tmp_path, OPEN + ADD + CLAIM_AND_DONE), ANSWERS).output
+    assert "  True                 after add('a'), claim(), done(t1)" in table
+    assert any(line.startswith("  False ") and "done(t1), done(t1)" in line for line in table)
+
+
+@pytest.mark.slow
+def test_results_that_differ_from_the_kept_ones_are_a_warning(tmp_path):
+    path = write_check_file(tmp_path, QUEUE)
+    run_check(path, ANSWERS, RunSettings(keep=True))
+    assert run_check(path, ANSWERS).status is Status.PASSED
+
+    path.write_text(QUEUE.replace("min(id)", "max(id)").replace("RETURNING id", "RETURNING -id"))
+    result = run_check(path, ANSWERS)
+    assert result.status is Status.WARNING
+    assert "# +   (-1, 'a', some float) after add('a'), take()" in result.reproducer
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("operations", "message"),
+    [
+        ("def add(con, text): pass", "has no type hint for parameter 'text'"),
+        ("def add(con, *texts): pass", r"takes \*texts"),
+        ("def add(): pass", "has no parameter for the handle"),
+        ("async def add(con): yield", "is a generator"),
+        ("def add(con, text: Textt): pass", "'Textt' is not defined"),
+        ("def add(con, when: type(open)): pass", "parameter 'when' whose values cannot be generated"),
+        ("def add(con): con.execute('INSERT INTO nowhere VALUES (1)')", r"add\(\) always raises OperationalError"),
+        ("def count(con): return con.execute('SELECT count(*) FROM jobs').fetchone()[0]", "no operation changes"),
+        ("def add(con, text: str): raise SystemExit", r"add\(\) exits the process"),
+        ("def add(con, text: str): con.execute('INSERT INTO jobs (text) VALUES (?)', (txt,))", "'txt' is not defined"),
+        ("def add(con, text: str):\n    while True: time.sleep(1)", r"add\(\) does not return"),
+        ("_ = 1", "no operations found"),
+        (
+            "def add(con): con.execute('INSERT INTO jobs (text) VALUES (1)')\ndef done(con, add): pass",
+            r"done\(\) is never called, because add\(\) never returns a value",
+        ),
+    ],
+)
+def test_a_file_that_cannot_be_checked_is_refused_in_one_line(operations, message, tmp_path):
+    with pytest.raises(ConfigError, match=message) as refusal:
+        Runner(write_check_file(tmp_path, OPEN + operations))
+    assert len(str(refusal.value).splitlines()) == 1
+
+
+def test_a_file_with_random_results_is_refused(tmp_path):
+    text = QUEUE.replace("min(id) FROM jobs", "id FROM jobs ORDER BY random() LIMIT 1")
+    with pytest.raises(ConfigError, match="the same calls give different results") as refusal:
+        Runner(write_check_file(tmp_path, text))
+    assert any("random()" in line for line in refusal.value.program)

@@ -1,0 +1,53 @@
+"""The order in which the checks of several files run."""
+
+from types import SimpleNamespace
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from fencepost.gate.plugin.scheduler import Scheduler
+from tests.cli.helpers import BROKEN_INBOX_SOURCE, INBOX, gate, written
+
+
+def items(names, execute=lambda: None):
+    """Return an item for each name. The letter of a name is its file."""
+    return [SimpleNamespace(path=name[0], nodeid=name, execute=execute) for name in names.split()]
+
+
+def execute(scheduler, count):
+    return [scheduler.execute_next().nodeid for _ in range(count)]
+
+
+def test_files_take_turns_after_the_previous_failures():
+    scheduler = Scheduler(items("a1 a2 a3 a4 b1 b2 b3 c1"), previous_failures=["b2", "b3"])
+    assert execute(scheduler, 8) == ["b2", "b3", "a1", "c1", "a2", "b1", "a3", "a4"]
+
+
+def test_a_busy_file_gets_another_check_only_if_no_other_file_has_any():
+    during_a1 = []
+    slow = items("a1", execute=lambda: during_a1.extend(execute(scheduler, 4)))
+    scheduler = Scheduler([*slow, *items("a2 b1 b2 b3")], previous_failures=[])
+    scheduler.execute_next()
+    assert during_a1 == ["b1", "b2", "b3", "a2"]
+
+
+@given(st.lists(st.tuples(st.sampled_from("abc"), st.booleans())))
+def test_each_check_runs_once_with_failures_first_and_otherwise_in_the_order_of_its_file(checks):
+    has_failed = {f"{file}{number}": failed for number, (file, failed) in enumerate(checks)}
+    failures = [name for name in has_failed if has_failed[name]]
+    others = [name for name in has_failed if not has_failed[name]]
+    order = execute(Scheduler(items(" ".join(has_failed)), failures), len(checks))
+    assert set(order[: len(failures)]) == set(failures)
+    for file in "abc":
+        expected = [name for name in failures + others if name.startswith(file)]
+        assert [name for name in order if name.startswith(file)] == expected
+
+
+def test_a_bug_in_the_last_file_does_not_wait_for_the_first_file(tmp_path):
+    (tmp_path / "a_right.py").write_text(INBOX.read_text())
+    (tmp_path / "b_wrong.py").write_text(BROKEN_INBOX_SOURCE)
+    assert gate(tmp_path, "a_right.py", "b_wrong.py", "-x").returncode == 1
+    checks = {"a_right.py": 0, "b_wrong.py": 0}
+    for row in written(tmp_path)["techniques"]:
+        checks[row["file"]] += row["checks"]
+    assert checks["a_right.py"] == checks["b_wrong.py"]

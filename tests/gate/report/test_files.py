@@ -1,0 +1,137 @@
+"""The results directory: reproducers, ``verdict.json`` and ``summary.md``."""
+
+import io
+import json
+from dataclasses import replace
+
+import pytest
+
+from fencepost.findings.display import Display
+from fencepost.findings.kinds import Kind, Trigger
+from fencepost.gate.report import summary, terminal, verdict_json
+from fencepost.gate.report.files import write_results
+from fencepost.gate.report.presentation import group_notes
+from fencepost.gate.results import Result, Status
+from fencepost.gate.workers.events import TOGETHER, Event
+from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
+
+pytestmark = pytest.mark.unit
+
+
+def reproducers_in(directory):
+    return {path.name: path.read_text().splitlines()[-1] for path in directory.glob("*.py")}
+
+
+def failures_of(*outcomes):
+    return json.loads(verdict_json.render(run_of(*outcomes)))["failures"]
+
+
+def test_each_bug_gets_a_reproducer_with_a_name_of_its_own(tmp_path):
+    outcomes = [
+        found(name="interleave[a]", reproducer=["first()"]),
+        found(name="interleave[b]", reproducer=["same_bug()"]),
+        found(replace(LOST_UPDATE, location=READ), "interleave[c]", reproducer=["second()"]),
+        found(PARTIAL_WRITE, file="tests/test my-shop.py", script=["script()"]),
+        found(replace(LOST_UPDATE, kind=Kind.HANG), reproducer=[]),
+        found(replace(LOST_UPDATE, kind=Kind.CHANGED_RESULT), reproducer=["- 1", "+ 2"]),
+        outcome_of("kill[a]", Result(Status.ERROR, "open() raised", ["# a hint"])),
+    ]
+    write_results(run_of(*outcomes, directory=tmp_path))
+    assert reproducers_in(tmp_path) == {
+        "reproduce_settings_lost_update.py": "first()",
+        "reproduce_settings_lost_update_2.py": "second()",
+        "reproduce_test_my_shop_partial_write.py": "script()",
+    }
+
+
+def test_a_run_removes_only_the_reproducers_that_fencepost_wrote(tmp_path):
+    write_results(run_of(found(), found(PARTIAL_WRITE), directory=tmp_path))
+    (tmp_path / "reproduce_settings_partial_write.py").rename(tmp_path / "reproduce_kept.py")
+    (tmp_path / "reproduce_mine.py").write_text("mine()")
+    write_results(run_of(directory=tmp_path))
+    assert set(reproducers_in(tmp_path)) == {"reproduce_kept.py", "reproduce_mine.py"}
+
+
+def test_a_file_of_the_user_with_the_name_of_a_reproducer_is_kept(tmp_path):
+    (tmp_path / "reproduce_settings_lost_update.py").write_text("edited()")
+    for _ in range(2):
+        write_results(run_of(found(reproducer=["new()"]), directory=tmp_path))
+    assert reproducers_in(tmp_path) == {
+        "reproduce_settings_lost_update.py": "edited()",
+        "reproduce_settings_lost_update_2.py": "new()",
+    }
+
+
+def test_a_file_that_cannot_be_written_does_not_hide_the_verdict(tmp_path, monkeypatch):
+    def fail(*_):
+        raise OSError("the disk is full")
+
+    monkeypatch.setattr("fencepost.gate.report.files.replace_reproducers", fail)
+    (tmp_path / "verdict.json").write_text("of the previous run")
+    run = run_of(found(), directory=tmp_path)
+    output = io.StringIO()
+    terminal.report(run, Display(output))
+    assert (tmp_path / "verdict.json").read_text() == verdict_json.render(run)
+    assert "error: cannot write the reproducers: the disk is full\n" in output.getvalue()
+    assert output.getvalue().endswith("verdict: invalid\n")
+
+
+def test_an_existing_gitignore_is_kept(tmp_path):
+    (tmp_path / ".gitignore").write_text("mine\n")
+    write_results(run_of(directory=tmp_path))
+    assert (tmp_path / ".gitignore").read_text() == "mine\n"
+
+
+def test_each_bug_gets_its_own_evidence(tmp_path):
+    outcomes = [
+        found(name="interleave[a]"),
+        found(name="power_cut[1]", files={"data": b"first"}),
+        found(name="power_cut[2]", files={"data": b"same bug"}),
+        found(PARTIAL_WRITE, "power_cut[3]", files={"data": b"second"}),
+    ]
+    run = run_of(*outcomes, directory=tmp_path)
+    write_results(run)
+    directories = [tmp_path / "disk-check_settings-power_cut", tmp_path / "disk-check_settings-power_cut-2"]
+    assert [(directory / "data").read_text() for directory in directories] == ["first", "second"]
+    assert group_notes(run, run.groups[1]) == [f"the damaged files from the `power_cut` check are in {directories[1]}"]
+
+
+def test_the_summary_shows_a_bug_once():
+    text = summary.render(run_of(found(), found(name="threads[1]"), errors=["interrupted"]))
+    assert text.startswith("## Fencepost: invalid\n\n**Error:** interrupted\n\n```text\nerror[lost-update]: ")
+    assert text.count("error[") == 1
+    assert text.endswith("| check_settings.py | threads | failed | 1 check failed |\n")
+
+
+def test_verdict_json_lists_every_failed_check_with_its_kind_severity_and_location():
+    first, second = failures_of(found(PARTIAL_WRITE, "kill[a]"), found(PARTIAL_WRITE, "kill[b]"))
+    assert (first["test"], second["test"]) == ("check_settings.py::kill[a]", "check_settings.py::kill[b]")
+    assert (first["verdict"], first["kind"], first["severity"]) == ("wrong", "partial-write", "high")
+    assert first["location"] == {"file": "settings.py", "line": 17, "function": "Settings.set"}
+    assert first["headline"] == PARTIAL_WRITE.message
+    assert first["lanes"][2:4] == [[0, "killed by SIGKILL"], [-1, "the process restarts"]]
+
+
+def test_an_error_has_the_same_keys_as_a_finding():
+    finding, error = failures_of(found(), outcome_of("kill[a]", Result(Status.ERROR, "open() raised")))
+    assert list(error) == list(finding)
+    assert (error["kind"], error["severity"], error["location"]) == (None, None, None)
+
+
+@pytest.mark.parametrize("technique", [*Event, TOGETHER])
+def test_the_findings_about_workers_keep_their_ranks(technique):
+    ranks = {
+        Kind.JOB_LOST: 0,
+        Kind.JOB_DUPLICATED: 1,
+        Kind.JOB_DELAYED: 2,
+        Kind.SLOW_SHUTDOWN: 2,
+        Kind.PROCESS_EXIT: 2,
+        Kind.LEFTOVER_DATA: 3,
+    }
+    failures = failures_of(*(found(replace(PARTIAL_WRITE, kind=kind), f"{technique}[1]") for kind in ranks))
+    assert {failure["kind"]: failure["harm"] for failure in failures} == ranks
+
+
+def test_a_call_that_exits_has_the_top_rank():
+    (failure,) = failures_of(found(replace(PARTIAL_WRITE, kind=Kind.PROCESS_EXIT, trigger=Trigger.NONE), "replay[1]"))
+    assert failure["harm"] == 0

@@ -1,0 +1,106 @@
+"""A lock that a handle holds between calls is recognized by its behavior, and checked with real processes."""
+
+import pytest
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.results import Reproduction
+from fencepost.gate.runner import Check, Status
+from tests.check_files import run_check, run_checks, write_check_file
+from tests.gate.techniques.locks import systems
+
+
+def check(name):
+    technique, part = name.split(maxsplit=1)
+    return Check(technique, part, seed=1, effort=0.2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("system", "names"),
+    [
+        ("LOCKF", ["interleave leave", "kill enter", "programs former holder"]),
+        ("LOCK_FILE", ["kill leave"]),
+        ("PID_FILE", ["kill enter"]),
+        ("SQLITE_TRANSACTION", ["interleave leave"]),
+        ("ADVISORY_LOCK", ["kill leave"]),
+        ("LEASE", ["interleave leave", "kill enter", "programs former holder"]),
+        ("ASYNC_LOCK_FILE", ["cancel leave"]),
+    ],
+)
+def test_a_correct_lock_passes(system, names, tmp_path):
+    results = run_checks(write_check_file(tmp_path, getattr(systems, system)), *map(check, names))
+    assert [(result.status, result.message) for result in results] == [(Status.PASSED, "")] * len(names)
+    assert all(result.stats.tried_anything for result in results)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("system", "name", "message"),
+    [
+        ("CHECK_THEN_CREATE", "interleave enter", "let two clients hold the lock at once"),
+        ("FLOCK_THAT_DELETES_ITS_FILE", "interleave leave", "let two clients hold the lock at once"),
+        ("LEASE_WITH_GET_THEN_DELETE", "interleave leave", "leave() checks the key 'lock' and then writes"),
+        ("LEASE_THAT_DELETES_ANY_LOCK", "programs former holder", "leave() frees a lock that another client holds"),
+        ("LEASE_WITH_SEPARATE_EXPIRY", "kill enter", "enter() leaves a lock that nobody can release if its process is"),
+        ("PID_FILE_THAT_STAYS_EMPTY", "kill enter", "enter() leaves a lock that nobody can release"),
+        ("RELEASE_THAT_FORGETS_FIRST", "cancel leave", "leave() leaves a lock that nobody can release if its task is"),
+        ("FLOCK_THAT_A_CHILD_UNLOCKS", "forks child closes", "a forked child that closes its inherited handle"),
+        ("FLOCK_THAT_AN_EXIT_UNLOCKS", "forks child exits", "a forked child that exits"),
+    ],
+)
+def test_an_incorrect_lock_is_found_and_reproduced(system, name, message, tmp_path):
+    result = run_check(write_check_file(tmp_path, getattr(systems, system)), check(name))
+    assert result.status is Status.FAILED
+    assert message in result.message
+    assert result.finding.reproduction is Reproduction.CONFIRMED
+
+
+@pytest.mark.slow
+def test_the_other_operations_of_a_file_with_a_lock_are_checked(tmp_path):
+    path = write_check_file(tmp_path, systems.FLOCK + systems.RACY_COUNTER)
+    result = run_check(path, check("interleave increment"))
+    assert result.status is Status.FAILED
+    assert result.finding.diagnostic.difference.subject == "count() returned"
+
+
+def test_the_report_shows_what_a_death_does_and_what_was_not_tried(tmp_path):
+    answers, power_cut = run_checks(
+        write_check_file(tmp_path, systems.FLOCK), check("answers all"), check("power_cut all")
+    )
+    assert "  False                after A.enter(), B.enter()" in answers.output
+    assert "  True                 after A.enter(), A is killed, B.enter()" in answers.output
+    assert (power_cut.status, power_cut.message) == (
+        Status.SKIPPED,
+        "it cannot check a lock that a handle holds between calls",
+    )
+
+
+@pytest.mark.slow
+def test_a_lock_that_waits_is_refused_with_a_remedy(tmp_path):
+    with pytest.raises(ConfigError, match=r"enter\(\) waits while another handle holds the lock; .*blocking=False"):
+        run_checks(write_check_file(tmp_path, systems.BLOCKING_FLOCK))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("system", "name"), [("STALE_CACHE", "interleave add"), ("FORGOTTEN_COMMIT", "kill add")])
+def test_other_state_in_a_handle_is_still_a_bug(system, name, tmp_path):
+    result = run_check(write_check_file(tmp_path, getattr(systems, system)), check(name))
+    assert result.status is Status.FAILED
+    assert "begin_call()  # stay alive" not in "\n".join(result.reproducer)
+
+
+def test_a_child_that_only_closes_its_copy_of_a_flock_on_exit_passes(tmp_path):
+    result = run_check(write_check_file(tmp_path, systems.FLOCK_THAT_AN_EXIT_CLOSES), check("forks child exits"))
+    assert result.status is Status.PASSED
+    assert result.stats.tried_anything
+
+
+def test_the_user_is_warned_of_what_a_lock_leaves_unchecked(tmp_path, capfd):
+    run_checks(write_check_file(tmp_path, systems.FLOCK))
+    assert "hold a lock" not in capfd.readouterr().err
+
+    effects = "def _send(): pass\nEFFECTS = [_send]\n"
+    run_checks(write_check_file(tmp_path, systems.FLOCK + systems.RACY_COUNTER + effects))
+    warnings = capfd.readouterr().err
+    assert "enter() and leave() hold a lock in the handle, so most techniques skip" in warnings
+    assert "so the calls of EFFECTS are not checked" in warnings

@@ -1,0 +1,119 @@
+"""``interrupt`` delivers a signal wherever Python would run its handler in the code under test, and nowhere else."""
+
+import pytest
+
+from fencepost.gate.reproducer.standalone import standalone
+from fencepost.gate.runner import Check, Status
+from tests.check_files import write_check_file
+from tests.gate.techniques.inboxes import INBOX, TAKE_IN_TWO_TRANSACTIONS, TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT
+from tests.gate.techniques.support import (
+    assert_passed,
+    assert_technique_passes,
+    check_source,
+    first_failure,
+    first_result,
+    run_program,
+    run_reproducer,
+)
+
+TAKE = Check("interrupt", "take")
+
+LOCKS_BEFORE_ITS_TRY = """
+import threading
+
+class Con(sqlite3.Connection):
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self.lock = threading.Lock()
+
+def open(path):
+    con = sqlite3.connect(path, isolation_level=None, factory=Con)
+    con.execute("CREATE TABLE IF NOT EXISTS inbox (id TEXT PRIMARY KEY, quantity INTEGER)")
+    return con
+
+def take(con, name, quantity):
+    if not con.lock.acquire(timeout=0.1):
+        raise RuntimeError("the lock is kept")
+    try:
+        insert = "INSERT INTO inbox VALUES (?, ?) ON CONFLICT DO NOTHING RETURNING 1"
+        row = con.execute(insert, (name, quantity)).fetchone()
+        if row is None and con.execute("SELECT quantity FROM inbox WHERE id = ?", (name,)).fetchone() != (quantity,):
+            raise ValueError
+        return row is not None
+    finally:
+        con.lock.release()
+"""
+
+LOGS_EACH_CALL = """
+import io, logging
+
+logging.basicConfig(stream=io.StringIO(), level=logging.INFO)
+plain_take = take
+
+def take(con, name, quantity):
+    logging.info("%s", name)
+    return plain_take(con, name, quantity)
+"""
+
+SIGNAL_HANDLERS = """
+import signal, sys
+
+stop_requests = []
+signal.signal(signal.SIGINT, lambda *_: None)
+signal.signal(signal.SIGTERM, lambda *_: {on_sigterm})
+"""
+
+EXITS_ON_SIGTERM = """
+import signal, sys
+
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+"""
+
+WRITES_THROUGH_PATHLIB = """
+import json, pathlib
+
+def open(path): return pathlib.Path(path)
+def names(path): return json.loads(path.read_text()) if path.exists() else []
+def add(path, name="a"): path.write_text(json.dumps([*names(path), name]))
+"""
+
+
+def test_a_file_that_pathlib_has_truncated_stays_empty(tmp_path):
+    result = check_source(tmp_path, WRITES_THROUGH_PATHLIB, Check("interrupt", "add"))
+    assert result.status is Status.FAILED
+    assert "JSONDecodeError" in run_reproducer(tmp_path, result).stderr
+
+
+def test_a_lock_that_is_acquired_before_the_try_stays_held(tmp_path):
+    result = check_source(tmp_path, INBOX + LOCKS_BEFORE_ITS_TRY, TAKE)
+    assert result.status is Status.FAILED
+    assert 'interrupted(call_take, 1, "acquire")' in map(str.strip, result.reproducer)
+    assert "the lock is kept" in run_reproducer(tmp_path, result).stderr
+
+
+def test_the_standard_library_is_not_interrupted(tmp_path):
+    """``logging`` acquires its lock before a ``try``, too."""
+    assert_passed(check_source(tmp_path, INBOX + LOGS_EACH_CALL, TAKE))
+
+
+def test_a_handler_may_end_the_program(tmp_path):
+    assert_passed(check_source(tmp_path, INBOX + EXITS_ON_SIGTERM, TAKE))
+
+
+def test_a_handler_that_only_notes_the_signal_lets_the_call_finish(tmp_path):
+    handlers = SIGNAL_HANDLERS.format(on_sigterm="stop_requests.append(True)")
+    assert_technique_passes(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS + handlers), "interrupt")
+
+
+def test_a_handler_that_raises_in_the_middle_of_a_call_is_found(tmp_path):
+    handlers = SIGNAL_HANDLERS.format(on_sigterm="1 / 0")
+    failure = first_failure(write_check_file(tmp_path, INBOX + TAKE_IN_TWO_TRANSACTIONS + handlers), "interrupt")
+    assert any("signal.SIGTERM)" in line for line in failure.reproducer)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("form", [list, standalone], ids=["printed", "standalone"])
+def test_the_reproducer_leaves_the_database_locked(form, tmp_path):
+    result = first_result(write_check_file(tmp_path, INBOX + TAKE_WITHOUT_ROLLBACK_ON_INTERRUPT), "interrupt")
+    assert len(result.reproducer) < len(standalone(result.reproducer)) - 10
+    assert "database is locked" in run_program(tmp_path, form(result.reproducer)).stderr

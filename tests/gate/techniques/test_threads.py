@@ -1,0 +1,61 @@
+"""``threads`` lets two threads share one handle."""
+
+import pytest
+
+from fencepost.base.errors import ConfigError
+from fencepost.gate.runner import Check, Runner, Status
+from fencepost.gate.techniques.threads import RIVAL_CALLS
+from tests.check_files import write_check_file
+from tests.gate.techniques.counters import counter
+from tests.gate.techniques.support import assert_passed, check_source, run_reproducer
+
+NO_LOCK = "contextlib.nullcontext()"
+THREADS = "THREADS = True\n"
+
+ASYNC_OPEN = """
+async def open(path):
+    return Counter(path)
+"""
+
+
+def check_threads(directory, source, part):
+    return check_source(directory, source + THREADS, Check("threads", part, seed=1))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", ["short", "add"])
+def test_a_lost_update_is_found_and_reproduced(part, tmp_path):
+    result = check_threads(tmp_path, counter(lock=NO_LOCK), part)
+    assert result.status is Status.FAILED
+
+    _expected, *output = run_reproducer(tmp_path, result).stdout.splitlines()
+    assert output
+    assert "3" not in "".join(output), "neither thread sees the sum of both numbers"
+
+
+def test_a_lost_update_is_found_at_full_speed(tmp_path):
+    assert check_threads(tmp_path, counter(lock=NO_LOCK), "full speed").status is Status.FAILED
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", ["short", "add", "full speed"])
+def test_a_handle_with_a_lock_passes(part, tmp_path):
+    result = check_threads(tmp_path, counter(), part)
+    assert_passed(result)
+    assert result.stats[RIVAL_CALLS] > 0
+
+
+def test_a_handle_that_refuses_a_second_thread_is_skipped(tmp_path):
+    result = check_threads(tmp_path, counter(lock=NO_LOCK, check_same_thread=True), "add")
+    assert result.status is Status.SKIPPED
+    assert result.message == "the handle cannot be used from a second thread"
+
+
+def test_threads_and_forks_are_tried_only_on_request(tmp_path):
+    with Runner(write_check_file(tmp_path, counter(lock=NO_LOCK))) as runner:
+        assert {check.technique for check in runner.checks}.isdisjoint({"threads", "forks"})
+
+
+def test_a_check_file_with_coroutines_cannot_ask_for_threads(tmp_path):
+    with pytest.raises(ConfigError, match="THREADS cannot be used with an async open"):
+        Runner(write_check_file(tmp_path, counter(lock=NO_LOCK) + ASYNC_OPEN + THREADS))

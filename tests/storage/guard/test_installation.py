@@ -1,0 +1,165 @@
+"""The guard takes effect within ``installed``, and leaves nothing behind."""
+
+import asyncio
+import importlib
+import os
+import socket
+import ssl
+import subprocess
+import sys
+import time
+
+import apsw
+import asyncpg.connect_utils
+import pg8000.core
+import psycopg
+import psycopg2
+import pytest
+
+from fencepost.base.errors import ConfigError
+from fencepost.base.patching import patched
+from fencepost.program.imports import when_imported
+from fencepost.storage.guard import environment, installed
+from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
+from fencepost.storage.guard.policy import ALLOW_HOSTS, Policy
+from fencepost.storage.guard.rules import guard
+from tests.storage.guard.support import REDIS_DELETE, listener
+
+pytestmark = pytest.mark.unit
+
+PATCHED_OWNERS = (
+    socket,
+    socket.socket,
+    ssl.SSLSocket,
+    asyncio.StreamWriter,
+    psycopg,
+    psycopg.Connection,
+    psycopg.AsyncConnection,
+    psycopg2,
+    asyncpg.connect_utils,
+    pg8000.core.CoreConnection,
+)
+
+
+def process_state():
+    attributes = [dict(vars(owner)) for owner in PATCHED_OWNERS]
+    return attributes, list(sys.meta_path), list(apsw.connection_hooks), dict(os.environ)
+
+
+def send_delete(port):
+    with socket.socket() as connection:
+        connection.connect(("127.0.0.1", port))
+        connection.sendall(REDIS_DELETE)
+
+
+def test_every_patch_and_variable_is_restored(tmp_path, monkeypatch):
+    with listener() as (port, _):
+        monkeypatch.setenv("REDIS_URL", f"redis://127.0.0.1:{port}")
+        monkeypatch.setenv("PGHOSTADDR", "127.0.0.1")
+        before = process_state()
+        with installed(Policy()):
+            guard.use(ServerURL.parse(f"postgresql://me@127.0.0.1:{port}/jobs"), owns_server=True)
+            environment.hide_other_servers(ServerKind.POSTGRES, tmp_path / "scratch.db", guard.policy)
+            assert "PGHOSTADDR" not in os.environ
+            assert ".fencepost.invalid" in os.environ["REDIS_URL"]
+        assert process_state() == before
+
+
+def test_connections_are_refused_only_within_the_context():
+    with listener() as (port, received):
+        with installed(Policy(block_network=True)), pytest.raises(ConfigError, match="blocked a connection"):
+            send_delete(port)
+        send_delete(port)
+        while not received:  # the listener drops connections that it has not accepted when it stops
+            time.sleep(0.001)
+    assert received == [REDIS_DELETE]
+
+
+def test_a_later_installation_does_not_inherit_the_storage():
+    with listener() as (port, _):
+        with installed(Policy()):
+            guard.use(ServerURL.parse(f"redis://127.0.0.1:{port}"), owns_server=True)
+            guard.import_storage = guard.storage
+            send_delete(port)
+        assert guard.storage is None
+        with installed(Policy()), pytest.raises(ConfigError, match="refused a connection to Redis"):
+            send_delete(port)
+
+
+def test_the_policy_comes_from_the_argument_and_is_passed_to_new_processes(monkeypatch):
+    with listener() as (port, _):
+        monkeypatch.setenv(ALLOW_HOSTS, f"127.0.0.1:{port}")
+        with installed(Policy()), pytest.raises(ConfigError, match="refused a connection to Redis"):
+            send_delete(port)
+
+        monkeypatch.delenv(ALLOW_HOSTS)
+        policy = Policy(allowed=(Endpoint("127.0.0.1", port),), block_network=True)
+        with installed(policy):
+            send_delete(port)
+            assert Policy.from_environment() == policy
+
+
+def test_a_permanent_installation_outlasts_garbage_collection_and_atexit_handlers():
+    program = """
+import atexit, gc, socket
+from fencepost.storage.guard import install_permanently
+from fencepost.storage.guard.policy import Policy
+
+install_permanently(Policy())
+gc.collect()
+atexit.register(lambda: socket.create_connection(("127.0.0.1", {port})).sendall({packet!r}))
+"""
+    with listener() as (port, received):
+        command = [sys.executable, "-c", program.format(port=port, packet=REDIS_DELETE)]
+        process = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+    assert "refused a connection to Redis" in process.stderr
+    assert received == []
+
+
+def test_an_audit_event_during_interpreter_shutdown_is_ignored():
+    # Python clears the globals of the modules that are still alive, last imported first.
+    program = """
+import sys, types
+from fencepost.storage.guard import install_permanently
+from fencepost.storage.guard.policy import Policy
+
+class Late:
+    def __del__(self, audit=sys.audit):
+        audit("test.late")
+
+sys.modules["earlier"] = types.ModuleType("earlier")
+sys.modules["earlier"].late = Late()
+install_permanently(Policy())
+sys.keep_alive = list(sys.modules.values())
+"""
+    process = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)  # noqa: S603
+    assert (process.returncode, process.stderr) == (0, "")
+
+
+@pytest.fixture
+def module_name(tmp_path, monkeypatch):
+    """The name of a module that is not imported yet, and whose ``VALUE`` is "original"."""
+    (tmp_path / "late_driver.py").write_text("VALUE = 'original'")
+    monkeypatch.syspath_prepend(tmp_path)
+    yield "late_driver"
+    sys.modules.pop("late_driver", None)
+
+
+def patch_value(module):
+    return patched(module, "VALUE", "patched")
+
+
+@pytest.mark.parametrize("is_imported_first", [True, False])
+def test_a_module_is_patched_until_the_context_ends(is_imported_first, module_name):
+    if is_imported_first:
+        importlib.import_module(module_name)
+    with when_imported(module_name, patch_value):
+        module = importlib.import_module(module_name)
+        assert module.VALUE == "patched"
+    assert module.VALUE == "original"
+
+
+def test_a_module_that_is_imported_after_the_context_is_not_patched(module_name):
+    with when_imported(module_name, patch_value):
+        assert module_name not in sys.modules
+    assert importlib.import_module(module_name).VALUE == "original"
