@@ -2,7 +2,8 @@
 
 import os
 import time
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Mapping
+from dataclasses import dataclass, field
 from typing import TextIO
 
 from rich.console import Console
@@ -12,7 +13,6 @@ from rich.text import Text
 
 from fencepost.base.text import printable
 from fencepost.findings import styles
-from fencepost.gate.report.progress import Progress
 
 LOG_PROGRESS_INTERVAL_S = 10  # without a bar, each update is a new line
 MAX_BAR_WIDTH = 30
@@ -20,6 +20,17 @@ MIN_BAR_WIDTH = 5
 ERASE_LINE = "\r\x1b[K"
 SO_FAR = "so far: "
 HOW_TO_SEE_MORE = "the full report follows when the run ends, or when you press Ctrl-C"
+
+
+@dataclass(frozen=True)
+class Progress:
+    text: str
+    fraction: float | None = None
+    """How much of the work is done, from 0 to 1. None if that is not known yet."""
+    found: str = ""
+    """What has been found so far, such as "2 bugs, 1 warning"."""
+    headlines: Mapping[Hashable, str] = field(default_factory=dict)
+    """A line on each of those bugs, by its cause. The full report has to wait, since later checks add to it."""
 
 
 class Display:

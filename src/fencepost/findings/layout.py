@@ -1,7 +1,5 @@
 """Lays out a finding as text, in the manner of the Rust compiler.
 
-These functions know nothing about checks or pytest. ``plain(finding_lines(finding))`` is the whole text.
-
 ``width`` is that of the terminal. If there is none, sentences are not wrapped, so that they can be searched for, and
 the timeline and the difference get a fixed width.
 """
@@ -19,7 +17,6 @@ from fencepost.findings.columns import timeline_lines
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.differences import Segment, compare_values, elide
 from fencepost.findings.paths import short_path
-from fencepost.gate.results import Finding
 
 INDENT = "  "
 MAX_EXPECTED_VALUES = 3
@@ -50,29 +47,10 @@ class Remark:
         return styles.hanging(Text(f"{INDENT}{self.label}: ", style), one_line(self.text), width)
 
 
-def finding_lines(
-    finding: Finding, level: Level = Level.ERROR, *, width: int | None = None, notes: Iterable[str] = ()
-) -> list[Text]:
-    """Lay out a finding from its heading to its help. ``notes`` are added to those of the diagnostic."""
-    remarks = finding_remarks(finding, notes)
-    return diagnostic_lines(finding.diagnostic, level, width=width, remarks=remarks)
-
-
-def finding_remarks(finding: Finding, notes: Iterable[str] = ()) -> list[Remark]:
-    """Return the notes, the violated clauses and the help of a finding."""
-    diagnostic = finding.diagnostic
-    remarks = [Remark("note", note) for note in diagnostic.notes]
-    if finding.followed_variant:
-        text = f"checked against `MODEL = {finding.followed_variant}`, which the code follows when there are no faults"
-        remarks.append(Remark("note", text))
-    remarks += [Remark("note", note) for note in notes]
-    remarks += [Remark("contract", clause.sentence) for clause in finding.clauses]
-    if finding.hints:
-        models = " or ".join(f"`MODEL = {hint}`" for hint in finding.hints)
-        remarks.append(Remark("help", f"this check passes with {models}"))
+def help_remark(diagnostic: Diagnostic) -> Remark:
+    """Return the usual fix, and the command that says more."""
     explain = f"fencepost explain {diagnostic.kind}"
-    remarks.append(Remark("help", f"{diagnostic.help} ({explain})" if diagnostic.help else f"see `{explain}`"))
-    return remarks
+    return Remark("help", f"{diagnostic.help} ({explain})" if diagnostic.help else f"see `{explain}`")
 
 
 def diagnostic_lines(

@@ -6,7 +6,6 @@ from fencepost.base.text import shorten
 from fencepost.findings import layout, styles
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Trigger
-from fencepost.gate.results import Finding
 from fencepost.program.call_sites import raising_stack
 from fencepost.races.anomalies import Anomaly, Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
@@ -88,7 +87,8 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     if anomaly not in _SERIAL_TRIGGERS:  # only now, since a long schedule looks like a token
         pin = f'to run this schedule first, pass schedule="{schedule}"'
         diagnostic = replace(diagnostic, notes=[*diagnostic.notes, pin])
-    text = styles.plain(layout.finding_lines(Finding(diagnostic=diagnostic)))
+    remarks = [*(layout.Remark("note", note) for note in diagnostic.notes), layout.help_remark(diagnostic)]
+    text = styles.plain(layout.diagnostic_lines(diagnostic, remarks=remarks))
     return Failure(anomaly=anomaly.value, diagnostic=diagnostic.printable(), schedule=schedule, text=text)
 
 

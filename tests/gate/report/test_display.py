@@ -7,8 +7,8 @@ import pytest
 from rich.text import Text
 
 from fencepost.findings import display
-from fencepost.findings.display import ERASE_LINE, Display
-from fencepost.gate.report.progress import Progress, gate_progress
+from fencepost.findings.display import ERASE_LINE, Display, Progress
+from fencepost.gate.report.progress import gate_progress
 from fencepost.gate.report.table import tabulate
 from fencepost.gate.report.terminal import report, table_lines
 from fencepost.gate.results import Check, Result, Status

@@ -11,9 +11,10 @@ from fencepost.findings.columns import timeline_lines
 from fencepost.findings.diagnostics import Diagnostic, Difference, Entry, Role
 from fencepost.findings.differences import compare
 from fencepost.findings.kinds import Kind, Trigger
-from fencepost.findings.layout import Level, diagnostic_lines, finding_lines
+from fencepost.findings.layout import Level, diagnostic_lines
 from fencepost.findings.paths import short_path
 from fencepost.findings.styles import plain
+from fencepost.gate.report.presentation import finding_lines
 from fencepost.gate.results import Citation, Finding
 from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, PROJECT, READ, WRITE, crowded
 

@@ -4,8 +4,9 @@ import ast
 
 import pytest
 
+from fencepost.findings.formatting import LINE_LENGTH, formatted
+from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
-from fencepost.gate.reproducer.formatting import LINE_LENGTH, docstring, formatted
 from fencepost.gate.reproducer.imports import sorted_imports
 
 pytestmark = pytest.mark.unit

@@ -1,5 +1,5 @@
 """The explanation of each kind of bug, for ``fencepost explain`` and ``docs/kinds.md``.
 
 The texts and their examples are data in ``kinds/``. ``catalog`` reads them, ``document`` arranges them, and
-``highlight`` colors them. After changing them, update the page: ``python -m fencepost.findings.explain > docs/kinds.md``.
+``highlight`` colors them. ``python -m fencepost.findings.explain > docs/kinds.md`` updates the manual.
 """

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import pytest
 
 from fencepost.base.notices import Notice
-from fencepost.findings.display import Display
+from fencepost.findings.display import Display, Progress
 from fencepost.gate.plugin import known
 from fencepost.gate.plugin.collection import CheckItem, TargetFile, let_keywords_match_paths, target_files
 from fencepost.gate.plugin.scheduler import Scheduler
@@ -21,7 +21,7 @@ from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.issue import issue_lines
 from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import Outcome, path_of
-from fencepost.gate.report.progress import Progress, gate_progress, loading_progress
+from fencepost.gate.report.progress import gate_progress, loading_progress
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.verdict import decide, explain_blind_spots
 from fencepost.gate.results import Result, Status, Verdict

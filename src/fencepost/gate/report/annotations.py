@@ -1,24 +1,13 @@
-"""Annotates findings in GitHub Actions, which shows them next to the code in a pull request.
-
-An annotation is a workflow command on stdout: ``::error file=PATH,line=N,title=TITLE::MESSAGE``.
-"""
+"""Annotates the findings and errors of a run in GitHub Actions."""
 
 import os
 from collections.abc import Mapping
-from pathlib import Path
 
-from fencepost.base.text import one_line, shorten
-from fencepost.findings.diagnostics import Diagnostic, Location
-from fencepost.findings.layout import Level, describe_location
-from fencepost.findings.paths import installed_path, path_within
+from fencepost.findings.annotations import command, diagnostic_message, position_of, workspace_of
+from fencepost.findings.layout import Level
 from fencepost.gate.report.grouping import Group
 from fencepost.gate.report.presentation import level_of
 from fencepost.gate.report.run import Run
-
-MAX_DIFFERENCE_LENGTH = 300
-
-_MESSAGE_ESCAPES = str.maketrans({"%": "%25", "\r": "%0D", "\n": "%0A"})
-_PROPERTY_ESCAPES = _MESSAGE_ESCAPES | str.maketrans({":": "%3A", ",": "%2C"})
 
 
 def annotations(run: Run, environment: Mapping[str, str] = os.environ) -> list[str]:
@@ -42,36 +31,3 @@ def _group_command(group: Group, level: Level, workspace: str) -> str:
     diagnostic = group.finding.diagnostic
     properties = position_of(diagnostic.location, best.path, workspace) | {"title": f"Fencepost: {diagnostic.kind}"}
     return command(level, properties, diagnostic_message(diagnostic, best.rerun_command))
-
-
-def workspace_of(environment: Mapping[str, str]) -> str | None:
-    """Return the directory of the repository, or None outside GitHub Actions."""
-    if environment.get("GITHUB_ACTIONS") != "true":
-        return None
-    return environment.get("GITHUB_WORKSPACE") or os.curdir
-
-
-def position_of(location: Location | None, fallback: Path, workspace: str) -> dict[str, str]:
-    """Point to the location if that is in the repository, and otherwise to the other file."""
-    file = path_within(location.path, workspace) if location else None
-    if location and file and not installed_path(file):  # a virtual environment may be inside the workspace
-        return {"file": file, "line": str(location.line)}
-    file = path_within(fallback, workspace)
-    return {"file": file} if file else {}
-
-
-def diagnostic_message(diagnostic: Diagnostic, rerun_command: str) -> list[str]:
-    lines = [diagnostic.message]
-    if diagnostic.location:
-        lines.append(f"at {describe_location(diagnostic.location)}")
-    if diagnostic.difference:
-        lines.append(shorten(str(diagnostic.difference), MAX_DIFFERENCE_LENGTH))
-    if diagnostic.help:
-        lines.append(f"help: {diagnostic.help}")
-    return [*lines, f"reproduce: {rerun_command}"]
-
-
-def command(level: Level, properties: Mapping[str, str], lines: list[str]) -> str:
-    encoded = ",".join(f"{name}={one_line(value).translate(_PROPERTY_ESCAPES)}" for name, value in properties.items())
-    message = "\n".join(map(one_line, lines)).translate(_MESSAGE_ESCAPES)
-    return f"::{level} {encoded}::{message}"

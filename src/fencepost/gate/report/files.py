@@ -3,8 +3,9 @@
 import contextlib
 from collections.abc import Iterator
 
+from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.gate.report import page, summary, verdict_json
-from fencepost.gate.report.reproducers import replace_reproducers
+from fencepost.gate.report.reproducers import PREFIX
 from fencepost.gate.report.run import Run
 
 
@@ -25,7 +26,7 @@ def write_results(run: Run) -> list[str]:
         with _noting_failure(report.FILE_NAME, failures):
             (directory / report.FILE_NAME).write_text(report.render(run), encoding="utf-8")
     with _noting_failure("the reproducers", failures):
-        replace_reproducers(directory, run.reproducers.values())
+        replace_reproducers(directory, run.reproducers.values(), PREFIX)
     for evidence in run.evidence.values():
         with _noting_failure("the files of a finding", failures):
             evidence.write()

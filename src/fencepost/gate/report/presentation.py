@@ -3,14 +3,14 @@
 import json
 import os
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from rich.text import Text
 
 from fencepost.base.text import indented, listed, one_line
 from fencepost.findings import styles
 from fencepost.findings.kinds import Trigger
-from fencepost.findings.layout import Level, Remark, error_lines, finding_lines, heading_lines
+from fencepost.findings.layout import Level, Remark, diagnostic_lines, error_lines, heading_lines, help_remark
 from fencepost.findings.paths import relative_path
 from fencepost.gate.report.grouping import Group
 from fencepost.gate.report.outcomes import Outcome
@@ -44,6 +44,29 @@ def level_of(status: Status, *, strict: bool) -> Level:
     if status is Status.WARNING and not strict:
         return Level.WARNING
     return Level.ERROR
+
+
+def finding_lines(
+    finding: Finding, level: Level = Level.ERROR, *, width: int | None = None, notes: Iterable[str] = ()
+) -> list[Text]:
+    """Lay out a finding from its heading to its help. ``notes`` are added to those of the diagnostic."""
+    remarks = finding_remarks(finding, notes)
+    return diagnostic_lines(finding.diagnostic, level, width=width, remarks=remarks)
+
+
+def finding_remarks(finding: Finding, notes: Iterable[str] = ()) -> list[Remark]:
+    """Return the notes, the violated clauses and the help of a finding."""
+    diagnostic = finding.diagnostic
+    remarks = [Remark("note", note) for note in diagnostic.notes]
+    if finding.followed_variant:
+        text = f"checked against `MODEL = {finding.followed_variant}`, which the code follows when there are no faults"
+        remarks.append(Remark("note", text))
+    remarks += [Remark("note", note) for note in notes]
+    remarks += [Remark("contract", clause.sentence) for clause in finding.clauses]
+    if finding.hints:
+        models = " or ".join(f"`MODEL = {hint}`" for hint in finding.hints)
+        remarks.append(Remark("help", f"this check passes with {models}"))
+    return [*remarks, help_remark(diagnostic)]
 
 
 def group_lines(run: Run, group: Group, *, width: int | None = None, verbose: bool = False) -> list[Text]:

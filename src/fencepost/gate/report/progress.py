@@ -1,25 +1,14 @@
 """Describes how far a run has come, and what it has found so far."""
 
-from collections.abc import Collection, Hashable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Collection
 
 from fencepost.base.text import counted, one_line
+from fencepost.findings.display import Progress
 from fencepost.findings.layout import describe_location
 from fencepost.gate.report.grouping import count_groups, group_problems
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.table import tabulate
 from fencepost.gate.results import Check, Status
-
-
-@dataclass(frozen=True)
-class Progress:
-    text: str
-    fraction: float | None = None
-    """How much of the work is done, from 0 to 1. None if that is not known yet."""
-    found: str = ""
-    """What has been found so far, such as "2 bugs, 1 warning"."""
-    headlines: Mapping[Hashable, str] = field(default_factory=dict)
-    """A line on each of those bugs, by its cause. The full report has to wait, since later checks add to it."""
 
 
 def loading_progress(elapsed_s: float) -> Progress:

@@ -5,10 +5,11 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.gate.report.evidence import Evidence, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
 from fencepost.gate.report.outcomes import Outcome
-from fencepost.gate.report.reproducers import ReproducerFile, reproducer_files
+from fencepost.gate.report.reproducers import reproducer_files
 from fencepost.gate.report.table import Row, tabulate
 from fencepost.gate.results import Check, Verdict
 

@@ -8,6 +8,6 @@ A reproducer is plain Python on the code under test. This package represents sou
 - ``listing`` writes the programs that a violation gives line by line.
 - ``faults`` holds the built-in faults, which render themselves with the helpers in ``fault_writer``.
 - ``check_file`` supplies the imports and definitions that a program needs, and ``names`` its variables.
-- ``formatting`` turns a draft into the text for the user. ``fencepost.gate.runner.confirmation`` runs that text.
+- ``docstring`` says what a program shows. ``fencepost.gate.runner.confirmation`` formats the program, and runs it.
 - ``standalone`` replaces imports from Fencepost by their source.
 """

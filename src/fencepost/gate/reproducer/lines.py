@@ -55,8 +55,3 @@ def finally_running(lines: Sequence[str], cleanup: Sequence[str]) -> list[str]:
     if not cleanup:
         return list(lines)
     return ["try:", *indented(lines), "finally:", *indented(cleanup)]
-
-
-def escaped_for_triple_quotes(text: str) -> str:
-    """Escape text for a string literal in triple double quotes."""
-    return text.replace("\\", r"\\").replace('"""', r"\"\"\"")

@@ -4,9 +4,9 @@ import ast
 import functools
 from collections.abc import Iterable, Sequence
 
+from fencepost.findings.formatting import formatted
 from fencepost.gate.reproducer import public_tools
 from fencepost.gate.reproducer.dependencies import Import, defined_names, is_main_guard, select
-from fencepost.gate.reproducer.formatting import formatted
 from fencepost.gate.reproducer.imports import packages_of, sorted_imports
 from fencepost.gate.reproducer.lines import paragraphs, parse, unparse
 from fencepost.gate.reproducer.renaming import imported_name, rename, unused_name

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
+from fencepost.findings.formatting import escaped_for_triple_quotes
 from fencepost.gate.reproducer.calls import Display
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import ACTUAL, UNCAUGHT, Thrown
@@ -16,7 +17,6 @@ from fencepost.gate.reproducer.holders import HolderWriter
 from fencepost.gate.reproducer.imports import sorted_imports
 from fencepost.gate.reproducer.lines import (
     define_function,
-    escaped_for_triple_quotes,
     indented,
     paragraphs,
 )

@@ -11,11 +11,12 @@ from pathlib import Path
 from fencepost.base import notices
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import printable_lines
+from fencepost.findings.formatting import formatted
 from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.report.endings import describe_error
+from fencepost.gate.reproducer.docstring import docstring
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import Ending, Expectation, Outcome, Printed
-from fencepost.gate.reproducer.formatting import docstring, formatted
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
 from fencepost.gate.runner.check_job import Report

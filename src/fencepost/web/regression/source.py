@@ -4,7 +4,7 @@ import keyword
 import re
 from collections.abc import Mapping, Sequence
 
-from fencepost.gate.reproducer.formatting import docstring_lines, formatted
+from fencepost.findings.formatting import docstring_lines, formatted
 from fencepost.web.records import Recording
 from fencepost.web.regression.probes import Probe
 from fencepost.web.results import Finding, Scenario, Symptom

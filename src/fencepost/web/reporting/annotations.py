@@ -3,9 +3,9 @@
 import os
 from collections.abc import Mapping
 
+from fencepost.findings.annotations import command, diagnostic_message, position_of, workspace_of
 from fencepost.findings.layout import Level
 from fencepost.findings.paths import path_within
-from fencepost.gate.report.annotations import command, diagnostic_message, position_of, workspace_of
 from fencepost.web.reporting.presentation import describe_entry
 from fencepost.web.reporting.report import Report
 

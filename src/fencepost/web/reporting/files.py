@@ -7,7 +7,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.findings.paths import relative_path
-from fencepost.gate.report.reproducers import replace_reproducers
+from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.web.reporting import json_report, page, regression_files
 from fencepost.web.reporting.accepted_file import identity, read_accepted, write_accepted
 from fencepost.web.reporting.report import Report

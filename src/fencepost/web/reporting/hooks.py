@@ -9,8 +9,7 @@ from typing import Any
 import pytest
 
 from fencepost.base.text import counted, one_line
-from fencepost.findings.display import Display
-from fencepost.gate.report.progress import Progress
+from fencepost.findings.display import Display, Progress
 from fencepost.web.channel import Channel
 from fencepost.web.configuration import scope_of
 from fencepost.web.jobs import AwaitProgress, Collect, JobCounts

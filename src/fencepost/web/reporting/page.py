@@ -5,7 +5,7 @@ from pathlib import Path
 
 from fencepost.base.text import one_line
 from fencepost.findings.paths import relative_path
-from fencepost.gate.report.page import load_template
+from fencepost.findings.templates import load_template
 from fencepost.web.reporting.causes import fold
 from fencepost.web.reporting.coverage import describe_explorations
 from fencepost.web.reporting.presentation import (

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from fencepost.base.text import printable_lines
-from fencepost.gate.report.reproducers import ReproducerFile, free_path
+from fencepost.findings.reproducer_files import ReproducerFile, free_path
 from fencepost.web.reporting.causes import Cause
 
 PREFIX = "regression_"  # the next run of pytest must not collect these

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fencepost.base.text import counted, listed
 from fencepost.findings.paths import relative_path
-from fencepost.gate.report.reproducers import ReproducerFile
+from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.accepted_file import Accepted

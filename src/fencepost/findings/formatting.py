@@ -1,4 +1,4 @@
-"""Turn a draft into the text that the user gets: with a docstring, and formatted by Black."""
+"""Formats the Python source that Fencepost writes for a finding."""
 
 import io
 import textwrap
@@ -7,8 +7,6 @@ from collections.abc import Sequence
 
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
-from fencepost.gate.reproducer.draft import Draft
-from fencepost.gate.reproducer.lines import escaped_for_triple_quotes, paragraphs
 
 LINE_LENGTH = 88  # the default of Black
 
@@ -25,32 +23,9 @@ def formatted(lines: Sequence[str]) -> list[str]:
         return list(lines)
 
 
-def docstring(draft: Draft, message: str, python_path: Sequence[str]) -> list[str]:
-    """Say what a reproducer shows and what it needs. ``python_path`` has the directories that it imports from."""
-    notes = []
-    if draft.obstacle:
-        notes.append(f"Running this program does not show the bug: {draft.obstacle}.")
-    elif draft.depends_on_timing:
-        notes.append("The bug depends on timing, so it may take many runs of this program to show it.")
-    elif draft.restores_files:
-        notes.append(
-            "The program starts from the files that the power loss left. To verify a fix, run the check again."
-        )
-    elif draft.has_fault:
-        notes.append(
-            "The fault hits a fixed point in the code. To verify a fix, run the check again, not this program."
-        )
-    if draft.sleep_s:
-        notes.append(f"The program sleeps for {draft.sleep_s:g} s.")
-    if python_path:
-        notes.append(f"Run it with PYTHONPATH={':'.join(python_path)} from the directory in which the check was run.")
-
-    lines = paragraphs(
-        docstring_lines(f"Reproduces a bug: {message}."), docstring_lines(" ".join(notes)), draft.server_instructions
-    )
-    if len(lines) == 1:
-        return [f'"""{lines[0]}"""']
-    return [f'"""{lines[0]}', *lines[1:], '"""']
+def escaped_for_triple_quotes(text: str) -> str:
+    """Escape text for a string literal in triple double quotes."""
+    return text.replace("\\", r"\\").replace('"""', r"\"\"\"")
 
 
 def docstring_lines(text: str) -> list[str]:
