@@ -1,6 +1,5 @@
 """Turns an execution into the timeline of a diagnostic: a column of statements for each actor."""
 
-import re
 from collections.abc import Collection, Iterator
 from enum import Enum, auto
 from itertools import groupby
@@ -8,6 +7,7 @@ from itertools import groupby
 from fencepost.base.text import shorten
 from fencepost.findings.diagnostics import Entry, Location, Role
 from fencepost.findings.locations import Locator
+from fencepost.findings.sql_text import abbreviated
 from fencepost.program.call_sites import CallStack, raising_stack
 from fencepost.races.differences import describe_cells
 from fencepost.races.observations import Observation
@@ -26,8 +26,6 @@ _WAITS = {
     Wait.POLLING: "keeps polling",
     Wait.HIDDEN: "waits for a lock in memory",
 }
-_QUOTED_NAME = re.compile(r"""(?P<string>'[^']*')|"(?P<name>[a-z_][a-z0-9_]*)\"""")
-_LONG_COLUMN_LIST = re.compile(r"^SELECT [^()']{40,}? FROM\b")
 
 
 class _Part(Enum):
@@ -94,9 +92,7 @@ class Timeline:
         return chosen
 
     def describe_request(self, text: str) -> str:
-        """Leave out what an ORM adds: needless quotes, and the list of all columns."""
-        text = _QUOTED_NAME.sub(lambda match: match["string"] or match["name"], " ".join(text.split()))
-        return shorten(_LONG_COLUMN_LIST.sub("SELECT ... FROM", text), TEXT_WIDTH)
+        return shorten(abbreviated(text), TEXT_WIDTH)
 
     def describe_response(self, response: Response) -> str:
         if response.error:

@@ -4,7 +4,6 @@ A history has hundreds of records, most of them from idle workers that poll. The
 and the statements around the fault and before each start of the affected job.
 """
 
-import re
 import signal
 from collections.abc import Sequence
 from dataclasses import replace
@@ -12,6 +11,7 @@ from typing import NamedTuple
 
 from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Entry, Location, Role
+from fencepost.findings.sql_text import abbreviated
 from fencepost.gate.workers.history import CONTEXT_STATEMENTS, History, innermost
 from fencepost.gate.workers.messages import describe_exit
 from fencepost.gate.workers.records import (
@@ -29,8 +29,6 @@ from fencepost.program.worker_protocol import WorkerFailpointKind
 
 STATEMENT_WIDTH = 120
 MAX_STARTS = 3  # of a job that is duplicated without any fault, which may never end
-LONG_COLUMN_LIST = re.compile(r"(?<=^SELECT )(?:(?! FROM ).){40,}(?= FROM )", re.IGNORECASE)
-"""ORMs list every column, which would leave no room for the table and the condition."""
 
 FAULT_TEXTS: dict[type[Record], str] = {
     OrphansKilled: "its child processes are killed",
@@ -130,7 +128,7 @@ class _Writer:
         step = self._history.steps[position]
         location = self._history.location_at(position)
         if step.is_statement:
-            text = shorten(LONG_COLUMN_LIST.sub("...", step.subject), STATEMENT_WIDTH)
+            text = shorten(abbreviated(step.subject), STATEMENT_WIDTH)
             self.add(Role.ACCESS, text, step.worker, location)
         elif step.kind is WorkerFailpointKind.JOB_START:
             self._started_jobs.add((step.worker, step.subject))

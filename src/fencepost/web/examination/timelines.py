@@ -1,11 +1,11 @@
 """The timeline of a finding. A request has dozens of statements, so it shows only those that bear on the harm."""
 
-import re
 from collections.abc import Collection
 from dataclasses import replace
 
 from fencepost.base.text import shorten
 from fencepost.findings.diagnostics import Entry, Role
+from fencepost.findings.sql_text import outline
 from fencepost.races.anomalies import Conclusion
 from fencepost.races.statements import Statement
 from fencepost.races.timelines import TEXT_WIDTH, Timeline
@@ -20,17 +20,8 @@ MAX_STATEMENTS = 4  # of one actor, apart from its commits
 MAX_LASTING_WRITES = 3
 """The timeline of a crash shows this many of the writes that were committed before it."""
 STATEMENT_WIDTH = 90
-STRING_WIDTH = 20
-"""A longer string is mostly a time, a hash or a token, so only its start is shown."""
 SUMMARY_WIDTH = 30
 """A longer row is not shown. It would be hard to read, and may hold a password hash or a token."""
-
-_SQL = re.compile(r"(SELECT|INSERT|UPDATE|DELETE FROM) ")
-_JOIN = re.compile(r" JOIN | FROM \S+( AS \S+)?, ")
-_COLUMN_LIST = re.compile(r"^SELECT [^(),]+,[^()]+? FROM\b")
-_QUALIFIER = re.compile(r"""(?P<string>'[^']*')|"?\b\w+"?\.(?=["a-z_])""")
-_STRING = re.compile(r"'(?P<start>[^']{0,12})(?P<rest>[^']*)'")
-_NOISE = re.compile(r"(?P<string>'[^']*')|::\w+| RETURNING .*| LIMIT 21\b| ORDER BY \S+ (?:ASC|DESC)(?= LIMIT 1$)")
 
 
 class RequestTimeline(Timeline):
@@ -65,12 +56,7 @@ class RequestTimeline(Timeline):
         return chosen
 
     def describe_request(self, text: str) -> str:
-        text = " ".join(self._run.secrets.conceal(text).split()).removesuffix(";")
-        if _SQL.match(text) and not _JOIN.search(text) and text.count("SELECT") <= 1:
-            text = _QUALIFIER.sub(lambda match: match["string"] or "", text)
-        text = _NOISE.sub(lambda match: match["string"] or "", text)
-        text = _STRING.sub(_shortened_string, text)
-        return shorten(super().describe_request(_COLUMN_LIST.sub("SELECT ... FROM", text)), STATEMENT_WIDTH)
+        return shorten(outline(self._run.secrets.conceal(text)), STATEMENT_WIDTH)
 
     def describe_response(self, response: Response) -> str:
         is_long_row = len(response.summary) > SUMMARY_WIDTH
@@ -102,8 +88,3 @@ def crash_evidence(run: Run) -> set[int]:
 def _irrelevance(statement: Statement, evidence: Collection[int]) -> tuple[bool, bool, bool, int]:
     distance = min((abs(statement.began - index) for index in evidence), default=0)
     return distance > 0, not statement.response.error, not statement.effects.writes, distance
-
-
-def _shortened_string(match: re.Match[str]) -> str:
-    is_long = len(match["start"]) + len(match["rest"]) > STRING_WIDTH
-    return f"'{match['start']}...'" if is_long else match[0]

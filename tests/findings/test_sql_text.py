@@ -1,0 +1,34 @@
+"""A timeline shows what matters of a statement."""
+
+import pytest
+
+from fencepost.findings.sql_text import abbreviated, outline
+
+pytestmark = pytest.mark.unit
+
+COLUMNS = '"card"."id", "card"."code", "card"."owner_id", "card"."used"'
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        (f'SELECT {COLUMNS}\n  FROM "card" WHERE "card"."id" = 1', "SELECT ... FROM card WHERE card.id = 1"),
+        ("select id, code from card", "select id, code from card"),
+        ("""UPDATE "Card" SET "code" = '"a"' RETURNING id""", """UPDATE "Card" SET code = '"a"' RETURNING id"""),
+    ],
+)
+def test_abbreviated(sql, expected):
+    assert abbreviated(sql) == expected
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        (f'SELECT {COLUMNS} FROM "card" WHERE "card"."id" = 1 LIMIT 21', "SELECT ... FROM card WHERE id = 1"),
+        ("SELECT a.x FROM a JOIN b ON a.x = b.x", "SELECT a.x FROM a JOIN b ON a.x = b.x"),
+        ("INSERT INTO a VALUES ('b.c::d'::text) RETURNING a.id;", "INSERT INTO a VALUES ('b.c::d')"),
+        ("DELETE FROM a WHERE at < '2027-01-01 00:00:00+00'", "DELETE FROM a WHERE at < '2027-01-01 0...'"),
+    ],
+)
+def test_outline(sql, expected):
+    assert outline(sql) == expected
