@@ -8,6 +8,7 @@ that all processes share, so the traces of concurrent calls can be merged.
 from dataclasses import dataclass, field
 from enum import Enum
 
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Trigger
 from fencepost.program.call_sites import CallStack
 from fencepost.program.effect_log import effect_text
@@ -20,6 +21,8 @@ class Statement:
     """An SQL statement."""
 
     sql: str
+    database: DataLayer
+    """SQLite or PostgreSQL."""
 
 
 @dataclass(frozen=True, slots=True)

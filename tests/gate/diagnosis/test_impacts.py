@@ -4,10 +4,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary, Impact, impact_of
 
 pytestmark = pytest.mark.unit
+
+
+def statement(sql):
+    return Statement(sql, DataLayer.SQLITE)
 
 
 @pytest.mark.parametrize(
@@ -33,7 +38,7 @@ pytestmark = pytest.mark.unit
     ],
 )
 def test_the_tables_of_a_statement(sql, reads, writes):
-    impact = impact_of(Statement(sql))
+    impact = impact_of(statement(sql))
     assert (impact.reads, impact.writes) == (reads, writes)
 
 
@@ -51,15 +56,15 @@ def test_the_tables_of_a_statement(sql, reads, writes):
     ],
 )
 def test_the_boundaries_of_a_transaction(sql, boundary):
-    assert impact_of(Statement(sql)).boundary is boundary
+    assert impact_of(statement(sql)).boundary is boundary
 
 
 @pytest.mark.parametrize(
     ("access", "overwrites"),
     [
-        (Statement("UPDATE t SET n = 1"), True),
-        (Statement("INSERT OR REPLACE INTO t VALUES (1)"), True),
-        (Statement("INSERT INTO t VALUES (1)"), False),
+        (statement("UPDATE t SET n = 1"), True),
+        (statement("INSERT OR REPLACE INTO t VALUES (1)"), True),
+        (statement("INSERT INTO t VALUES (1)"), False),
         (Command(("set", "k", "1")), True),
         (Command(("INCR", "k")), False),
         (FileOperation(FileAction.RENAME, "data.tmp", "data"), True),
@@ -75,7 +80,7 @@ def test_only_some_writes_can_lose_an_update(access, overwrites):
 @pytest.mark.parametrize(
     ("acquire", "release"),
     [
-        (Statement("SELECT pg_advisory_lock(1)"), Statement("SELECT pg_advisory_unlock(1)")),
+        (statement("SELECT pg_advisory_lock(1)"), statement("SELECT pg_advisory_unlock(1)")),
         (Command(("SET", "lock", "token", "nx")), Command(("DEL", "lock"))),
         (FileOperation(FileAction.CREATE, "data.lock"), FileOperation(FileAction.DELETE, "data.lock")),
     ],
@@ -86,7 +91,7 @@ def test_a_lock_is_acquired_and_released(acquire, release):
 
 @pytest.mark.parametrize(
     "access",
-    [Command(("BF.ADD", "filter", "a")), Statement("SELECT next_id()"), Statement("COPY t FROM STDIN")],
+    [Command(("BF.ADD", "filter", "a")), statement("SELECT next_id()"), statement("COPY t FROM STDIN")],
 )
 def test_an_access_that_is_not_understood_is_marked_as_unknown(access):
     assert impact_of(access) == Impact(is_unknown=True)
@@ -95,12 +100,12 @@ def test_an_access_that_is_not_understood_is_marked_as_unknown(access):
 @given(st.text())
 def test_a_string_literal_never_changes_the_impact(text):
     literal = "'" + f"; UPDATE u SET n = 1 {text}".replace("'", "''") + "'"
-    assert impact_of(Statement(f"SELECT 1 FROM t WHERE k = {literal}")) == Impact(reads=frozenset({"t"}))
+    assert impact_of(statement(f"SELECT 1 FROM t WHERE k = {literal}")) == Impact(reads=frozenset({"t"}))
 
 
 @given(
     st.lists(st.sampled_from(["SELECT", "UPDATE", "FROM", "INTO", "BEGIN", "PRAGMA", "'", "--", "/*", ";", "t", ""]))
 )
 def test_any_text_can_be_scanned(words):
-    impact = impact_of(Statement(" ".join(words)))
+    impact = impact_of(statement(" ".join(words)))
     assert not impact.reads & impact.writes

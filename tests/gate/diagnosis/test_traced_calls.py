@@ -2,6 +2,7 @@
 
 import pytest
 
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import CallTrace, Event, Statement
 from fencepost.gate.diagnosis.traced_calls import TracedCall
 from fencepost.model.base import Call
@@ -11,7 +12,7 @@ pytestmark = pytest.mark.unit
 
 
 def traced(*statements):
-    events = [Event(Statement(sql), (), time_ns) for time_ns, sql in enumerate(statements)]
+    events = [Event(Statement(sql, DataLayer.SQLITE), (), time_ns) for time_ns, sql in enumerate(statements)]
     return TracedCall(Operation(Call("move"), None, trace=CallTrace(events=events)), actor=0)
 
 

@@ -5,13 +5,14 @@ from contextvars import Context
 
 import pytest
 
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Trigger
 from fencepost.findings.traces import MAX_EVENTS, CallTrace, InjectedFault, Milestone, Statement
 from fencepost.storage.interception.tracing import Recording, paused, record, record_fault
 
 pytestmark = pytest.mark.unit
 
-SELECT = Statement("SELECT 1")
+SELECT = Statement("SELECT 1", DataLayer.SQLITE)
 
 
 def happenings(trace):
@@ -67,7 +68,10 @@ def test_polling_is_counted_instead_of_listed():
 def test_a_long_trace_is_truncated_but_keeps_its_milestones():
     with Recording(CallTrace()) as recording:
         for number in range(MAX_EVENTS + 1):
-            record(Statement(f"SELECT {number}"))
+            record(Statement(f"SELECT {number}", DataLayer.SQLITE))
         record(Milestone.STUCK)
     assert not recording.trace.is_complete
-    assert happenings(recording.trace)[-2:] == [Statement(f"SELECT {MAX_EVENTS - 1}"), Milestone.STUCK]
+    assert happenings(recording.trace)[-2:] == [
+        Statement(f"SELECT {MAX_EVENTS - 1}", DataLayer.SQLITE),
+        Milestone.STUCK,
+    ]

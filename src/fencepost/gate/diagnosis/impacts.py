@@ -1,13 +1,18 @@
 """Tells what an access reads and writes, by table, key or file.
 
-SQL is only scanned for keywords. What is not recognized is marked as unknown, so that it cannot serve as evidence.
+SQL is only summarized, without a catalog. What is not recognized is marked as unknown, so that it cannot serve as
+evidence.
 """
 
 import re
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Access, Command, FileAction, FileOperation, Statement
+from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
+from fencepost.storage.sql.summary import Verb, summarize_statements
+from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
 
 SCHEMA = "the schema"
 """Stands for the definitions of all tables."""
@@ -29,6 +34,8 @@ class Impact:
     writes: frozenset[str] = frozenset()
     overwrites: bool = False
     """Whether it replaces existing values, as opposed to adding or removing some."""
+    inserts: bool = False
+    """Whether it adds rows, and changes no others."""
     boundary: Boundary | None = None
     acquires: str | None = None
     """The file, key or lock that it claims, which fails if another client has done so."""
@@ -44,8 +51,8 @@ class Impact:
 
 def impact_of(access: Access) -> Impact:
     match access:
-        case Statement(sql):
-            return _impact_of_sql(sql)
+        case Statement(sql, database):
+            return _impact_of_sql(sql, SQLITE if database is DataLayer.SQLITE else POSTGRES)
         case Command(words):
             return _impact_of_command(words)
         case FileOperation():
@@ -54,18 +61,8 @@ def impact_of(access: Access) -> Impact:
 
 # SQL
 
-_COMMENT_OR_STRING = re.compile(r"--[^\n]*|/\*.*?\*/|'(?:[^']|'')*'", re.DOTALL)
-_TABLE = r"(?:ONLY\s+)?(?P<table>[\w.]+)"
-_WRITTEN_TABLE = re.compile(
-    rf"\b(?:INTO|DELETE\s+FROM|TRUNCATE(?:\s+TABLE)?|(?<!FOR\s)(?<!KEY\s)(?<!DO\s)UPDATE(?:\s+OR\s+\w+)?)\s+{_TABLE}",
-    re.IGNORECASE,
-)
-_READ_TABLE = re.compile(rf"\b(?:FROM|JOIN)\s+{_TABLE}", re.IGNORECASE)
-_OVERWRITE = re.compile(r"\bUPDATE\b.*\bSET\b|\bREPLACE\s+INTO\b", re.IGNORECASE | re.DOTALL)
-_CATALOG = re.compile(r"sqlite_(temp_)?(master|schema)|pg_\w+|information_schema\.")
-_SCHEMA_PRAGMA = re.compile(r"PRAGMA\s+(\w+\.)?(table_x?info|user_version)\b", re.IGNORECASE)
-_NO_OP_DEFINITION = re.compile(r"\bIF\s+(NOT\s+)?EXISTS\b", re.IGNORECASE)
-_ADVISORY_LOCK = re.compile(r"\bpg_(try_)?advisory_(?P<releases>un)?lock", re.IGNORECASE)  # those held by a session
+_SCHEMA_PRAGMAS = frozenset({"TABLE_INFO", "TABLE_XINFO", "USER_VERSION"})
+_ADVISORY_LOCK = re.compile(r"pg_(try_)?advisory_(?P<releases>un)?lock")  # those held by a session
 _ADVISORY = "an advisory lock"  # its key is usually a parameter, which is not recorded
 _BOUNDARIES = {
     "BEGIN": Boundary.BEGIN,
@@ -77,10 +74,11 @@ _BOUNDARIES = {
 }
 
 
-def _impact_of_sql(sql: str) -> Impact:
-    code = re.sub(r'["`]', "", _COMMENT_OR_STRING.sub(" ", sql))
-    statements = [" ".join(part.split()) for part in code.split(";") if part.strip()]
-    impacts = [_impact_of_statement(statement) for statement in statements]
+def _impact_of_sql(sql: str, dialect: Dialect) -> Impact:
+    try:
+        impacts = [_impact_of_statement(tokens, dialect) for tokens in split_statements(sql, dialect)]
+    except NotUnderstood:
+        return Impact(is_unknown=True)
     if len(impacts) == 1:
         return impacts[0]
     # A script. What counts is whether it leaves a transaction open, or ends one that was open before.
@@ -95,8 +93,8 @@ def _impact_of_sql(sql: str) -> Impact:
     )
 
 
-def _impact_of_statement(code: str) -> Impact:
-    words = code.upper().split()
+def _impact_of_statement(tokens: list[Token], dialect: Dialect) -> Impact:
+    words = [token.text.upper() if token.kind is not Kind.STRING else "" for token in tokens]
     verb = words[0]
     if verb in _BOUNDARIES:
         is_to_savepoint = "TO" in words
@@ -107,25 +105,35 @@ def _impact_of_statement(code: str) -> Impact:
         return Impact(released_savepoint=words[-1])
     if verb in ("CREATE", "ALTER", "DROP"):
         # With IF NOT EXISTS, the statement usually changes nothing.
-        return Impact() if _NO_OP_DEFINITION.search(code) else Impact(writes=frozenset({SCHEMA}))
-    if _SCHEMA_PRAGMA.match(code):
-        return Impact(writes=frozenset({SCHEMA})) if "=" in code else Impact(reads=frozenset({SCHEMA}))
+        return Impact() if {"IF", "EXISTS"} <= set(words) else Impact(writes=frozenset({SCHEMA}))
+    if verb == "PRAGMA" and not _SCHEMA_PRAGMAS.isdisjoint(words):
+        return Impact(writes=frozenset({SCHEMA})) if "=" in words else Impact(reads=frozenset({SCHEMA}))
     if verb in ("LOCK", "PRAGMA", "SET", "SHOW"):
         return Impact()
-    if lock := _ADVISORY_LOCK.search(code):
-        return Impact(releases=frozenset({_ADVISORY})) if lock["releases"] else Impact(acquires=_ADVISORY)
+    return _impact_of_query(tokens, dialect)
 
-    writes = _tables(_WRITTEN_TABLE, code)
-    reads = _tables(_READ_TABLE, code) - writes
-    is_query = verb in ("SELECT", "WITH") and bool(reads)  # without a table, it may be calling a function
-    if not writes and not is_query:
+
+def _impact_of_query(tokens: list[Token], dialect: Dialect) -> Impact:
+    summary = summarize_statements([tokens])
+    for function in sorted(summary.calls):
+        if lock := _ADVISORY_LOCK.match(function):
+            return Impact(releases=frozenset({_ADVISORY})) if lock["releases"] else Impact(acquires=_ADVISORY)
+    verbs = {access.verb for access in summary.accesses}
+    if not verbs or Verb.UNKNOWN in verbs:  # without a table, it may be calling a function
         return Impact(is_unknown=True)
-    return Impact(reads=reads, writes=writes, overwrites=bool(_OVERWRITE.search(code)))
+    is_about_schema = Token(Kind.WORD, "information_schema") in tokens
 
+    def tables(*wanted: Verb) -> frozenset[str]:
+        names = {access.name.lower() for access in summary.accesses if access.verb in wanted}
+        return frozenset(SCHEMA if is_about_schema or dialect.schema_tables.fullmatch(each) else each for each in names)
 
-def _tables(pattern: re.Pattern[str], code: str) -> frozenset[str]:
-    names = {match["table"].lower() for match in pattern.finditer(code)}
-    return frozenset(SCHEMA if _CATALOG.search(name) else name.rpartition(".")[2] for name in names)
+    writing = verbs - {Verb.SELECT}
+    return Impact(
+        reads=tables(Verb.SELECT),
+        writes=tables(*writing),
+        overwrites=summary.overwrites,
+        inserts=writing == {Verb.INSERT} and not summary.overwrites,
+    )
 
 
 # Redis

@@ -17,6 +17,7 @@ from typing import Protocol
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.patching import patched
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import CallTrace, Statement
 from fencepost.program.moments import PYTHON_DRIVER_WAITS
 from fencepost.program.postgres_address import server_address
@@ -243,7 +244,7 @@ def is_driver_return(function: object) -> bool:
 
 def _record(exchange: Exchange, recording: Recording | None) -> None:
     if recording is not None and is_statement(exchange):
-        recording.add(Statement(exchange.text), recording.position())
+        recording.add(Statement(exchange.text, DataLayer.POSTGRESQL), recording.position())
 
 
 def _record_completion(exchange: Exchange, trace: CallTrace) -> None:

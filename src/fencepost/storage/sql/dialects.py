@@ -19,12 +19,13 @@ class Dialect:
     ignores_case: bool
     """Whether even quoted names match regardless of case."""
     quoted_name: str
-    """A regular expression, like the next four."""
+    """A regular expression, like the next five."""
     special_string: str
     """A literal other than a plain string or a number. Its value is never used."""
     parameter: str
     operator_character: str
     line_comment: str
+    block_comment: str
     locks_table_for_index: bool
     """Whether ``CREATE INDEX IF NOT EXISTS`` keeps writers out even if the index exists."""
     schema_tables: re.Pattern[str]
@@ -50,6 +51,7 @@ POSTGRES = Dialect(
     parameter=r"\$\d+",
     operator_character=r"[-+*/<>=~!@#%^&|?]",
     line_comment=r"--[^\r\n]*",
+    block_comment=r"/\*(?:(?!/\*).)*?\*/",  # they nest, so one that contains another is not understood
     locks_table_for_index=True,
     schema_tables=re.compile(
         r"information_schema\.\w+|(pg_catalog\.)?pg_(am|attrdef|attribute|class|collation|constraint|database"
@@ -69,6 +71,7 @@ SQLITE = Dialect(
     parameter=r"\?\d*|[:@$]\w+",
     operator_character=r"[-+*/<>=~!%&|]",
     line_comment=r"--[^\n]*",
+    block_comment=r"/\*.*?(?:\*/|\Z)",
     locks_table_for_index=False,
     schema_tables=re.compile(r"(main\.)?sqlite_(master|schema)"),
     opaque_functions=re.compile(r"load_extension|pragma_\w+"),

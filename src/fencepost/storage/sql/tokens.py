@@ -1,6 +1,7 @@
 """Splits SQL into statements and tokens. This is much faster than parsing, and enough for all but queries."""
 
 import re
+from collections.abc import Iterator
 from enum import StrEnum, auto
 from functools import cache, lru_cache
 from typing import NamedTuple
@@ -53,6 +54,13 @@ def split_statements(sql: str, dialect: Dialect) -> list[list[Token]]:
     return [tokens for tokens in statements if tokens]
 
 
+def token_spans(sql: str, dialect: Dialect) -> Iterator[tuple[int, int]]:
+    """Yield where each token starts and ends, to cut the text there. A character that is invalid counts as one."""
+    for match in _token_pattern(dialect).finditer(sql):
+        if match.lastgroup and match.lastgroup != "comment":
+            yield match.span(match.lastgroup)
+
+
 @cache
 def _token_pattern(dialect: Dialect) -> re.Pattern[str]:
     letter = r"(?:[A-Za-z_]|[^\x00-\x7f])"
@@ -63,8 +71,7 @@ def _token_pattern(dialect: Dialect) -> re.Pattern[str]:
         r"(?P<string>'(?:[^']+|'')*+')",
         r"(?P<number>\.?[0-9](?:[eE][+-][0-9]|[\w.])*)",
         rf"(?P<symbol>::|[(),.:\[\]]|(?:(?!--|/\*){dialect.operator_character})+)",
-        # Whether comments nest depends on the dialect, so one that contains another is not understood.
-        rf"(?P<comment>{dialect.line_comment}|/\*(?:(?!/\*).)*?\*/|\Z)",
+        rf"(?P<comment>{dialect.line_comment}|{dialect.block_comment}|\Z)",
         r"(?P<semicolon>;)",
         r"(?P<invalid>.)",
     )

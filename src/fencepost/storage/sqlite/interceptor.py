@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from fencepost.base.patching import patched
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Statement
 from fencepost.program.sqlite_patch import FACTORY_POSITION, patch_sqlite
 from fencepost.storage.interception.base import Interceptor
@@ -113,7 +114,7 @@ class SqliteInterceptor(Interceptor):
             if match := _SETS_TIMEOUT.search(statement):
                 watch.has_own_timeout = match["positive"] is not None
         announce(Failpoint(FailpointKind.STATEMENT, statement))
-        record(Statement(statement))
+        record(Statement(statement, DataLayer.SQLITE))
 
 
 def _replace(args: tuple[Any, ...], kwargs: dict[str, Any], name: str, position: int, value: object) -> tuple[Any, ...]:

@@ -7,15 +7,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from fencepost.storage.sql.dialects import SQLITE
 from fencepost.storage.sql.quoting import string_literal
+from fencepost.storage.sql.tokens import token_spans
 
 MAX_LITERAL_LENGTH = 200
 """A longer value remains a placeholder."""
 
-_COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
-_QUOTED = r"""'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]"""
-_TOKEN = re.compile(rf"{_COMMENT}|({_QUOTED}|\w+|[=(])", re.DOTALL)
-_PLACEHOLDER = re.compile(rf"{_COMMENT}|{_QUOTED}|\w[\w$]*|(\?\d*|[:@$]\w+)", re.DOTALL)
+_PLACEHOLDER = re.compile(SQLITE.parameter)
 
 _CHANGES_ROWS = frozenset({"INSERT", "UPDATE", "DELETE", "REPLACE"})
 _READING_PRAGMAS = frozenset(
@@ -59,7 +58,7 @@ class Statement:
 
 @functools.lru_cache(maxsize=1024)
 def classify(sql: str) -> Statement:
-    words = [token.upper() for token in _TOKEN.findall(sql) if token]
+    words = [sql[start:end].upper() for start, end in token_spans(sql, SQLITE) if sql[start] != ";"]
     match words:
         case ["PRAGMA", *rest]:
             return _classify_pragma([word.strip("'\"`[]") for word in rest])
@@ -100,7 +99,7 @@ def _kind_of(words: list[str]) -> Kind:  # noqa: C901 - a table of cases
 
 
 def _classify_pragma(words: list[str]) -> Statement:
-    end = next((index for index, word in enumerate(words) if word in ("=", "(")), len(words))
+    end = next((index for index, word in enumerate(words) if word.startswith(("=", "("))), len(words))
     name = words[end - 1] if end else ""  # a schema may come before it
     value = words[end + 1] if end + 1 < len(words) else None
 
@@ -135,9 +134,9 @@ def _placeholders(sql: str) -> list[tuple[int, int, int, str]]:
     placeholders = []
     numbers: dict[str, int] = {}
     highest = 0
-    for match in _PLACEHOLDER.finditer(sql):
-        text = match[1]
-        if text is None:
+    for start, end in token_spans(sql, SQLITE):
+        text = sql[start:end]
+        if not _PLACEHOLDER.fullmatch(text):
             continue
         if text == "?":
             number = highest + 1
@@ -146,7 +145,7 @@ def _placeholders(sql: str) -> list[tuple[int, int, int, str]]:
         else:
             number = numbers.setdefault(text, highest + 1)
         highest = max(highest, number)
-        placeholders.append((match.start(), match.end(), number, text[1:]))
+        placeholders.append((start, end, number, text[1:]))
     return placeholders
 
 

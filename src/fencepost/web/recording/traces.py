@@ -6,9 +6,9 @@ from typing import NamedTuple
 from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE
+from fencepost.storage.sql.summary import Access, Verb, summarize, writing_functions
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import OrmStatement
-from fencepost.web.recording.accesses import Access, Verb, read_sql, writing_functions
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
 from fencepost.web.records import SESSION_TABLES, OrmName, Snapshot
 from fencepost.web.stacks import request_stack
@@ -79,11 +79,11 @@ class RequestTrace:
     def _accesses_of(self, statement: OrmStatement) -> frozenset[Access]:
         # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
         self._dialect = POSTGRES if statement.vendor == "postgresql" else SQLITE
-        reading = read_sql(statement.sql, self._dialect)
-        if not reading.calls or self._dialect is not POSTGRES:
-            return reading.accesses
-        writers = reading.calls & self._writing_functions_of(statement)
-        return reading.accesses | {Access(Verb.UNKNOWN, name) for name in writers}
+        summary = summarize(statement.sql, self._dialect)
+        if not summary.calls or self._dialect is not POSTGRES:
+            return summary.accesses
+        writers = summary.calls & self._writing_functions_of(statement)
+        return summary.accesses | {Access(Verb.UNKNOWN, name) for name in writers}
 
     def _writing_functions_of(self, statement: OrmStatement) -> set[str]:
         """Ask once for each request, since any test may define functions."""

@@ -8,12 +8,10 @@ from dataclasses import dataclass
 import sqlglot
 from sqlglot import exp
 
+from fencepost.storage.sql.dialects import SQLITE
 from fencepost.storage.sql.queries.values import Node
+from fencepost.storage.sql.tokens import token_spans
 
-_TOKEN = re.compile(
-    r"""--[^\n]* | /\*.*?\*/ | '(?:[^']|'')*' | "(?:[^"]|"")*" | `(?:[^`]|``)*` | \[[^\]]*\] | [\w$]+ | \S""",
-    re.VERBOSE | re.DOTALL,
-)
 _CLOCK = re.compile(r"(datetime|strftime)\s*\((\s*'%Y[^']*'\s*,)?\s*'now'\s*(,\s*'localtime'\s*)?\)", re.IGNORECASE)
 
 
@@ -48,14 +46,12 @@ class Clause:
 
     def _spans(self) -> Iterator[tuple[int, int]]:
         depth = start = 0
-        for token in _TOKEN.finditer(self.sql):
-            if token[0].startswith(("--", "/*")):
-                continue
+        for token_start, end in token_spans(self.sql, SQLITE):
             if depth == 0:
-                start = token.start()
-            depth += {"(": 1, ")": -1}.get(token[0], 0)
+                start = token_start
+            depth += {"(": 1, ")": -1}.get(self.sql[token_start:end], 0)
             if depth == 0:
-                yield start, token.end()
+                yield start, end
 
 
 def unquoted(name: str) -> str:

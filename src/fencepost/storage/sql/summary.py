@@ -1,7 +1,11 @@
-"""The tables that a statement reads and writes. This only selects requests, so it is quick rather than exact."""
+"""The tables that a statement reads and writes, from its tokens alone.
+
+This is quick rather than exact, and needs no catalog. It selects the requests to examine, and names the cause of a
+finding of the gate. The scheduler cannot rely on it, and uses ``analyzer``.
+"""
 
 import functools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum, auto
 from itertools import pairwise
@@ -19,7 +23,7 @@ class Verb(StrEnum):
     DELETE = auto()
     MERGE = auto()
     UNKNOWN = auto()
-    """It may write any table, or none. Only a replay can tell."""
+    """It may write any table, or none."""
 
 
 class Access(NamedTuple):
@@ -29,43 +33,57 @@ class Access(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Reading:
+class Summary:
     accesses: frozenset[Access]
     calls: frozenset[str] = frozenset()
     """The names that a parenthesis follows in its queries. Only the database knows which are functions that write."""
+    overwrites: bool = False
+    """Whether it may replace the values of existing rows, as an UPDATE or an upsert does."""
 
 
 def _words(*texts: str) -> frozenset[Token]:
     return frozenset(Token(Kind.WORD, text) for text in texts)
 
 
-_OPEN, _CLOSE, _DOT = (Token(Kind.SYMBOL, text) for text in "().")
+_OPEN, _CLOSE, _DOT, _COMMA = (Token(Kind.SYMBOL, text) for text in "().,")
+_TRUNCATE = Token(Kind.WORD, "truncate")
+_MORE_TABLES = _words("cascade") | {_COMMA}
 _WRITES = _words(Verb.INSERT, Verb.REPLACE, Verb.UPDATE, Verb.DELETE, Verb.MERGE)
 _QUERIES = _WRITES | _words("select", "with", "values", "declare") | {_OPEN}
 _UNKNOWN_COMMANDS = _words("call", "do", "execute", "truncate")
+_OVERWRITES = frozenset({Verb.UPDATE, Verb.REPLACE, Verb.MERGE})
+_UPSERTS = (_words("do", "update"), _words("or", "replace"))
 _SOURCES = _words("from", "join")
-_MODIFIERS = _words("or", "abort", "fail", "ignore", "replace", "rollback", "into", "from", "only")
+_MODIFIERS = _words("or", "abort", "fail", "ignore", "replace", "rollback", "into", "from", "table", "only")
 """What may stand between a verb and its table."""
 
 
 @functools.lru_cache(maxsize=4096)
-def read_sql(sql: str, dialect: Dialect) -> Reading:
-    """Other commands, such as LOCK and those that change the schema, access nothing."""
+def summarize(sql: str, dialect: Dialect) -> Summary:
     try:
-        statements = split_statements(sql, dialect)
+        return summarize_statements(split_statements(sql, dialect))
     except NotUnderstood:
-        return Reading(frozenset({Access(Verb.UNKNOWN, "")}))
+        return Summary(frozenset({Access(Verb.UNKNOWN, "")}))
+
+
+def summarize_statements(statements: Iterable[Sequence[Token]]) -> Summary:
+    """Commands such as LOCK, and those that change the schema, access nothing. A written table is not also read."""
     accesses: set[Access] = set()
     calls: set[str] = set()
+    is_upsert = False
     for tokens in statements:
-        if tokens[0] in _UNKNOWN_COMMANDS:
+        if tokens[0] == _TRUNCATE and _MORE_TABLES.isdisjoint(tokens):
+            accesses.add(Access(Verb.DELETE, _name_after(tokens, 0)))
+        elif tokens[0] in _UNKNOWN_COMMANDS:
             accesses.add(Access(Verb.UNKNOWN, _name_after(tokens, 0)))
         elif tokens[0] in _QUERIES:
             accesses.update(_accesses_of_query(tokens))
             calls.update(_calls(tokens))
+            is_upsert |= any(set(pair) in _UPSERTS for pair in pairwise(tokens))
     written = {name for verb, name in accesses if verb is not Verb.SELECT}
     accesses -= {Access(Verb.SELECT, name) for name in written}
-    return Reading(frozenset(accesses), frozenset(calls))
+    overwrites = is_upsert or any(verb in _OVERWRITES for verb, _ in accesses)
+    return Summary(frozenset(accesses), frozenset(calls), overwrites)
 
 
 def writing_functions(functions: Sequence[tuple[str, str | None]]) -> set[str]:
