@@ -1,6 +1,11 @@
-"""The kinds of bug that Fencepost reports, how severe each is, and what it takes to trigger one.
+"""The catalog of bugs: every label that Fencepost gives to a finding. All values are public.
 
-The values of ``Kind`` and ``Severity`` are public: they appear in ``verdict.json`` and on the command line.
+- A ``Kind`` is the *cause*: what the code does wrong. Every finding has one, and it selects the fix in ``remedies``.
+- A ``Symptom`` is the *consequence*: the harm that the plugin has demonstrated. One cause can have many.
+- An ``Anomaly`` is the pattern of reads and writes that shows the cause of a race in SQL.
+- A ``Trigger`` is what must happen for the bug to show.
+
+``explain`` has the text for each of the first three.
 """
 
 from enum import Enum, StrEnum, auto
@@ -27,7 +32,11 @@ class Kind(StrEnum):
 
     # Concurrent calls
     LOST_UPDATE = "lost-update"
-    """A call reads, another call writes, and the first one overwrites that write."""
+    """A call reads, another call writes, and the first one overwrites that write.
+
+    In any serial order, both calls would have changed the data. If the second would have stopped, or written the same
+    again, the cause is ``CHECK_THEN_ACT``, even though it overwrites: no atomic update would fix that.
+    """
     CHECK_THEN_ACT = "check-then-act"
     """A call acts on something that it read earlier, although another call has changed it since."""
     INCONSISTENT_READ = "inconsistent-read"
@@ -103,6 +112,84 @@ class Kind(StrEnum):
     def is_general(self) -> bool:
         """Whether this kind only says in which circumstances something went wrong."""
         return self in (Kind.RACE_CONDITION, Kind.FAILED_RECOVERY, Kind.WRONG_RESULT)
+
+
+class Symptom(StrEnum):
+    """The harm that the plugin has demonstrated, from the worst to the least."""
+
+    BROKEN = "broken-from-then-on"
+    """Afterwards, the endpoint responds in a way that it never does in a serial run."""
+    ACCEPTED_TWICE = "accepted-twice"
+    """Both requests succeed, although the second one fails or does nothing in a serial run."""
+    EFFECT_TWICE = "effect-twice"
+    """A task is queued, or an outgoing call is made, more often than in a serial run."""
+    LOST_UPDATE = "lost-update"
+    APPLIED_TWICE = "applied-twice"
+    """A number changes further than in a serial run."""
+    HALF_DONE = "half-done"
+    """One request fails or crashes, but some of its changes stay."""
+    EFFECT_BEFORE_COMMIT = "effect-before-commit"
+    """A mail or a task is sent from a transaction that can still be rolled back."""
+    NOT_SERIALIZABLE = "not-serializable"
+    """The rows differ from those of every serial order in some other way."""
+
+    # These are real, but no lasting harm was demonstrated.
+    EFFECT_LOST = "effect-lost"
+    MAIL_TWICE = "mail-twice"
+    DUPLICATE_ROWS = "duplicate-rows"
+    LEFTOVERS = "leftovers"
+    SERVER_ERROR = "server-error"
+
+    @property
+    def rank(self) -> int:
+        """A sort key that puts the worst first."""
+        return list(Symptom).index(self)
+
+    @property
+    def is_harmful(self) -> bool:
+        return self.rank < Symptom.EFFECT_LOST.rank
+
+
+class Anomaly(StrEnum):
+    """The abbreviations are those of Berenson et al. and of Adya, as Kleppmann's Hermitage uses them."""
+
+    LOST_UPDATE = "lost update (P4)"
+    STALE_SUBQUERY = "stale subquery"
+    CHECK_THEN_ACT = "check-then-act"
+    WRITE_SKEW = "write skew (G2-item)"
+    PREDICATE_WRITE_SKEW = "write skew on a predicate (G2)"
+    READ_SKEW = "read skew (G-single)"
+    PHANTOM_READ = "phantom read (PMP)"
+    INTERMEDIATE_READ = "read between two commits"
+    PARTIAL_COMMIT = "partial commit"
+    SWALLOWED_ERROR = "swallowed error"
+    UNHANDLED_REFUSAL = "unhandled refusal"
+    DEADLOCK = "undetected deadlock"
+    FAILED_RECOVERY = "failed recovery"
+    SERIAL_FAILURE = "not a race"
+    UNKNOWN = "race condition"
+
+    @property
+    def kind(self) -> Kind:
+        """The cause, unless more is known."""
+        return _KINDS_OF_ANOMALIES.get(self, Kind.RACE_CONDITION)
+
+
+_KINDS_OF_ANOMALIES = {
+    Anomaly.LOST_UPDATE: Kind.LOST_UPDATE,
+    Anomaly.STALE_SUBQUERY: Kind.CHECK_THEN_ACT,
+    Anomaly.CHECK_THEN_ACT: Kind.CHECK_THEN_ACT,
+    Anomaly.WRITE_SKEW: Kind.CHECK_THEN_ACT,
+    Anomaly.PREDICATE_WRITE_SKEW: Kind.CHECK_THEN_ACT,
+    Anomaly.READ_SKEW: Kind.INCONSISTENT_READ,
+    Anomaly.PHANTOM_READ: Kind.INCONSISTENT_READ,
+    Anomaly.INTERMEDIATE_READ: Kind.PARTIAL_WRITE,
+    Anomaly.PARTIAL_COMMIT: Kind.PARTIAL_WRITE,
+    Anomaly.SWALLOWED_ERROR: Kind.ACKNOWLEDGED_WRITE_LOST,
+    Anomaly.DEADLOCK: Kind.HANG,
+    Anomaly.FAILED_RECOVERY: Kind.FAILED_RECOVERY,
+    Anomaly.SERIAL_FAILURE: Kind.WRONG_RESULT,
+}
 
 
 class Trigger(Enum):

@@ -1,16 +1,15 @@
-"""Names the anomaly of a failing execution, from what its statements read and write. No verdict depends on the name.
+"""Names the anomaly and the cause of a failing execution, from what its statements read and write.
 
-The abbreviations are those of Berenson et al. and of Adya, as Kleppmann's Hermitage uses them.
+No verdict depends on either.
 """
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
-from enum import StrEnum
+from dataclasses import dataclass, replace
 from itertools import chain, pairwise, permutations
 
 from fencepost.base.text import listed
-from fencepost.findings.kinds import Kind
+from fencepost.findings.kinds import Anomaly, Kind
 from fencepost.races.narrowing import narrow_writes
 from fencepost.races.observations import Observation, serial_order
 from fencepost.races.oracle import Problem, Verdict, describe_order, describe_reason
@@ -24,51 +23,18 @@ _RELATIVE_ASSIGNMENT = re.compile(r'\bSET\b.*?\b(\w+)"?\s*=(?:\s|\w*\()*("?\w+"?
 _UPDATE = re.compile(r"\bUPDATE\b.*\bSET\b", re.IGNORECASE | re.DOTALL)
 
 
-class Anomaly(StrEnum):
-    LOST_UPDATE = "lost update (P4)"
-    STALE_SUBQUERY = "stale subquery"
-    CHECK_THEN_ACT = "check-then-act"
-    WRITE_SKEW = "write skew (G2-item)"
-    PREDICATE_WRITE_SKEW = "write skew on a predicate (G2)"
-    READ_SKEW = "read skew (G-single)"
-    PHANTOM_READ = "phantom read (PMP)"
-    INTERMEDIATE_READ = "read between two commits"
-    PARTIAL_COMMIT = "partial commit"
-    SWALLOWED_ERROR = "swallowed error"
-    UNHANDLED_REFUSAL = "unhandled refusal"
-    DEADLOCK = "undetected deadlock"
-    FAILED_RECOVERY = "failed recovery"
-    SERIAL_FAILURE = "not a race"
-    UNKNOWN = "race condition"
-
-    @property
-    def kind(self) -> Kind:
-        return _KINDS.get(self, Kind.RACE_CONDITION)
-
-
-_KINDS = {
-    Anomaly.LOST_UPDATE: Kind.LOST_UPDATE,
-    Anomaly.STALE_SUBQUERY: Kind.CHECK_THEN_ACT,
-    Anomaly.CHECK_THEN_ACT: Kind.CHECK_THEN_ACT,
-    Anomaly.WRITE_SKEW: Kind.CHECK_THEN_ACT,
-    Anomaly.PREDICATE_WRITE_SKEW: Kind.CHECK_THEN_ACT,
-    Anomaly.READ_SKEW: Kind.INCONSISTENT_READ,
-    Anomaly.PHANTOM_READ: Kind.INCONSISTENT_READ,
-    Anomaly.INTERMEDIATE_READ: Kind.PARTIAL_WRITE,
-    Anomaly.PARTIAL_COMMIT: Kind.PARTIAL_WRITE,
-    Anomaly.SWALLOWED_ERROR: Kind.ACKNOWLEDGED_WRITE_LOST,
-    Anomaly.DEADLOCK: Kind.HANG,
-    Anomaly.FAILED_RECOVERY: Kind.FAILED_RECOVERY,
-    Anomaly.SERIAL_FAILURE: Kind.WRONG_RESULT,
-}
-
-
 @dataclass(frozen=True)
 class Conclusion:
     anomaly: Anomaly
     sentence: str
     evidence: Sequence[Statement] = ()
     """The statements that show the anomaly, beginning with the one to look at first."""
+    rests_on_stale_check: bool = False
+    """Whether the actor would not have made that write after the other one. Then the anomaly is only a consequence."""
+
+    @property
+    def kind(self) -> Kind:
+        return Kind.CHECK_THEN_ACT if self.rests_on_stale_check else self.anomaly.kind
 
 
 @dataclass(frozen=True)
@@ -89,8 +55,13 @@ _Rule = Callable[[list[Statement], list[Statement]], Conclusion | None]
 
 
 def conclude(
-    observation: Observation, verdict: Verdict, catalog: Catalog, matters: Callable[[Statement], bool] = lambda _: True
+    observation: Observation,
+    verdict: Verdict,
+    catalog: Catalog,
+    serial: Sequence[Observation],
+    matters: Callable[[Statement], bool] = lambda _: True,
 ) -> Conclusion:
+    """``serial`` has the serial orders of the same actors, as far as they are known."""
     execution = observation.execution
     by_actor = [
         [narrow_writes(each, observation, catalog) for each in statements_of(execution, actor) if matters(each)]
@@ -108,7 +79,7 @@ def conclude(
     for rule in rules:
         for mine, theirs in permutations(by_actor, 2):
             if conclusion := rule(mine, theirs):
-                return conclusion
+                return _compared_with(serial, conclusion)
     return _interruption(by_actor)
 
 
@@ -117,6 +88,28 @@ def conclude_retry(observation: Observation) -> Conclusion:
     writes = [statement for statement in statements_of(observation.execution, 0) if statement.effects.writes]
     sentence = "the outcome is incorrect if A fails halfway, and B tries again"
     return Conclusion(Anomaly.FAILED_RECOVERY, sentence, writes[-1:])
+
+
+def _compared_with(serial: Sequence[Observation], conclusion: Conclusion) -> Conclusion:
+    """Tell a lost update from a check-then-act race that overwrites, as ``Kind.LOST_UPDATE`` defines."""
+    if conclusion.anomaly is not Anomaly.LOST_UPDATE or not serial:
+        return conclusion
+    overwrite, read, write = conclusion.evidence
+    table = _table(overwrite)
+    writes_by_order = [
+        [
+            statement.request.text
+            for statement in statements_of(order.execution, overwrite.actor)
+            if statement.has_changed_rows and table in statement.effects.written_tables
+        ]
+        for order in serial
+    ]
+    always_writes = all(writes_by_order)
+    writes_the_same = all(overwrite.request.text in writes for writes in writes_by_order)
+    if always_writes and not writes_the_same:
+        return conclusion
+    sentence = _acting_on(_Miss(read, write, table), overwrite).sentence
+    return replace(conclusion, sentence=sentence, rests_on_stale_check=True)
 
 
 def _interruption(by_actor: list[list[Statement]]) -> Conclusion:
@@ -139,7 +132,9 @@ def _mishandled_refusal(by_actor: list[list[Statement]], verdict: Verdict) -> Co
         if verdict.problem is Problem.FORBIDDEN_REFUSAL:
             if actor == verdict.actor:
                 reason = describe_reason(verdict.refused[actor])
-                return Conclusion(Anomaly.UNHANDLED_REFUSAL, f"{name} fails with the error '{reason}'", refused)
+                sentence = f"{name} fails with the error '{reason}'"
+                is_stale = any(_violates_what_it_checked(each, by_actor) for each in refused)
+                return Conclusion(Anomaly.UNHANDLED_REFUSAL, sentence, refused, rests_on_stale_check=is_stale)
         elif actor in verdict.refused:
             if committed:
                 reason = describe_reason(verdict.refused[actor])
@@ -151,6 +146,15 @@ def _mishandled_refusal(by_actor: list[list[Statement]], verdict: Verdict) -> Co
             sentence = f"{name} gets the error '{refusal.value}', and carries on as if its transaction had committed"
             return Conclusion(Anomaly.SWALLOWED_ERROR, sentence, refused)
     return None
+
+
+def _violates_what_it_checked(refused: Statement, by_actor: list[list[Statement]]) -> bool:
+    """Return whether the actor has looked for a row, and then fails to insert it because another actor has."""
+    if refused.response.refusal is not Refusal.UNIQUE_VIOLATION:
+        return False
+    others = [statement for statement in chain(*by_actor) if statement.actor != refused.actor]
+    misses = _misses(by_actor[refused.actor], others)
+    return any(miss.read.began < refused.began and miss.table in refused.effects.written_tables for miss in misses)
 
 
 def _swallowed(refused: Statement, statements: list[Statement]) -> Refusal | None:

@@ -4,10 +4,12 @@ from dataclasses import replace
 
 from fencepost.base.text import shorten
 from fencepost.findings import layout, styles
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.diagnostics import Diagnostic, Location
-from fencepost.findings.kinds import Trigger
+from fencepost.findings.kinds import Anomaly, Trigger
+from fencepost.findings.remedies import remedy_for
 from fencepost.program.call_sites import raising_stack
-from fencepost.races.anomalies import Anomaly, Conclusion, conclude, conclude_retry
+from fencepost.races.anomalies import Conclusion, conclude, conclude_retry
 from fencepost.races.differences import difference_of
 from fencepost.races.observations import Observation
 from fencepost.races.oracle import Oracle, Problem, SerialOracle, Verdict, is_failed_assertion
@@ -23,40 +25,14 @@ NOTE_WIDTH = 300
 
 _NAMED_BY_KIND = frozenset({Anomaly.CHECK_THEN_ACT, Anomaly.FAILED_RECOVERY, Anomaly.UNKNOWN})
 _SERIAL_TRIGGERS = {Anomaly.SERIAL_FAILURE: Trigger.NONE, Anomaly.FAILED_RECOVERY: Trigger.KILL}
-_HELP = {
-    Anomaly.LOST_UPDATE: "read the row with SELECT ... FOR UPDATE, or compute the new value in the UPDATE itself",
-    Anomaly.STALE_SUBQUERY: "add FOR UPDATE SKIP LOCKED to the subquery, or repeat its condition in the outer WHERE",
-    Anomaly.CHECK_THEN_ACT: "read the rows with SELECT ... FOR UPDATE, or move the condition into the write's WHERE",
-    Anomaly.WRITE_SKEW: "lock all rows that the decision reads with SELECT ... FOR UPDATE, or retry at SERIALIZABLE",
-    Anomaly.PREDICATE_WRITE_SKEW: "add a unique constraint, lock a common parent row first, or retry at SERIALIZABLE",
-    Anomaly.READ_SKEW: "run all reads in a single statement, or in one REPEATABLE READ transaction",
-    Anomaly.PHANTOM_READ: "run all reads in a single statement, or in one REPEATABLE READ transaction",
-    Anomaly.INTERMEDIATE_READ: "make all writes in one transaction",
-    Anomaly.PARTIAL_COMMIT: "make all writes in one transaction, and roll it back on any exception",
-    Anomaly.SWALLOWED_ERROR: "retry the whole transaction, or let the caller know that it has failed",
-    Anomaly.UNHANDLED_REFUSAL: "catch the error and retry the transaction, or take locks first, and in one order",
-    Anomaly.DEADLOCK: "take all locks in the same order, also those in memory, and end every transaction",
-    Anomaly.FAILED_RECOVERY: "write in one transaction, and cause effects after its commit or with an idempotency key",
-    Anomaly.SERIAL_FAILURE: "fix the code, the seed or the check, so that every serial order passes",
-    Anomaly.UNKNOWN: "make each actor atomic, with one transaction and a lock, or state what must hold with check=",
-}
-_BEGIN_IMMEDIATE = "read and write in one transaction that starts with BEGIN IMMEDIATE, or in a single statement"
-_HELP_FOR_SQLITE = {
-    Anomaly.LOST_UPDATE: _BEGIN_IMMEDIATE,
-    Anomaly.STALE_SUBQUERY: _BEGIN_IMMEDIATE,
-    Anomaly.CHECK_THEN_ACT: _BEGIN_IMMEDIATE,
-    Anomaly.WRITE_SKEW: _BEGIN_IMMEDIATE,
-    Anomaly.PREDICATE_WRITE_SKEW: _BEGIN_IMMEDIATE,
-    Anomaly.READ_SKEW: "run all reads in one transaction, or in a single statement",
-    Anomaly.PHANTOM_READ: "run all reads in one transaction, or in a single statement",
-}
 
 
 def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: bool = False) -> Failure:
     catalog = seed.catalog
     execution = observation.execution
     verdict = oracle.verdict(observation)
-    conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog)
+    serial = oracle.references(observation.results)
+    conclusion = conclude_retry(observation) if is_retry else conclude(observation, verdict, catalog, serial)
     anomaly = conclusion.anomaly
     timeline = Timeline(observation)
     evidence = {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
@@ -71,18 +47,18 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
         if oracle.masked:
             notes.append(f"masked as volatile: {', '.join(oracle.masked)}")
 
+    layer = DataLayer.SQLITE if catalog.dialect is SQLITE else DataLayer.POSTGRESQL
     diagnostic = Diagnostic(
-        kind=anomaly.kind,
+        kind=conclusion.kind,
         trigger=_SERIAL_TRIGGERS.get(anomaly, Trigger.CONCURRENCY),
-        message=conclusion.sentence if anomaly in _NAMED_BY_KIND else f"{anomaly}: {conclusion.sentence}",
+        message=_message(conclusion),
         location=_location(observation, verdict, conclusion, timeline),
         actors=[f"actor {ACTOR_NAMES[actor]}" for actor in observation.results],
         timeline=timeline.entries(evidence),
         difference=difference,
         notes=notes,
-        help=(_HELP | _HELP_FOR_SQLITE if catalog.dialect is SQLITE else _HELP)[anomaly],
+        help=remedy_for(conclusion.kind, layer.with_orm(), anomaly=anomaly),
     )
-    serial = oracle.references(observation.results) if isinstance(oracle, SerialOracle) else []
     diagnostic = Secrets.of(seed, [observation, *serial]).conceal_in(diagnostic)
     if anomaly not in _SERIAL_TRIGGERS:  # only now, since a long schedule looks like a token
         pin = f'to run this schedule first, pass schedule="{schedule}"'
@@ -90,6 +66,13 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     remarks = [*(layout.Remark("note", note) for note in diagnostic.notes), layout.help_remark(diagnostic)]
     text = styles.plain(layout.diagnostic_lines(diagnostic, remarks=remarks))
     return Failure(anomaly=anomaly.value, diagnostic=diagnostic.printable(), schedule=schedule, text=text)
+
+
+def _message(conclusion: Conclusion) -> str:
+    """Name the anomaly, unless that would only repeat the kind, or distract from it."""
+    if conclusion.anomaly in _NAMED_BY_KIND or conclusion.rests_on_stale_check:
+        return conclusion.sentence
+    return f"{conclusion.anomaly}: {conclusion.sentence}"
 
 
 def _notes(observation: Observation, verdict: Verdict) -> list[str]:

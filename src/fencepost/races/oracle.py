@@ -49,6 +49,9 @@ class Oracle(Protocol):
     def masked(self) -> list[str]:
         """The places that are not compared exactly, in words."""
 
+    def references(self, actors: Collection[int], /) -> list[Observation]:
+        """Return observations of the serial orders of just these actors."""
+
     def calibrate(self, order: Order, one: Observation, other: Observation, /) -> None:
         """Take note of two executions of a serial order."""
 
@@ -87,6 +90,10 @@ class InvariantOracle:
     @property
     def masked(self) -> list[str]:
         return []
+
+    def references(self, _actors: Collection[int], /) -> list[Observation]:
+        """Every actor takes part in each order, since none is ever excused from the invariant."""
+        return self._serial
 
     def calibrate(self, _order: Order, one: Observation, other: Observation, /) -> None:
         self._serial += [one, other]

@@ -7,6 +7,7 @@ from enum import Enum, StrEnum, auto
 from typing import NamedTuple
 
 from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Symptom
 from fencepost.schedules.executions import Schedule
 from fencepost.web.obstacles import Aborted, NotExamined, UnsupportedStack
 from fencepost.web.rules import Rank, Rule
@@ -23,42 +24,6 @@ class Scenario(Enum):
     """It is made at the same time as another request of its test."""
     CRASH = auto()
     """The server process dies in the middle of it, and the client tries again."""
-
-
-class Symptom(StrEnum):
-    """The harm that was demonstrated, from the worst to the least. The values are public."""
-
-    BROKEN = "broken-from-then-on"
-    """Afterwards, the endpoint responds in a way that it never does in a serial run."""
-    ACCEPTED_TWICE = "accepted-twice"
-    """Both requests succeed, although the second one fails or does nothing in a serial run."""
-    EFFECT_TWICE = "effect-twice"
-    """A task is queued, or an outgoing call is made, more often than in a serial run."""
-    LOST_UPDATE = "lost-update"
-    APPLIED_TWICE = "applied-twice"
-    """A number changes further than in a serial run."""
-    HALF_DONE = "half-done"
-    """One request fails or crashes, but some of its changes stay."""
-    EFFECT_BEFORE_COMMIT = "effect-before-commit"
-    """A mail or a task is sent from a transaction that can still be rolled back."""
-    NOT_SERIALIZABLE = "not-serializable"
-    """The rows differ from those of every serial order in some other way."""
-
-    # These are real, but no lasting harm was demonstrated.
-    EFFECT_LOST = "effect-lost"
-    MAIL_TWICE = "mail-twice"
-    DUPLICATE_ROWS = "duplicate-rows"
-    LEFTOVERS = "leftovers"
-    SERVER_ERROR = "server-error"
-
-    @property
-    def rank(self) -> int:
-        """A sort key that puts the worst first."""
-        return list(Symptom).index(self)
-
-    @property
-    def is_harmful(self) -> bool:
-        return self.rank < Symptom.EFFECT_LOST.rank
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -7,13 +7,13 @@ from typing import Any
 
 from fencepost.findings import styles
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location, Role
-from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.kinds import Kind, Symptom, Trigger
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.terminal import summary_lines
-from fencepost.web.results import EndpointResult, Exploration, Finding, Results, Scenario, Symptom
+from fencepost.web.results import EndpointResult, Exploration, Finding, Results, Scenario
 from fencepost.web.rules import Rule
 
 TEST = "test_shop.py::test_buy"

@@ -5,5 +5,5 @@
 - ``races`` and ``faults`` have a rule for each specific kind. A rule applies only if the traces show the pattern of
   that kind. Where the pattern alone is not enough, ``counterfactuals`` asks the model to confirm it.
 - ``symptoms`` describes whatever no rule explains, with a general kind.
-- ``differences``, ``timelines``, ``locations`` and ``remedies`` provide the other parts of a diagnostic.
+- ``differences``, ``timelines`` and ``remedies`` provide the other parts of a diagnostic.
 """

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.gate.diagnosis.changed_results import ChangedResults
 from fencepost.gate.diagnosis.traced_calls import Step, TracedCall
 from fencepost.gate.engine.observer import PROBING_CLIENT
@@ -59,6 +59,8 @@ class Conclusion:
     """The calls that the timeline must show in detail."""
     steps: Sequence[Step] = ()
     """The steps that the timeline must not leave out. The last one decides to which storage the remedy applies."""
+    anomaly: Anomaly | None = None
+    """The pattern of a race in SQL, if it calls for a remedy of its own."""
 
 
 @dataclass

@@ -1,10 +1,10 @@
 """The rules for concurrent calls. Each looks for a pattern of reads and writes in which two calls take part."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import combinations, permutations
 
-from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.findings.traces import Command, FileOperation, Statement
 from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
@@ -136,7 +136,7 @@ class _Rules:
         """A call writes although what it has read is out of date."""
         if not self._is_only_suspect:
             return None
-        for stale, write in sorted(self._stale_writes(), key=_most_direct_first):
+        for stale, write in [*sorted(self._stale_writes(), key=_most_direct_first), *self._uncommitted_writes()]:
             # Nearly every call writes something after it has read the schema, so that alone means nothing.
             is_unrelated = SCHEMA in stale.objects and SCHEMA not in write.impact.writes
             if is_unrelated or stale.reader.operation.result == LOCKED:
@@ -145,7 +145,8 @@ class _Rules:
             writer = stale.writer.name_at(stale.commit.step)
             objects = joined(_object_text(stale.read, name) for name in sorted(stale.objects))
             message = f"{reader} checks {objects} and then writes, but a concurrent {writer} changes it in between"
-            return self._conclusion(Kind.CHECK_THEN_ACT, message, [stale.read, stale.commit.step, write])
+            conclusion = self._conclusion(Kind.CHECK_THEN_ACT, message, [stale.read, stale.commit.step, write])
+            return replace(conclusion, anomaly=_anomaly_of(stale, write))
         return None
 
     def _stale_reads(self) -> Iterator[_StaleRead]:
@@ -169,6 +170,16 @@ class _Rules:
                 elif step.impact.reads & stale.objects:
                     break
 
+    def _uncommitted_writes(self) -> Iterator[tuple[_StaleRead, Step]]:
+        """Yield each write that comes before the other call's commit, and is committed after it, as in write skew."""
+        for stale in self._stale_reads():
+            commits = [each for each in stale.reader.commits if each.time_ns > stale.read.time_ns]
+            if not commits or commits[0].time_ns < stale.commit.time_ns:
+                continue
+            for step in stale.reader.steps:
+                if stale.read.time_ns < step.time_ns < stale.commit.time_ns and step.impact.writes & commits[0].writes:
+                    yield stale, step
+
     def _is_only_wrong_reader(self, call: TracedCall) -> bool:
         return self._has_wrong_results and call.only_reads and self._counterfactuals.explained_without([call])
 
@@ -188,6 +199,13 @@ class _Rules:
             calls=self._race,
             steps=steps,
         )
+
+
+def _anomaly_of(stale: _StaleRead, write: Step) -> Anomaly | None:
+    """A row that does not exist yet cannot be locked, so a check before an insert needs another fix."""
+    if not (write.impact.inserts and write.impact.writes & stale.objects):
+        return None
+    return Anomaly.UNHANDLED_REFUSAL if write is stale.reader.failed_step else Anomaly.PREDICATE_WRITE_SKEW
 
 
 def _is_abandoned(stale: _StaleRead, write: Step) -> bool:

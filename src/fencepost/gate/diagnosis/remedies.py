@@ -1,69 +1,15 @@
-"""The usual fix for each kind, in one line. ``fencepost explain`` has the long form."""
+"""Chooses the line of help for a violation: that for its circumstances, or else the usual one for its kind."""
 
-from enum import Enum, auto
+from collections.abc import Sequence
 
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.remedies import remedy_for
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
-from fencepost.gate.diagnosis.wrong_effects import remedy_for_effects
+from fencepost.gate.diagnosis.traced_calls import Step
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import CorruptDatabase, ForkBlocked, WrongEffects
-
-
-class _Medium(Enum):
-    """What the step with the bug works on. One target can use several, such as SQLite and plain files."""
-
-    FILES = auto()
-    SQLITE = auto()
-    POSTGRESQL = auto()
-    REDIS = auto()
-
-
-_ATOMIC_REPLACE = "write a temporary file, fsync it, and rename it over the original with os.replace()"
-_STALE_READ = {
-    _Medium.FILES: "hold a lock from the read to the write",
-    _Medium.SQLITE: "read and write in one transaction that starts with BEGIN IMMEDIATE, or in a single statement",
-    _Medium.POSTGRESQL: "lock the rows with SELECT ... FOR UPDATE, or use a single conditional statement",
-    _Medium.REDIS: "use a single command or a Lua script, or WATCH every key that the call reads before reading it",
-}
-_BY_MEDIUM = {
-    Kind.LOST_UPDATE: _STALE_READ,
-    Kind.CHECK_THEN_ACT: {
-        **_STALE_READ,
-        _Medium.POSTGRESQL: "lock the rows with SELECT ... FOR UPDATE; for a new row, rely on a unique constraint",
-    },
-    Kind.INCONSISTENT_READ: {
-        _Medium.FILES: "hold a lock across all reads, or read everything from one open file",
-        _Medium.SQLITE: "run all reads in one transaction, or in a single statement",
-        _Medium.POSTGRESQL: "run all reads in a single statement, or in one REPEATABLE READ transaction",
-        _Medium.REDIS: "send all reads in one MULTI/EXEC transaction, or use a single command",
-    },
-    Kind.PARTIAL_WRITE: {
-        _Medium.FILES: _ATOMIC_REPLACE,
-        _Medium.SQLITE: "make all writes of the call in one transaction, and roll it back on any exception",
-        _Medium.POSTGRESQL: "make all writes of the call in one transaction, and roll it back on any exception",
-        _Medium.REDIS: "make all writes of the call in a single command, one MULTI/EXEC transaction or a Lua script",
-    },
-    Kind.DUPLICATE_WRITE: {
-        _Medium.REDIS: "turn off the client's automatic retries, or make the write idempotent",
-    },
-}
-_BY_KIND = {
-    Kind.LOST_UPDATE: "make the read and the write one atomic step",
-    Kind.CHECK_THEN_ACT: "make the check and the write one atomic step",
-    Kind.INCONSISTENT_READ: "read everything from one snapshot",
-    Kind.RACE_CONDITION: "make each call atomic, with one transaction or a lock around all of its steps",
-    Kind.PARTIAL_WRITE: "make all writes of the call take effect in one atomic step",
-    Kind.ACKNOWLEDGED_WRITE_LOST: "look for an except clause that swallows the write's error, or a missing commit",
-    Kind.DUPLICATE_WRITE: "do not retry a write whose outcome is unknown, unless it is idempotent",
-    Kind.LOCK_NOT_RELEASED: "release the lock or roll back on every path, including BaseException and a failed COMMIT",
-    Kind.FAILED_RECOVERY: "leave both the handle and the storage usable wherever the call can stop",
-    Kind.WRONG_RESULT: "fix the code or, if it behaves as intended, the model",
-    Kind.CHANGED_RESULT: "if the change is intended, save the new results with --keep",
-    Kind.HANG: "look for a lock that is never released, and give every wait a timeout",
-    Kind.PROCESS_EXIT: "raise an exception instead of exiting",
-    Kind.RESOURCE_LEAK: "release it in a finally block that also runs when the task is cancelled",
-}
 
 
 def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
@@ -71,19 +17,26 @@ def remedy(evidence: Evidence, conclusion: Conclusion, target: Target) -> str:
     if conclusion.kind is Kind.WRONG_RESULT and not target.traits.may_have_mistakes:  # the model is Fencepost's own
         return ""
     if isinstance(evidence.problem, WrongEffects):
-        return remedy_for_effects(evidence.problem, conclusion.trigger)
-    medium = _medium(conclusion, target)
+        return _for_effects(evidence, evidence.problem, conclusion.trigger)
+    layer = _layer_of(conclusion.steps)
     return (
         _for_sharing(evidence, conclusion)
-        or _for_crash(evidence, conclusion, medium)
-        or (medium and _BY_MEDIUM.get(conclusion.kind, {}).get(medium))
-        or remedy_for_kind(conclusion.kind)
+        or _for_crash(evidence, conclusion, layer)
+        or remedy_for(conclusion.kind, layer, anomaly=conclusion.anomaly)
     )
 
 
-def remedy_for_kind(kind: Kind) -> str:
-    """Return the line of help that fits any storage."""
-    return _BY_KIND.get(kind, "")
+def _for_effects(evidence: Evidence, problem: WrongEffects, trigger: Trigger) -> str:
+    name = f"{problem.effect.name}()"
+    kind = problem.kind
+    if kind is not Kind.LOST_EFFECT:
+        if problem.is_compensated:
+            return f"undo {name} on every path on which the call stores nothing, including exceptions"
+        # The fix depends on whether a second call has acted, or one call has acted too early.
+        is_second_call = trigger is Trigger.CONCURRENCY and not problem.has_failed
+        kind = Kind.DUPLICATE_EFFECT if is_second_call else Kind.ORPHANED_EFFECT
+    steps = [step for call in evidence.calls for step in call.steps]
+    return remedy_for(kind, _layer_of(steps), trigger=trigger, effect=name)
 
 
 def _for_sharing(evidence: Evidence, conclusion: Conclusion) -> str | None:
@@ -108,18 +61,18 @@ def _for_sharing(evidence: Evidence, conclusion: Conclusion) -> str | None:
     return None
 
 
-def _for_crash(evidence: Evidence, conclusion: Conclusion, medium: _Medium | None) -> str | None:
+def _for_crash(evidence: Evidence, conclusion: Conclusion, layer: DataLayer | None) -> str | None:
     """Return the help for a bug that no exception handler can fix, because the process is gone."""
-    blames_pragma = medium is _Medium.SQLITE and not set(evidence.opening.steps).isdisjoint(conclusion.steps)
+    blames_pragma = layer is DataLayer.SQLITE and not set(evidence.opening.steps).isdisjoint(conclusion.steps)
     loses_only_names = evidence.power_loss is not None and evidence.power_loss.loses_only_names
     match conclusion.kind, conclusion.trigger:
         case Kind.LOCK_NOT_RELEASED, Trigger.KILL:
             return "use a lock that is released when its process dies, such as flock(), or one that expires"
-        case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS if medium is _Medium.SQLITE:
+        case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS if layer is DataLayer.SQLITE:
             return "set PRAGMA synchronous = FULL in WAL mode, or EXTRA in the other journal modes"
         case Kind.ACKNOWLEDGED_WRITE_LOST, Trigger.POWER_LOSS:
             return "fsync the file, and after a rename also its directory, before returning"
-        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if loses_only_names and medium is _Medium.FILES:
+        case Kind.PARTIAL_WRITE, Trigger.POWER_LOSS if loses_only_names and layer is DataLayer.FILES:
             return (
                 "after creating, renaming or deleting a file, fsync its directory before any step that relies on that"
             )
@@ -142,13 +95,14 @@ def _blames(conclusion: Conclusion, action: FileAction) -> bool:
     return any(isinstance(access, FileOperation) and access.action is action for access in accesses)
 
 
-def _medium(conclusion: Conclusion, target: Target) -> _Medium | None:
-    match conclusion.steps[-1].access if conclusion.steps else None:
+def _layer_of(steps: Sequence[Step]) -> DataLayer | None:
+    """One target can use several, such as SQLite and plain files, so the last step decides."""
+    match steps[-1].access if steps else None:
         case FileOperation():
-            return _Medium.FILES
-        case Statement():
-            return _Medium.SQLITE if target.storage.kind is None else _Medium.POSTGRESQL
+            return DataLayer.FILES
+        case Statement(_, database):
+            return database.with_orm()
         case Command():
-            return _Medium.REDIS
+            return DataLayer.REDIS
         case None:
             return None

@@ -165,6 +165,9 @@ class TracedCall:
         if not isinstance(self.operation.result, Raised) or not self.error_stack:
             return None
         on_that_line = [step for step in self.steps if step.event.stack == self.error_stack]
+        # A ``with`` statement that fails to flush or to commit also rolls back.
+        if len(on_that_line) > 1 and on_that_line[-1].impact.boundary is Boundary.ROLLBACK:
+            on_that_line.pop()
         return on_that_line[-1] if on_that_line else None
 
     @property

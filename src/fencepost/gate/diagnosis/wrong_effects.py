@@ -2,7 +2,7 @@
 
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Difference
-from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.kinds import Kind
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.phrases import condition, subject
 from fencepost.gate.diagnosis.traced_calls import TracedCall
@@ -67,16 +67,3 @@ def notes_on_effects(problem: WrongEffects) -> list[str]:
         f"if its calls do not matter, as for logging or a lookup, write fencepost.unchecked({name}) in EFFECTS"
     )
     return notes
-
-
-def remedy_for_effects(problem: WrongEffects, trigger: Trigger) -> str:
-    name = f"{problem.effect.name}()"
-    if problem.kind is Kind.LOST_EFFECT and trigger is not Trigger.CONCURRENCY:
-        return f"store the intent in the transaction, and mark it as done only after {name} has returned"
-    if problem.kind is Kind.LOST_EFFECT:
-        return f"decide whether to call {name} in the same transaction as the write, or from the result of that write"
-    if problem.is_compensated:
-        return f"undo {name} on every path on which the call stores nothing, including exceptions"
-    if trigger is Trigger.CONCURRENCY and not problem.has_failed:
-        return f"decide with one atomic write which call acts, and call {name} only in that one, after its commit"
-    return f"call {name} after the commit and outside of any retry loop, or pass it an idempotency_key"

@@ -3,7 +3,7 @@
 from fencepost.base.errors import ConfigError, NotApplicable, Unsupported
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Trigger
-from fencepost.gate.diagnosis.remedies import remedy_for_kind
+from fencepost.findings.remedies import remedy_for
 from fencepost.gate.diagnosis.symptoms import hang_message
 from fencepost.gate.engine.context import CheckContext, Coverage
 from fencepost.gate.report.findings import citations
@@ -58,7 +58,7 @@ def unexplained_hang(call: str, check: Check) -> Diagnostic:
         trigger=Trigger.NONE,
         message=hang_message(CallHangs(call, check.patience_s)),
         notes=["the call is blocked outside of Python code, so its position and any earlier faults are unknown"],
-        help=remedy_for_kind(Kind.HANG),
+        help=remedy_for(Kind.HANG),
     )
 
 
@@ -69,7 +69,7 @@ def unexplained_exit(call: str = "") -> Diagnostic:
         trigger=Trigger.NONE,
         message=f"{call or 'the code under test'} exits the process",
         notes=["the process exited without an exception, so its position and any earlier faults are unknown"],
-        help=remedy_for_kind(Kind.PROCESS_EXIT),
+        help=remedy_for(Kind.PROCESS_EXIT),
     )
 
 

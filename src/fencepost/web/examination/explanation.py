@@ -3,10 +3,12 @@
 from collections.abc import Sequence
 
 from fencepost.base.text import counted
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
-from fencepost.findings.kinds import Kind, Trigger
+from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
+from fencepost.findings.remedies import remedy_for
 from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
-from fencepost.races.anomalies import Anomaly, Conclusion, conclude
+from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
@@ -16,13 +18,12 @@ from fencepost.web.examination.actors import CACHED_FOR_GOOD
 from fencepost.web.examination.changes import Verb, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
 from fencepost.web.examination.races import HarmfulRace
-from fencepost.web.examination.remedies import remedy_for
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
-from fencepost.web.examination.triage.harm import Harm
-from fencepost.web.records import SESSION_TABLES, Recording
+from fencepost.web.examination.triage.harm import THE_CACHE, Harm
+from fencepost.web.records import SESSION_TABLES, OrmName, Recording
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.results import Finding, Scenario, Symptom
+from fencepost.web.results import Finding, Scenario
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
@@ -63,20 +64,30 @@ _EFFECT_KINDS = {
 }
 
 
-def conclude_race(run: Run, table: str | None = None) -> Conclusion:
-    """A request may race on many tables. With ``table``, explain only what has happened to that one."""
+_LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
+
+
+def conclude_race(run: Run, serial: Sequence[Run] = (), harm: Harm | None = None) -> Conclusion:
+    """A request may race on many tables. For a lost update, explain only what has happened to its table."""
+    table = harm.subject if harm and harm.symptom is Symptom.LOST_UPDATE else None
 
     def matters(statement: Statement) -> bool:
         tables = statement.effects.tables
         return table in tables if table else tables.isdisjoint(SESSION_TABLES)
 
-    return conclude(run.observation, Verdict(Problem.NOT_SERIALIZABLE), run.stage.seed.catalog, matters)
+    verdict = Verdict(Problem.NOT_SERIALIZABLE)
+    refused = [each for each in run.statements if each.response.refusal and matters(each)]
+    if harm and harm.symptom is Symptom.SERVER_ERROR and refused and (reason := refused[-1].response.refusal):
+        verdict = Verdict(Problem.FORBIDDEN_REFUSAL, refused[-1].actor, {refused[-1].actor: reason})
+    orders = [each.observation for each in serial]
+    return conclude(run.observation, verdict, run.stage.seed.catalog, orders, matters)
 
 
 def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Recording]) -> Finding:
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
-    conclusion = conclude_race(run, harm.subject if harm.symptom is Symptom.LOST_UPDATE else None)
+    conclusion = conclude_race(run, race.baseline.serial, harm)
+    kind = _kind_of_race(race, conclusion)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     if scenario is Scenario.PAIR:
         actors = [f"{name}: {endpoint}" for name, endpoint in zip(ACTOR_NAMES, endpoints, strict=False)]
@@ -84,15 +95,15 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         actors = [f"{'user' if scenario is Scenario.TWO_USERS else 'request'} {name}" for name in ACTOR_NAMES[:2]]
     symptom = _RACE_SYMPTOMS[harm.symptom].format(subject=harm.subject)
     diagnostic = Diagnostic(
-        kind=_kind_of_race(harm, conclusion.anomaly),
+        kind=kind,
         trigger=Trigger.CONCURRENCY,
         message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
         location=_locate(harm, [*race.baseline.alone, run, *race.baseline.serial]),
         actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference_of_race(race),
-        notes=[] if conclusion.anomaly in _UNHELPFUL else [conclusion.sentence],
-        help=remedy_for(harm, conclusion.anomaly, recordings[0].orm),
+        notes=_notes_on_cause(kind, conclusion),
+        help=_remedy(harm, kind, Trigger.CONCURRENCY, recordings[0].orm, conclusion.anomaly),
     )
     return _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
 
@@ -100,8 +111,9 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
 def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
     harm, run = crash.harm, crash.run
     symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
+    kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
     diagnostic = Diagnostic(
-        kind=_EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE),
+        kind=kind,
         trigger=Trigger.KILL,
         message=f"if the server crashes during {recording.endpoint}, {symptom}",
         location=_locate(harm, [crash.once, run]),
@@ -110,7 +122,7 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
         difference=_difference(
             harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
         ),
-        help=remedy_for(harm, None, recording.orm),
+        help=_remedy(harm, kind, Trigger.KILL, recording.orm),
     )
     return _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
 
@@ -133,14 +145,36 @@ def _finding(
     )
 
 
-def _kind_of_race(harm: Harm, anomaly: Anomaly) -> Kind:
-    if harm.symptom is Symptom.LOST_UPDATE:
+def _kind_of_race(race: HarmfulRace, conclusion: Conclusion) -> Kind:
+    """A request may have races that do no harm, so the symptom goes before the pattern of its statements."""
+    symptom = race.harm.symptom
+    if symptom is Symptom.LOST_UPDATE:
         return Kind.LOST_UPDATE
-    if harm.symptom in (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE):
+    # As in the gate, an effect is the cause only if the responses are correct.
+    if symptom in (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE) or race.baseline.accepts_too_many(race.run):
         return Kind.CHECK_THEN_ACT
-    if harm.symptom in (Symptom.HALF_DONE, Symptom.LEFTOVERS):
+    if symptom in (Symptom.HALF_DONE, Symptom.LEFTOVERS):
         return Kind.PARTIAL_WRITE
-    return _EFFECT_KINDS.get(harm.symptom, Kind.RACE_CONDITION if anomaly in _UNHELPFUL else anomaly.kind)
+    return _EFFECT_KINDS.get(symptom, Kind.RACE_CONDITION if conclusion.anomaly in _UNHELPFUL else conclusion.kind)
+
+
+def _notes_on_cause(kind: Kind, conclusion: Conclusion) -> list[str]:
+    if conclusion.anomaly in _UNHELPFUL:
+        return []
+    if conclusion.kind is kind and not kind.is_general:
+        return [f"the cause is {kind}: {conclusion.sentence}"]
+    return [conclusion.sentence]
+
+
+def _remedy(harm: Harm, kind: Kind, trigger: Trigger, orm: OrmName, anomaly: Anomaly | None = None) -> str:
+    layer = _LAYERS[orm]
+    if harm.subject == THE_CACHE:
+        return "give the entry in the cache a timeout"
+    if harm.is_stuck:
+        return f"store a time with the flag, and let it expire; or {remedy_for(Kind.PARTIAL_WRITE, layer)}"
+    if harm.symptom is Symptom.MAIL_TWICE and trigger is Trigger.KILL:
+        kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
+    return remedy_for(kind, layer, anomaly=anomaly, trigger=trigger, effect=f"`{harm.subject}`")
 
 
 def _about(harm: Harm, run: Run) -> set[int]:

@@ -5,9 +5,10 @@ import re
 from collections.abc import Mapping, Sequence
 
 from fencepost.findings.formatting import docstring_lines, formatted
+from fencepost.findings.kinds import Symptom
 from fencepost.web.records import Recording
 from fencepost.web.regression.probes import Probe
-from fencepost.web.results import Finding, Scenario, Symptom
+from fencepost.web.results import Finding, Scenario
 from fencepost.web.settings import is_secret
 
 FIXTURE = "fencepost_replay"

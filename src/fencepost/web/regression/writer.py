@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
+from fencepost.findings.kinds import Symptom
 from fencepost.races.pins import format_schedule
 from fencepost.races.values import error_text
 from fencepost.web.examination.actors import Part
@@ -17,7 +18,7 @@ from fencepost.web.regression.contests import scarce_column
 from fencepost.web.regression.measures import count_effects, has_committed_all
 from fencepost.web.regression.probes import RunPlan, find_probe
 from fencepost.web.regression.source import FIXTURE, INDENT, Source
-from fencepost.web.results import Finding, Results, Symptom
+from fencepost.web.results import Finding, Results
 
 BUDGET = 100
 """Each schedule costs two processes, so the default of ``race`` would take too long."""

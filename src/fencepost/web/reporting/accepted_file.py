@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from fencepost.base.errors import ConfigError
+from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import relative_path
 from fencepost.web.reporting.keys import Hazard, Key
-from fencepost.web.results import Symptom
 
 HEADER = """\
 # What `pytest --fencepost` knows about, and does not fail for. Commit this file.

@@ -7,7 +7,7 @@ from dataclasses import replace
 from fencepost.base.text import counted, listed, one_line
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind
-from fencepost.findings.layout import Remark, describe_location
+from fencepost.findings.layout import Remark, describe_location, help_remark
 from fencepost.web.obstacles import Blocked
 from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause, Group
@@ -48,9 +48,7 @@ def remarks_of(report: Report, group: Group, *, verbose: bool) -> list[Remark]:
     if report.options.strict and not finding.is_harmful:
         notes.append("--fencepost-strict treats notes as errors")
     remarks = [Remark("note", one_line(note)) for note in notes]
-    if finding.diagnostic.help:
-        remarks.append(Remark("help", one_line(finding.diagnostic.help)))
-    return remarks
+    return [*remarks, help_remark(finding.diagnostic)]
 
 
 def members_heading(group: Group) -> str:

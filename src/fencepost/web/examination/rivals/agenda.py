@@ -3,12 +3,13 @@
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
+from fencepost.findings.kinds import Symptom
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.rivals.contests import Contest, StagedContest, plan_contests, why_no_second_user
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.triage.baseline import Baseline, write_differently
 from fencepost.web.examination.triage.harm import Harm
-from fencepost.web.results import Competition, Scenario, Skip, Symptom
+from fencepost.web.results import Competition, Scenario, Skip
 from fencepost.web.rules import Rule
 
 NO_LIMIT = "no stock, balance or limit was found that can be lowered until it is enough for only one request"

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from http import HTTPMethod
 from typing import Self
 
+from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.examination.actors import CACHED_FOR_GOOD
 from fencepost.web.examination.changes import Change, Changes, Verb, inserted_tables, without_times, without_values
@@ -22,7 +23,6 @@ from fencepost.web.examination.triage.harm import (
 )
 from fencepost.web.examination.triage.ranking import are_statistics, ranked
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.results import Symptom
 from fencepost.web.rules import Rule
 
 

@@ -4,12 +4,11 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
-from fencepost.findings.kinds import Kind
+from fencepost.findings.kinds import Kind, Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.examination.changes import Changes
 from fencepost.web.examination.stage import Run
 from fencepost.web.replay.messages import Effect
-from fencepost.web.results import Symptom
 from fencepost.web.rules import Rank, Rule
 
 THE_CACHE = "the cache"

@@ -3,6 +3,7 @@
 from collections import Counter
 from dataclasses import replace
 
+from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.examination.changes import Change, Changes, Verb, distance, inserted_tables, without_times
 from fencepost.web.examination.stage import Run
@@ -19,7 +20,7 @@ from fencepost.web.examination.triage.harm import (
 )
 from fencepost.web.examination.triage.ranking import ranked, rule_for_claim
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.results import Scenario, Symptom
+from fencepost.web.results import Scenario
 from fencepost.web.rules import Rank, Rule
 
 

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 from http import HTTPMethod, HTTPStatus
 
+from fencepost.findings.kinds import Symptom
 from fencepost.web.examination.changes import Changes, Verb, without_times
 from fencepost.web.examination.names import has_password, is_statistic, is_time_of_last_use, without_positions
 from fencepost.web.examination.stage import Run
 from fencepost.web.examination.triage.harm import Harm, Judgment, tables_of
-from fencepost.web.results import Symptom
 from fencepost.web.rules import Rule
 
 _CONFLICTS = (HTTPStatus.CONFLICT, HTTPStatus.GONE, HTTPStatus.PRECONDITION_FAILED, HTTPStatus.LOCKED)

@@ -1,0 +1,55 @@
+"""The same race gets the same cause and the same advice from the plugin, from ``race`` and from the gate."""
+
+import json
+import shutil
+import sys
+
+import pytest
+
+from tests.cli.helpers import COMMAND, run, written
+from tests.web.conftest import PROJECTS, Project
+
+pytestmark = pytest.mark.slow
+
+CAUSES = {
+    "deposit": ("lost-update", "or update it with a SQL expression"),
+    "admit": ("check-then-act", "a conditional update"),
+    "spend": ("check-then-act", "a conditional update"),
+    "overdraw": ("check-then-act", "a conditional update"),
+    "redeem": ("check-then-act", "a conditional update"),
+    "book": ("check-then-act", "add a constraint"),
+    "register": ("check-then-act", "catch the error"),
+}
+"""The kind of each function's bug, and a part of the advice."""
+
+
+def from_the_plugin(directory):
+    findings = Project(directory).run().report["findings"]
+    races = [each for each in findings if each["scenario"] == "double_submit"]
+    return {each["endpoints"][0].removeprefix("POST /"): [each["kind"], each["help"]] for each in reversed(races)}
+
+
+def from_race(directory):
+    process = run(directory, sys.executable, "race_functions.py")
+    assert process.returncode == 0, process.stderr
+    return json.loads(process.stdout)
+
+
+def from_the_gate(directory, function):
+    arguments = ["gate", "check_function.py", "-k", "interleave", "-x", "-n1", "--seed", "1"]
+    output = run(directory, *COMMAND, *arguments, FUNCTION=function).stdout
+    help_line = next(line for line in output.splitlines() if line.startswith("  help: "))
+    kind = written(directory)["failures"][0]["kind"]
+    return [kind, help_line.removeprefix("  help: ").removesuffix(f" (fencepost explain {kind})")]
+
+
+def test_the_three_ways_in_agree(tmp_path):
+    directory = shutil.copytree(PROJECTS / "three_ways", tmp_path / "project")
+    by_plugin = from_the_plugin(directory)
+    by_race = from_race(directory)
+    by_gate = {function: from_the_gate(directory, function) for function in CAUSES}
+
+    assert by_plugin == by_race == by_gate
+    for function, (kind, advice) in CAUSES.items():
+        assert by_race[function][0] == kind
+        assert advice in by_race[function][1]
