@@ -6,8 +6,7 @@ from pathlib import Path
 from typing import Self
 
 from fencepost.cli.config import ProjectConfig
-from fencepost.findings.explain.catalog import StorageName
-from fencepost.findings.kinds import Kind
+from fencepost.findings.data_layers import DataLayer
 from fencepost.gate.settings import DATABASE_VARIABLE, database_from_environment
 from fencepost.storage.guard.addresses import ServerKind, parse_option
 from fencepost.storage.guard.policy import Policy
@@ -80,12 +79,12 @@ class ReplayOptions:
 class ExplainOptions:
     """The options of ``fencepost explain``."""
 
-    kind: Kind | None
-    storage: StorageName | None
+    label: str | None
+    storage: DataLayer | None
 
     @classmethod
     def from_arguments(cls, arguments: Namespace, _config: ProjectConfig) -> Self:
-        return cls(kind=arguments.kind, storage=StorageName(arguments.storage) if arguments.storage else None)
+        return cls(label=arguments.label, storage=DataLayer(arguments.storage) if arguments.storage else None)
 
 
 @dataclass(frozen=True, kw_only=True)

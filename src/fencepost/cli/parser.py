@@ -23,8 +23,7 @@ from fencepost.cli.options import (
     JudgeOptions,
     ReplayOptions,
 )
-from fencepost.findings.explain.catalog import StorageName
-from fencepost.findings.kinds import Kind
+from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.paths import DEFAULT_RESULTS
 from fencepost.gate.report import messages
 
@@ -99,16 +98,6 @@ def jobs(text: str) -> int:
     return usable_cpus() if text in ("auto", "logical") else int(text)
 
 
-def _parse_kind(text: str) -> Kind:
-    if text in list(Kind):
-        return Kind(text)
-    name = text.lower()
-    similar = [kind for kind in Kind if name in kind] or get_close_matches(name, list(Kind), n=1)
-    if name and similar:
-        raise argparse.ArgumentTypeError(f"unknown kind {text!r}; did you mean {' or '.join(similar)}?")
-    raise argparse.ArgumentTypeError(f"unknown kind {text!r}; run 'fencepost explain' to list all kinds")
-
-
 def _add_gate_arguments(parser: Parser) -> None:
     add = parser.add_argument
     add("files", nargs="*", metavar="FILE", help="a check file, or FILE::CHECK to run a single check")
@@ -167,11 +156,12 @@ def _add_run_options(parser: Parser) -> None:
 
 def _add_explain_arguments(parser: Parser) -> None:
     add = parser.add_argument
-    add("kind", nargs="?", type=_parse_kind, metavar="KIND", help="e.g. lost-update (default: list all kinds)")
+    add("label", nargs="?", metavar="LABEL", help="e.g. lost-update (default: list all labels)")
     add(
         "--storage",
-        choices=[storage.value for storage in StorageName],
-        help="show the fix for this storage only, with its example in full",
+        choices=[layer.value for layer in DataLayer],
+        metavar="NAME",
+        help=f"show only the fix for one of: {', '.join(DataLayer)}",
     )
 
 
@@ -270,8 +260,8 @@ COMMANDS = (
         add_arguments=_add_explain_arguments,
         make_options=ExplainOptions.from_arguments,
         help="explain a kind of bug, and how to fix it",
-        description="Explain a kind of bug, as named in error[KIND], with an example and the usual fix.",
-        epilog="Exit status: 0, or 2 if the kind is unknown.",
+        description="Explain a label, as in error[LABEL], with an example and the usual fix.",
+        epilog="Exit status: 0, or 2 if the label is unknown.",
         runs_user_code=False,
     ),
     Command(

@@ -7,9 +7,12 @@ import subprocess
 import pytest
 from rich.text import Text
 
-from fencepost.findings.explain.catalog import load_explanation
+from fencepost.cli import explain
+from fencepost.cli.options import ExplainOptions
 from fencepost.findings.explain.document import explanation_blocks, markdown
-from fencepost.findings.kinds import Kind
+from fencepost.findings.explain.texts import load_explanation
+from fencepost.findings.kinds import Anomaly, Kind, Symptom
+from fencepost.web.rules import Rule
 from tests.cli.helpers import COMMAND, environment, fencepost
 
 ESCAPE = "\x1b"
@@ -34,12 +37,28 @@ def explain_in_terminal(kind, **variables):
     return output.decode().replace("\r\n", "\n")
 
 
-def test_without_a_kind_it_lists_all_kinds(tmp_path):
+def test_without_a_label_it_lists_all_labels(tmp_path):
     process = fencepost(tmp_path, "explain")
     lines = process.stdout.splitlines()
-    assert [line.split(maxsplit=1) for line in lines] == [[kind, load_explanation(kind).summary] for kind in Kind]
+    kinds = [line.split(maxsplit=1) for line in lines[1 : len(Kind) + 1]]
+    assert kinds == [[kind, load_explanation(kind).summary] for kind in Kind]
+    assert all(symptom in process.stdout for symptom in Symptom)
     assert max(len(line) for line in lines) <= 80
     assert process.returncode == 0
+
+
+def test_it_knows_every_label_as_it_is_printed(capsys):
+    for label in [*Kind, *Symptom, *Anomaly, *(rule.code for rule in Rule)]:
+        explain.run(ExplainOptions(label=label, storage=None))
+        heading = capsys.readouterr().out.splitlines()[0]
+        assert label.replace(" ", "-").startswith(heading.removeprefix("# "))
+
+
+def test_a_symptom_leads_to_its_causes_and_their_fixes_in_each_orm(tmp_path):
+    output = fencepost(tmp_path, "explain", "applied-twice").stdout
+    orms = ["### Django", "### SQLAlchemy"]
+    assert headings(output) == ["# applied-twice", "## Cause: check-then-act", *orms, "## Cause: partial-write", *orms]
+    assert "+    with transaction.atomic():" in output
 
 
 def test_a_pipe_gets_plain_text(tmp_path):
@@ -60,7 +79,7 @@ def test_no_color_gives_plain_text_in_a_terminal():
 def test_storage_selects_one_example_and_shows_it_in_full(tmp_path):
     output = fencepost(tmp_path, "explain", "lost-update", "--storage", "redis").stdout
     assert headings(output) == ["# lost-update", "## Redis"]
-    assert load_explanation(Kind.LOST_UPDATE).sections[-1].example.wrong in output
+    assert load_explanation(Kind.LOST_UPDATE).sections[3].example.wrong in output
 
 
 def test_storage_keeps_an_example_that_applies_to_any_storage(tmp_path):
@@ -75,13 +94,13 @@ def test_storage_keeps_an_example_that_applies_to_any_storage(tmp_path):
         ("LOST_UPDATE", "did you mean lost-update?"),
         ("error[lost-update]", "did you mean lost-update?"),
         ("job", "did you mean job-lost or job-duplicated or job-delayed?"),
-        ("xyz", "run 'fencepost explain' to list all kinds"),
-        ("", "run 'fencepost explain' to list all kinds"),
+        ("xyz", "run 'fencepost explain' to list all labels"),
+        ("", "run 'fencepost explain' to list all labels"),
     ],
 )
 def test_an_unknown_kind_gets_a_hint(tmp_path, kind, hint):
     process = fencepost(tmp_path, "explain", kind)
-    assert process.stderr == f"error: argument KIND: unknown kind {kind!r}; {hint}\n"
+    assert process.stderr == f"error: unknown label {kind!r}; {hint}\n"
     assert (process.returncode, process.stdout) == (2, "")
 
 

@@ -4,22 +4,25 @@ from pathlib import Path
 
 import pytest
 
-from fencepost.findings.explain.catalog import (
+from fencepost.findings.data_layers import DataLayer
+from fencepost.findings.explain.document import ORMS, Code, docs_page, explanation_blocks, markdown
+from fencepost.findings.explain.highlight import highlighted_lines
+from fencepost.findings.explain.texts import (
     DATA_DIRECTORY,
     Example,
     Explanation,
     Section,
-    StorageName,
     load_explanation,
+    load_labels,
+    name_of,
 )
-from fencepost.findings.explain.document import Code, docs_page, explanation_blocks, markdown
-from fencepost.findings.explain.highlight import highlighted_lines
-from fencepost.findings.kinds import Kind
+from fencepost.findings.kinds import Anomaly, Kind, Symptom
 
 pytestmark = pytest.mark.unit
 
 PAGE = Path(__file__).parents[3] / "docs" / "kinds.md"
 
+STORAGES = [layer for layer in DataLayer if layer not in ORMS]
 STORAGE_DEPENDENT_KINDS = [
     Kind.LOST_UPDATE,
     Kind.CHECK_THEN_ACT,
@@ -54,13 +57,24 @@ def test_every_example_file_is_used():
 
 @pytest.mark.parametrize("kind", STORAGE_DEPENDENT_KINDS)
 def test_a_storage_dependent_kind_has_a_fix_for_every_storage(kind):
-    assert [section.storage for section in load_explanation(kind).sections] == list(StorageName)
+    assert [section.storage for section in load_explanation(kind).sections][:4] == STORAGES
+
+
+def test_the_labels_are_the_symptoms_and_anomalies_that_are_not_kinds():
+    names = {group: [label.name for label in labels] for group, labels in load_labels().items()}
+    assert names["symptoms"] == [symptom for symptom in Symptom if symptom not in list(Kind)]
+    assert names["anomalies"] == [name for name in map(name_of, Anomaly) if name not in list(Kind)]
+
+
+def test_each_cause_of_a_symptom_has_a_fix_for_both_orms():
+    for kind in {kind for label in load_labels()["symptoms"] for kind in label.causes}:
+        assert {section.storage for section in load_explanation(kind).sections} >= set(ORMS), kind
 
 
 def test_only_the_first_example_is_shown_in_full():
     blocks = list(explanation_blocks(load_explanation(Kind.LOST_UPDATE)))
     assert code_blocks(blocks, "python") == [examples_of(Kind.LOST_UPDATE)[0].wrong]
-    assert len(code_blocks(blocks, "diff")) == len(StorageName)
+    assert len(code_blocks(blocks, "diff")) == len(DataLayer)
 
 
 def test_a_diff_shows_the_changed_definitions_in_full_and_no_others():

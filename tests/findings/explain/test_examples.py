@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from fencepost.findings.explain.catalog import EXAMPLE_FILE, load_explanation
+from fencepost.findings.explain.texts import EXAMPLE_FILE, load_explanation
 from fencepost.findings.kinds import Kind
 from fencepost.gate.runner import Runner, Status
 from tests.cli.helpers import fencepost, written
