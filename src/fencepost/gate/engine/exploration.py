@@ -7,8 +7,7 @@ the same *kind* (see ``Scenario.kind``) are so alike that only the first is trie
 from collections.abc import Hashable, Sequence
 from functools import cached_property
 
-from fencepost.gate.engine.behaviors import behavior_of
-from fencepost.gate.engine.inferred import InferredModel
+from fencepost.gate.engine.probes import ProbedModel
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT
 from fencepost.model.explore import Scenario, StateSpace
@@ -44,17 +43,16 @@ class Exploration:
     def searched_scenarios(self) -> Sequence[Scenario]:
         """Without a model, ``spaces`` ends early. These are the scenarios of the behaviors that it lacks."""
         model = self.target.model
-        if not isinstance(model, InferredModel):
+        if not isinstance(model, ProbedModel):
             return []
-        known = {self.behavior_of(scenario) for space in self.spaces for scenario in space.kinds.values()}
-        steps = [step for behavior, step in model.search.kept.items() if behavior not in known]
-        return [Scenario(step.before, step.before, step.call, step.after, step.result) for step in steps]
+        known = {model.behavior_of(scenario) for space in self.spaces for scenario in space.kinds.values()}
+        return [scenario for behavior, scenario in model.scenarios_by_behavior().items() if behavior not in known]
 
     def behavior_of(self, scenario: Scenario) -> Hashable:
         """Return a key that is equal for scenarios that probably take the same path through the code."""
         model = self.target.model
-        if isinstance(model, InferredModel):
-            return behavior_of(model.machine.steps[scenario.before, scenario.call])
+        if isinstance(model, ProbedModel):
+            return model.behavior_of(scenario)
         return scenario.outcome
 
     @cached_property

@@ -1,13 +1,13 @@
 """The model of a check file that has none: whatever its functions do without faults is taken to be correct."""
 
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.engine.baseline import Baseline
-from fencepost.gate.engine.behaviors import BehaviorSearch
+from fencepost.gate.engine.behaviors import BehaviorSearch, behavior_of
 from fencepost.gate.engine.excuses import KnownCall, declared_results, idle_results, is_among
 from fencepost.gate.engine.learned import Issuers, LearnedMachine, Operations
 from fencepost.gate.engine.probe_choice import ProbeChooser
@@ -20,6 +20,7 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import format_result
 from fencepost.model.base import WAIT, Call, ExplorationLimits, Raised, Step, Ticket
 from fencepost.model.comparison import same_result
+from fencepost.model.explore import Scenario
 from fencepost.model.generated import Places, generated_places
 from fencepost.storage.resources import Resources
 
@@ -75,6 +76,15 @@ class InferredModel(ProbedModel):
     @cached_property
     def search(self) -> BehaviorSearch:
         return BehaviorSearch(self.machine, self._operations, self._wait_s)
+
+    def behavior_of(self, scenario: Scenario) -> Hashable:
+        return behavior_of(self.machine.steps[scenario.before, scenario.call])
+
+    def scenarios_by_behavior(self) -> Mapping[Hashable, Scenario]:
+        return {
+            behavior: Scenario(step.before, step.before, step.call, step.after, step.result)
+            for behavior, step in self.search.kept.items()
+        }
 
     def choose_probes(self) -> None:
         """Choose the probes from the steps that are known now, so that all checks have the same ones."""

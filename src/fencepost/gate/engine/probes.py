@@ -1,7 +1,7 @@
 """Probes: the calls that read the state at the end of a trial, if the check file has no ``observe``."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
@@ -10,6 +10,7 @@ from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.snapshots import Prefix
 from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.comparison import same_result
+from fencepost.model.explore import Scenario
 from fencepost.model.history import Operation
 
 NOT_CALLED: Final = "not called, because an earlier probe returned nothing to pass to it"
@@ -80,7 +81,18 @@ class Probes:
 
 
 class ProbedModel(Model, ABC):
-    """A model whose probes depend on the trial, and which knows their results without stepping through them."""
+    """What the engine needs from the inferred model of ``gate.inference``, beyond what every model has.
+
+    Its probes depend on the trial, and it knows their results without stepping through them.
+    """
+
+    @abstractmethod
+    def behavior_of(self, scenario: Scenario) -> Hashable:
+        """Return a key that is equal for scenarios that probably take the same path through the code."""
+
+    @abstractmethod
+    def scenarios_by_behavior(self) -> Mapping[Hashable, Scenario]:
+        """Return a scenario for each behavior that a search finds, even beyond the limits of the state space."""
 
     @abstractmethod
     def probes_for(self, states: Collection[Any], held: Collection[Ticket]) -> Probes:
