@@ -13,7 +13,7 @@ from fencepost.cli.in_process import guarded
 from fencepost.cli.linking import Linker
 from fencepost.cli.options import DraftOptions
 from fencepost.gate.engine.exploration import Exploration
-from fencepost.gate.engine.inferred import InferredModel
+from fencepost.gate.inference.inferred import InferredModel
 from fencepost.gate.report.answers import answer_table, distinct_answers
 from fencepost.gate.report.draft import draft_lines, skipped_lines
 from fencepost.gate.runner.loading import loaded_target

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from enum import IntEnum
 
 from fencepost.cli.drafting import Draft, Link, Method
-from fencepost.gate.engine.learned import LearnedStep
+from fencepost.gate.inference.learned import LearnedStep
 from fencepost.model.base import Raised
 from fencepost.model.instances import Instance
 

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable
 
-from fencepost.gate.engine.lock_model import LockModel
 from fencepost.gate.exercises.clauses import Clauses
 from fencepost.gate.exercises.exercise import Exercise
 from fencepost.gate.exercises.table_replay import TableReplay
 from fencepost.gate.exercises.tidy import Tidy
+from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.results import Check
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.answers import Answers

@@ -23,7 +23,7 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
         ("reproducer.formatting", "_with_wrapped_comments", 1),
         ("runner.confirmation", "Recording", 1),
         ("runner.check_job", "without_faults", 1),
-        ("engine.inferred", "InferredModel.require_useful_calls", 2),
+        ("inference.inferred", "InferredModel.require_useful_calls", 2),
     ],
 )
 def test_an_internal_error_is_never_a_pass_and_is_logged(module, function, status, tmp_path):

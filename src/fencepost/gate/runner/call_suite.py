@@ -10,14 +10,14 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post, post_internal_error
-from fencepost.gate.engine.baseline import Baseline
 from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.exploration import Exploration
-from fencepost.gate.engine.inferred import InferredModel
-from fencepost.gate.engine.lock_model import LockModel, reduced_coverage_warnings
-from fencepost.gate.engine.lock_recognition import find_lock
-from fencepost.gate.engine.unobserved import unobserved_data_warnings
 from fencepost.gate.exercises.exercise import Exercise
+from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.inferred import InferredModel
+from fencepost.gate.inference.lock_model import LockModel, reduced_coverage_warnings
+from fencepost.gate.inference.lock_recognition import find_lock
+from fencepost.gate.inference.unobserved import unobserved_data_warnings
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
 from fencepost.gate.results import Check, Result, Status, Variants

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
-from fencepost.gate.engine.inferred import with_inferred_model
 from fencepost.gate.engine.setup import with_completed_setup
 from fencepost.gate.exercises.exercise import exercise_solved_by, load_exercise
+from fencepost.gate.inference.inferred import with_inferred_model
 from fencepost.gate.settings import database_from_environment
 from fencepost.gate.target.environment import Environment, prepared_environment
 from fencepost.gate.target.loader import import_check_file, load_target

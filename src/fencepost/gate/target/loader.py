@@ -40,7 +40,7 @@ def import_check_file(source: Source, name: str) -> ModuleType:
 def load_target(source: Source, environment: Environment) -> Target:
     """Import a check file whose functions Fencepost calls.
 
-    If the file has no ``MODEL``, the target has an empty one until ``engine.inferred.with_inferred_model`` replaces it.
+    If the file has no ``MODEL``, the target has an empty one until ``with_inferred_model`` replaces it.
     Its setup function has not run. The caller must call ``Storage.keep_imported`` before it uses the storage.
     """
     name = source.path.stem

@@ -12,9 +12,9 @@ from zoneinfo import TZPATH
 from fencepost.base.errors import ConfigError, Unsupported
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
 from fencepost.gate.engine.context import CheckContext
-from fencepost.gate.engine.lock_model import Lock, LockModel
 from fencepost.gate.engine.observer import probes_of
 from fencepost.gate.engine.round_robin import round_robin
+from fencepost.gate.inference.lock_model import Lock, LockModel
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, Technique

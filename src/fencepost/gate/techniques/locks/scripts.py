@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
-from fencepost.gate.engine.lock_model import LockModel
+from fencepost.gate.inference.lock_model import LockModel
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call
 from fencepost.model.clients import ClientCall, Script, kill_of

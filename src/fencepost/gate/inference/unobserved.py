@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fencepost.base.errors import ConfigError
-from fencepost.gate.engine.inferred import InferredModel
-from fencepost.gate.engine.learned import LearnedStep
+from fencepost.gate.inference.inferred import InferredModel
+from fencepost.gate.inference.learned import LearnedStep
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call
 from fencepost.storage.parts import Part, PartKind

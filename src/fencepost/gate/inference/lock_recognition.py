@@ -4,9 +4,9 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from fencepost.base.errors import ConfigError, Unsupported
-from fencepost.gate.engine.baseline import Baseline
-from fencepost.gate.engine.baseline_process import Blocked
-from fencepost.gate.engine.lock_model import Lock, example_calls, waiting_error
+from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.baseline_process import Blocked
+from fencepost.gate.inference.lock_model import Lock, example_calls, waiting_error
 from fencepost.gate.target.target import Target
 from fencepost.model.base import LOCKED, Call, Raised
 from fencepost.model.clients import ClientCall, Script, kill_of

@@ -9,10 +9,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.base.errors import ConfigError
-from fencepost.gate.engine.baseline import Baseline
-from fencepost.gate.engine.baseline_process import Blocked
 from fencepost.gate.engine.clients import FIRST_CLIENT
-from fencepost.gate.engine.excuses import declared_results, is_among
+from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.baseline_process import Blocked
+from fencepost.gate.inference.excuses import declared_results, is_among
 from fencepost.gate.target.arguments import ResultOf, domains_by_operation
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target

@@ -16,7 +16,12 @@ from typing import Any
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import post_internal_error
-from fencepost.gate.engine.baseline_process import (
+from fencepost.gate.engine.deadline import check_signals_delayed
+from fencepost.gate.engine.fork import Fork
+from fencepost.gate.engine.normalization import generalize
+from fencepost.gate.engine.probes import Probes
+from fencepost.gate.engine.snapshots import Prefix
+from fencepost.gate.inference.baseline_process import (
     CALL_TIMEOUT_S,
     Blocked,
     PrefixOutcome,
@@ -25,12 +30,7 @@ from fencepost.gate.engine.baseline_process import (
     Response,
     serve,
 )
-from fencepost.gate.engine.deadline import check_signals_delayed
-from fencepost.gate.engine.fork import Fork
-from fencepost.gate.engine.imprints import Imprint
-from fencepost.gate.engine.normalization import generalize
-from fencepost.gate.engine.probes import Probes
-from fencepost.gate.engine.snapshots import Prefix
+from fencepost.gate.inference.imprints import Imprint
 from fencepost.gate.target.operations import operation_error
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Call, Ticket

@@ -16,9 +16,9 @@ from dataclasses import dataclass
 from enum import IntEnum
 from itertools import islice
 
-from fencepost.gate.engine.imprints import word_for
-from fencepost.gate.engine.learned import LearnedMachine, LearnedStep, Operations, newest_first, next_ticket
 from fencepost.gate.engine.snapshots import Prefix
+from fencepost.gate.inference.imprints import word_for
+from fencepost.gate.inference.learned import LearnedMachine, LearnedStep, Operations, newest_first, next_ticket
 from fencepost.gate.target.arguments import varied_combinations
 from fencepost.model.base import WAIT, Call, Raised, Ticket
 from fencepost.model.comparison import same_result

@@ -8,8 +8,8 @@ import itertools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
-from fencepost.gate.engine.learned import Issuers, LearnedMachine, LearnedStep, Operations, newest_first
 from fencepost.gate.engine.probes import Probes
+from fencepost.gate.inference.learned import Issuers, LearnedMachine, LearnedStep, Operations, newest_first
 from fencepost.gate.target.arguments import combinations, varied_combinations
 from fencepost.model.base import Call, Ticket
 

@@ -6,9 +6,9 @@ A state is the first sequence of calls that was found to lead to it.
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from fencepost.gate.engine.baseline import Baseline
-from fencepost.gate.engine.imprints import Imprint
 from fencepost.gate.engine.snapshots import Prefix
+from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.imprints import Imprint
 from fencepost.gate.target.arguments import Domain, ResultOf
 from fencepost.model.base import Call, Ticket
 from fencepost.storage.parts import Part

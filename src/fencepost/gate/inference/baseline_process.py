@@ -1,4 +1,4 @@
-"""One of the two processes of ``engine.baseline``: it makes call sequences without faults, and reports what they do."""
+"""One of the two processes of ``baseline``: it makes call sequences without faults, and reports what they do."""
 
 import contextlib
 import functools
@@ -16,11 +16,11 @@ from fencepost.gate.engine.activity import ActivityMonitor
 from fencepost.gate.engine.client_processes import Client, ClientProcesses, make_call
 from fencepost.gate.engine.clients import OpenErrors
 from fencepost.gate.engine.fork import confine_to
-from fencepost.gate.engine.imprints import Digest, Imprint, digests_of, imprint_of
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import Prefix, Snapshot
+from fencepost.gate.inference.imprints import Digest, Imprint, digests_of, imprint_of
 from fencepost.gate.target.target import Target
 from fencepost.model.base import WAIT, Ticket
 from fencepost.model.clients import KILL, ClientCall, Script

@@ -6,13 +6,13 @@ from dataclasses import replace
 from functools import cached_property
 
 from fencepost.base.errors import ConfigError
-from fencepost.gate.engine.baseline import Baseline
-from fencepost.gate.engine.behaviors import BehaviorSearch, behavior_of
-from fencepost.gate.engine.excuses import KnownCall, declared_results, idle_results, is_among
-from fencepost.gate.engine.learned import Issuers, LearnedMachine, Operations
-from fencepost.gate.engine.probe_choice import ProbeChooser
 from fencepost.gate.engine.probes import NOT_CALLED, ProbedModel, Probes
 from fencepost.gate.engine.snapshots import Prefix
+from fencepost.gate.inference.baseline import Baseline
+from fencepost.gate.inference.behaviors import BehaviorSearch, behavior_of
+from fencepost.gate.inference.excuses import KnownCall, declared_results, idle_results, is_among
+from fencepost.gate.inference.learned import Issuers, LearnedMachine, Operations
+from fencepost.gate.inference.probe_choice import ProbeChooser
 from fencepost.gate.target.arguments import combinations, domains_by_operation
 from fencepost.gate.target.frameworks import MISSING_CLOSE_REMEDY
 from fencepost.gate.target.operations import operation_error

@@ -3,7 +3,7 @@
 import pytest
 
 from fencepost.gate.engine.exploration import Exploration
-from fencepost.gate.engine.unobserved import unobserved_data_warnings
+from fencepost.gate.inference.unobserved import unobserved_data_warnings
 from fencepost.gate.report.answers import earlier_answer_tables
 from fencepost.gate.runner import Check, Status
 from fencepost.gate.runner.loading import loaded_target

@@ -1,0 +1,1 @@
+"""Infers the model of a check file that has none. ``inferred`` explains the design."""
