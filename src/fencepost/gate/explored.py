@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, Self
 
-Lineup = tuple[tuple[str, ...], ...]
+Workload = tuple[tuple[str, ...], ...]
 """For each actor, the operations that it calls. The actors are sorted, so that their order makes no difference."""
 
 
@@ -12,7 +12,7 @@ Lineup = tuple[tuple[str, ...], ...]
 class ExploredRace:
     """The schedules of some concurrent calls in one scenario."""
 
-    lineup: Lineup
+    workload: Workload
     scenario: str
     """A digest that tells the scenario from others, also across checks."""
     schedules: int = 0
@@ -24,7 +24,7 @@ class ExploredRace:
 
     @classmethod
     def from_json(cls, data: dict[str, Any]) -> Self:
-        return cls(**data | {"lineup": tuple(map(tuple, data["lineup"]))})
+        return cls(**data | {"workload": tuple(map(tuple, data["workload"]))})
 
 
 @dataclass(frozen=True)
@@ -63,15 +63,15 @@ class ExploredGroup:
         return any(race.polled for race in self.races)
 
 
-def by_lineup(races: Iterable[ExploredRace]) -> dict[Lineup, ExploredGroup]:
+def by_workload(races: Iterable[ExploredRace]) -> dict[Workload, ExploredGroup]:
     """Group the races by their operations: pairs first, then sequences, then three actors."""
-    groups: dict[Lineup, list[ExploredRace]] = {}
+    groups: dict[Workload, list[ExploredRace]] = {}
     for race in races:
-        groups.setdefault(race.lineup, []).append(race)
-    lineups = sorted(groups, key=lambda lineup: (len(lineup), sum(map(len, lineup)), lineup))
-    return {lineup: ExploredGroup(groups[lineup]) for lineup in lineups}
+        groups.setdefault(race.workload, []).append(race)
+    workloads = sorted(groups, key=lambda workload: (len(workload), sum(map(len, workload)), workload))
+    return {workload: ExploredGroup(groups[workload]) for workload in workloads}
 
 
-def is_pair(lineup: Lineup) -> bool:
+def is_pair(workload: Workload) -> bool:
     """Return whether there are two actors with one call each."""
-    return [len(operations) for operations in lineup] == [1, 1]
+    return [len(operations) for operations in workload] == [1, 1]

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from fencepost.gate.explored import ExploredRace, by_lineup
+from fencepost.gate.explored import ExploredRace, by_workload
 from fencepost.gate.report.explored import describe_explored
 from fencepost.gate.results import Result, Status
 
@@ -12,8 +12,8 @@ pytestmark = pytest.mark.unit
 
 
 def race(*actors, scenario="one", **coverage):
-    lineup = tuple(tuple(actor.split()) for actor in actors)
-    return ExploredRace(lineup=lineup, scenario=scenario, **{"schedules": 2, "is_complete": True} | coverage)
+    workload = tuple(tuple(actor.split()) for actor in actors)
+    return ExploredRace(workload=workload, scenario=scenario, **{"schedules": 2, "is_complete": True} | coverage)
 
 
 def bounded(*actors, bound, scenario="one"):
@@ -54,7 +54,7 @@ def test_a_long_list_of_pairs_is_cut():
 
 def test_a_scenario_is_complete_only_if_all_of_its_races_are():
     races = [race("put", "put"), bounded("put", "put", bound=1), race("put", "put", scenario="two")]
-    (group,) = by_lineup(races).values()
+    (group,) = by_workload(races).values()
     assert (group.scenarios, group.complete_scenarios, group.schedules) == (2, 1, 6)
 
 

@@ -220,12 +220,12 @@ def buy(con, guest=("ann", "bob")):
 def test_a_correct_call_is_explored_in_complete_pairs_and_in_sequences_and_triples(tmp_path):
     result = check_source(tmp_path, COUNTER + ADD_WITH_RETRIES, Check("interleave", "short", effort=0.5))
     assert_passed(result)
-    assert {race.lineup for race in result.explored} >= {
+    assert {race.workload for race in result.explored} >= {
         (("add",), ("add",)),
         (("add",), ("add", "add")),
         (("add",), ("add",), ("add",)),
     }
-    assert all(race.is_complete for race in result.explored if is_pair(race.lineup))
+    assert all(race.is_complete for race in result.explored if is_pair(race.workload))
 
 
 def test_a_lock_in_memory_does_not_hide_a_race_between_processes(tmp_path):
@@ -285,7 +285,7 @@ def test_a_lease_can_expire_while_its_holder_is_paused(tmp_path):
 def test_a_fenced_write_may_use_the_time_from_before_its_pause(tmp_path):
     result = check_source(tmp_path, LEASE + BUY_WITH_A_FENCE, Check("interleave", "buy", effort=0.5))
     assert_passed(result)
-    assert any("wait" in actor for race in result.explored for actor in race.lineup)
+    assert any("wait" in actor for race in result.explored for actor in race.workload)
 
 
 def test_a_race_that_needs_both_calls_half_done_is_found(tmp_path):

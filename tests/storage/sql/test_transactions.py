@@ -3,7 +3,7 @@ import pytest
 from fencepost.schedules.footprints import OPAQUE, Space
 from fencepost.schedules.independence import Independence
 from fencepost.storage.sql.effects import Isolation
-from fencepost.storage.sql.transactions import Completion, Session
+from fencepost.storage.sql.transactions import Completion, ConnectionState
 from tests.storage.sql.shop import shop_analyzer, show
 
 pytestmark = pytest.mark.unit
@@ -28,7 +28,7 @@ def is_step(session, sql):
 
 
 def test_a_write_takes_locks_and_its_commit_changes_the_data():
-    session = Session()
+    session = ConnectionState()
     footprint, details = execute(session, "BEGIN", UPDATE)
     assert (touched(footprint, Space.LOCK), touched(footprint, Space.DATA)) == ("item[id=1]", "")
     assert details.in_transaction
@@ -48,7 +48,7 @@ def test_a_write_takes_locks_and_its_commit_changes_the_data():
     ],
 )
 def test_locks_are_released_without_a_change_of_data(sql, completion):
-    session = Session()
+    session = ConnectionState()
     execute(session, "BEGIN", "SAVEPOINT a", UPDATE)
     assert is_step(session, sql)
     footprint, _ = execute(session, sql, **completion)
@@ -57,7 +57,7 @@ def test_locks_are_released_without_a_change_of_data(sql, completion):
 
 @pytest.mark.parametrize(("recovery", "committed"), [((), ""), (("ROLLBACK TO a",), "item[id=1]")])
 def test_a_failed_transaction_commits_only_after_a_rollback_to_a_savepoint(recovery, committed):
-    session = Session()
+    session = ConnectionState()
     execute(session, "BEGIN", UPDATE, "SAVEPOINT a", "SELECT 1 / 0", failed=True)
     footprint, details = execute(session, *recovery, "COMMIT", in_transaction=False)
     assert touched(footprint, Space.DATA) == committed
@@ -65,7 +65,7 @@ def test_a_failed_transaction_commits_only_after_a_rollback_to_a_savepoint(recov
 
 
 def test_commit_and_chain_commits_and_takes_a_new_snapshot():
-    session = Session()
+    session = ConnectionState()
     footprint, _ = execute(session, "BEGIN ISOLATION LEVEL REPEATABLE READ", UPDATE, "COMMIT AND CHAIN")
     assert touched(footprint, Space.DATA) == "item[id=1]"
     assert is_step(session, "SELECT 1")
@@ -95,25 +95,25 @@ SERIALIZABLE_BY_DEFAULT = "SET default_transaction_isolation TO 'SERIALIZABLE'"
     ],
 )
 def test_the_isolation_level_is_followed(statements, expected):
-    _, details = execute(Session(), *statements, UPDATE)
+    _, details = execute(ConnectionState(), *statements, UPDATE)
     assert details.isolation is Isolation(expected)
 
 
 def test_a_script_runs_at_the_level_that_it_sets():
-    footprint, _ = execute(Session(), f"BEGIN ISOLATION LEVEL SERIALIZABLE; {UPDATE}")
+    footprint, _ = execute(ConnectionState(), f"BEGIN ISOLATION LEVEL SERIALIZABLE; {UPDATE}")
     assert touched(footprint, Space.SERIALIZATION) == "*"
 
 
 @pytest.mark.parametrize("sql", ["BEGIN", "SELECT 1", "COMMIT", "SAVEPOINT a", "FETCH c", "DISCARD ALL"])
 def test_a_statement_that_no_other_actor_can_notice_is_no_step(sql):
-    session = Session()
+    session = ConnectionState()
     execute(session, "BEGIN")
     assert not is_step(session, sql)
     assert not execute(session, sql, in_transaction=sql != "COMMIT")[0]
 
 
 def test_the_end_of_an_opaque_transaction_is_opaque():
-    session = Session()
+    session = ConnectionState()
     execute(session, "BEGIN", "LOCK item")
     assert OPAQUE in session.close()
     assert OPAQUE in execute(session, "FETCH c")[0]
@@ -130,7 +130,7 @@ def test_the_end_of_an_opaque_transaction_is_opaque():
     ],
 )
 def test_after_a_wait_a_row_may_be_locked_that_no_longer_matches(sql, rows, expected):
-    session = Session()
+    session = ConnectionState()
     execute(session, "BEGIN")
     assert touched(session.block(ANALYZER.effects(sql)), Space.LOCK).endswith(expected.split()[-1])
     execute(session, sql, waited=True, rows=rows)
@@ -139,12 +139,12 @@ def test_after_a_wait_a_row_may_be_locked_that_no_longer_matches(sql, rows, expe
 
 @pytest.mark.parametrize(("rows", "expected"), [(0, ""), (1, ""), (2, "item"), (None, "item")])
 def test_a_result_shows_the_order_of_rows_only_if_it_has_several(rows, expected):
-    footprint, _ = execute(Session(), "SELECT * FROM item", rows=rows)
+    footprint, _ = execute(ConnectionState(), "SELECT * FROM item", rows=rows)
     assert touched(footprint, Space.ORDER, writes=False) == expected
 
 
 def test_an_advisory_lock_of_the_session_outlasts_the_transaction():
-    session = Session()
+    session = ConnectionState()
     execute(session, "SELECT pg_advisory_lock(1)", in_transaction=False)
     assert touched(session.close(), Space.LOCK) == "advisory locks[key 1=1]"
     assert is_step(session, "SELECT pg_advisory_unlock_all()")
@@ -155,10 +155,10 @@ def test_an_advisory_lock_of_the_session_outlasts_the_transaction():
 
 def test_a_generated_id_names_a_new_row_of_another_session_unless_this_one_has_inserted_its_own():
     insert = "INSERT INTO credit (amount) VALUES (1)"
-    commit, _ = execute(Session(), insert, "COMMIT", in_transaction=False)
+    commit, _ = execute(ConnectionState(), insert, "COMMIT", in_transaction=False)
 
     def races_with_commit(*statements):
-        footprint, _ = execute(Session(), *statements, in_transaction=False, rows=1)
+        footprint, _ = execute(ConnectionState(), *statements, in_transaction=False, rows=1)
         return Independence().are_dependent(footprint, commit)
 
     assert races_with_commit("SELECT * FROM credit WHERE id = 7001")
@@ -178,8 +178,8 @@ def test_a_generated_id_names_a_new_row_of_another_session_unless_this_one_has_i
     ],
 )
 def test_a_successful_insert_races_only_with_changes_of_its_key(sql, has_failed, expected):
-    insert, _ = execute(Session(), "INSERT INTO sale (code) VALUES ('a')", failed=has_failed)
-    other, _ = execute(Session(), sql, "COMMIT", in_transaction=False)
+    insert, _ = execute(ConnectionState(), "INSERT INTO sale (code) VALUES ('a')", failed=has_failed)
+    other, _ = execute(ConnectionState(), sql, "COMMIT", in_transaction=False)
     assert Independence().are_dependent(insert, other) == expected
 
 
@@ -205,6 +205,6 @@ LOCK_ITEM = "SELECT * FROM item WHERE id = 1 FOR UPDATE"
     ],
 )
 def test_the_second_update_of_a_row_locks_the_keys_of_its_parents(statements, other, expected):
-    update, _ = execute(Session(), "BEGIN", *statements)
-    rival, _ = execute(Session(), "BEGIN", other)
+    update, _ = execute(ConnectionState(), "BEGIN", *statements)
+    rival, _ = execute(ConnectionState(), "BEGIN", other)
     assert Independence().are_dependent(update, rival) == expected

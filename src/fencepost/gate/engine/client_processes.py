@@ -86,7 +86,7 @@ class ClientProcesses:
             self.settle()
             return Operation(call, None, call.client)
         unfinished = Operation(call, INDETERMINATE, call.client)
-        with self._session.progress.during(unfinished):
+        with self._session.call_log.during(unfinished):
             operation: Operation | None = self.run(call.client, partial(make_call, call))
         return operation or unfinished
 

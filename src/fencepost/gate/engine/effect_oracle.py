@@ -12,12 +12,12 @@ from typing import Any
 from fencepost.base.declarations import Delivery
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.traces import EffectCall
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.invoker import Invoker
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.snapshots import NEVER_OPENED, Snapshots
 from fencepost.gate.stats import Stat
-from fencepost.gate.target.effects import Effects
+from fencepost.gate.target.effects import EffectStubs
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import WrongEffects
 from fencepost.model.base import WAIT, Call, Raised
@@ -48,7 +48,7 @@ class _NotComparableError(Exception):
 
 
 @dataclass(frozen=True)
-class Outcome:
+class AcceptedTrial:
     """A trial whose results and final state the model allows."""
 
     scenario: Scenario | None
@@ -84,11 +84,11 @@ class EffectOracle:
     def __init__(
         self,
         target: Target,
-        effects: Effects,
+        effects: EffectStubs,
         clients: Clients,
         invoker: Invoker,
         snapshots: Snapshots,
-        progress: Progress,
+        call_log: CallLog,
     ) -> None:
         self.uncompared_count = 0
         """The number of trials in which an effect happened, but about which nothing could be concluded."""
@@ -99,10 +99,10 @@ class EffectOracle:
         self._clients = clients
         self._invoker = invoker
         self._snapshots = snapshots
-        self._progress = progress
+        self._call_log = call_log
         self._runs: dict[object, _Run] = {}
 
-    def check(self, outcome: Outcome) -> WrongEffects | None:
+    def check(self, outcome: AcceptedTrial) -> WrongEffects | None:
         """Return what is wrong with the effects, if anything. This leaves the storage in an unspecified state."""
         history = outcome.history
         if not any(operation.contended or _had_fault(operation) for operation in history):
@@ -114,7 +114,7 @@ class EffectOracle:
                 self.uncompared_count += 1
             return None
 
-    def _confirmed_problem(self, outcome: Outcome) -> WrongEffects | None:
+    def _confirmed_problem(self, outcome: AcceptedTrial) -> WrongEffects | None:
         if any(operation.trace is None and operation.call.function != WAIT for operation in outcome.history):
             raise _NotComparableError  # a process has exited without telling what it did
         orders = self._orders(outcome)
@@ -125,7 +125,7 @@ class EffectOracle:
             real_sleep(IDLE_POLL_S)
         return self._find_problem(outcome, orders, repetitions=CONFIRMING_RUNS)
 
-    def _orders(self, outcome: Outcome) -> list[Order]:
+    def _orders(self, outcome: AcceptedTrial) -> list[Order]:
         """Return all orders that explain the outcome."""
         found = list(islice(orders_of(self._model, outcome.history, outcome.starts, outcome.ends), MAX_ORDERS))
         distinct = list(dict.fromkeys(found))
@@ -134,7 +134,7 @@ class EffectOracle:
             raise _NotComparableError
         return distinct
 
-    def _find_problem(self, outcome: Outcome, orders: Sequence[Order], repetitions: int) -> WrongEffects | None:
+    def _find_problem(self, outcome: AcceptedTrial, orders: Sequence[Order], repetitions: int) -> WrongEffects | None:
         closest: list[tuple[tuple[int, ...], WrongEffects]] = []
         for order in orders:
             run = self._run(outcome, order.positions, repetitions)
@@ -153,7 +153,7 @@ class EffectOracle:
             closest.append((rank, self._problem(outcome, attempts, run, usual, worst)))
         return min(closest, key=lambda pair: pair[0])[1]
 
-    def _usual_effects(self, outcome: Outcome, order: Order, repetitions: int) -> list[EffectCall]:
+    def _usual_effects(self, outcome: AcceptedTrial, order: Order, repetitions: int) -> list[EffectCall]:
         """Return the effects that each call would have had if it had run alone, at the time when it began."""
         history = outcome.history
         repetitions = max(repetitions, 1)  # or an effect with a random argument would seem to be an unusual one
@@ -164,7 +164,7 @@ class EffectOracle:
                 usual += self._run(outcome, [*earlier, position], repetitions).effects
         return usual
 
-    def _run(self, outcome: Outcome, positions: Iterable[int], repetitions: int) -> _Run:
+    def _run(self, outcome: AcceptedTrial, positions: Iterable[int], repetitions: int) -> _Run:
         """Return what these operations do in sequence, after repeating them to learn what differs from run to run."""
         operations = [outcome.history[position] for position in positions]
         calls = tuple((Call(*operation.call), operation.client) for operation in operations)  # without a cancellation
@@ -178,7 +178,7 @@ class EffectOracle:
                 self._effects.abandon(name, "their number differs between two runs of the same operations")
         return run
 
-    def _make(self, outcome: Outcome, calls: _Calls, shift_s: float) -> _Run:
+    def _make(self, outcome: AcceptedTrial, calls: _Calls, shift_s: float) -> _Run:
         self._clients.close()
         self._snapshots.go_to(outcome.scenario)
         if outcome.never_opened:
@@ -186,15 +186,15 @@ class EffectOracle:
         self._clock.advance(shift_s)
         operations = []
         for call, client in calls:
-            if self._progress.has_tickets_for(call):
+            if self._call_log.has_tickets_for(call):
                 operations.append(self._invoker.call(call, client))
-                self._progress.completed.append(operations[-1])  # for the report, if a later call hangs
+                self._call_log.completed.append(operations[-1])  # for the report, if a later call hangs
         self._clients.close()
         return _Run(operations)
 
     def _problem(
         self,
-        outcome: Outcome,
+        outcome: AcceptedTrial,
         attempts: Sequence[Attempt],
         run: _Run,
         usual: Sequence[EffectCall],

@@ -5,8 +5,8 @@ from contextlib import nullcontext
 from functools import partial
 
 from fencepost.findings.traces import CallTrace
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.tasks import TaskRunner
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.timeline import CancelledCall
@@ -22,13 +22,13 @@ class Invoker:
     """Turns a ``Call`` into an ``Operation``. An exception from the code under test is a result like any other."""
 
     def __init__(
-        self, target: Target, address: Callable[[], str], clients: Clients, tasks: TaskRunner, progress: Progress
+        self, target: Target, address: Callable[[], str], clients: Clients, tasks: TaskRunner, call_log: CallLog
     ) -> None:
         self._target = target
         self._address = address
         self._clients = clients
         self._tasks = tasks
-        self._progress = progress
+        self._call_log = call_log
         self._clock = target.instruments.clock
 
     def call(self, call: Call, client: int = 0, trace: CallTrace | None = None) -> Operation:
@@ -47,8 +47,8 @@ class Invoker:
         trace = trace or CallTrace()
         if isinstance(call, CancelledCall):
             return Operation(call, self._tasks.run_cancelled(call, client, trace), client, trace=trace)
-        with self._progress.during(Operation(call, INDETERMINATE, client, trace=trace)), Recording(trace):
-            result = self._clients.handles.call(call, client, self._progress.tickets)
+        with self._call_log.during(Operation(call, INDETERMINATE, client, trace=trace)), Recording(trace):
+            result = self._clients.handles.call(call, client, self._call_log.tickets)
         return Operation(call, result, client, trace=trace)
 
     def _wait(self, seconds: float) -> None:

@@ -5,11 +5,11 @@ from contextlib import closing
 from typing import Any
 
 from fencepost.gate.engine.activity import ActivityMonitor
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.normalization import normalize
 from fencepost.gate.engine.probes import ProbedModel, Probes
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.target.target import Target
 from fencepost.model.base import Ticket
@@ -36,7 +36,7 @@ class Observer:
         invoker: Invoker,
         reuse: HandleReuse,
         activity: ActivityMonitor,
-        progress: Progress,
+        call_log: CallLog,
     ) -> None:
         self.last_probes: list[Operation] = []
         """The probes of the last observation, with their traces. Empty if it needed none, or came from the cache."""
@@ -46,12 +46,12 @@ class Observer:
         self._invoker = invoker
         self._reuse = reuse
         self._activity = activity
-        self._progress = progress
+        self._call_log = call_log
         self._cache: dict[Hashable, object] = {}
 
     def probes_for(self, states: Collection[Any]) -> Probes:
         """Return the probes that can be made now, with the objects that calls have returned, in any of these states."""
-        return probes_of(self._target, states, held=self._progress.tickets)
+        return probes_of(self._target, states, held=self._call_log.tickets)
 
     def observe_final(self, probes: Probes | None = None) -> Any:
         """Observe through a handle that the trial did not use. Probes may write, so this ends the trial."""
@@ -90,7 +90,7 @@ class Observer:
         if has_direct_state:
             return content
         now = self._target.instruments.clock.now()  # a lease may have expired
-        return content, now, probes, repr(normalize(self._progress.tickets))
+        return content, now, probes, repr(normalize(self._call_log.tickets))
 
     def _observe(self, probes: Probes) -> object:
         target = self._target
@@ -107,7 +107,7 @@ class Observer:
                 observation = self._clients.loops.resolve(target.observer(self._address()))
                 return normalize(observation) if target.is_inferred else observation
         client = PROBING_CLIENT if self._reuse.is_active else 0
-        self.last_probes = probes.make(self._invoker, self._progress, client)
+        self.last_probes = probes.make(self._invoker, self._call_log, client)
         return tuple(probe.result for probe in self.last_probes)
 
 

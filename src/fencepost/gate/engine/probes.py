@@ -5,8 +5,8 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.invoker import Invoker
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.snapshots import Prefix
 from fencepost.model.base import Call, Model, Ticket
 from fencepost.model.comparison import same_result
@@ -43,16 +43,16 @@ class Probes:
     def may_write(self) -> bool:
         return any(call.function not in self.readers for call in self.calls)
 
-    def make(self, invoker: Invoker, progress: Progress, client: int = 0) -> list[Operation]:
+    def make(self, invoker: Invoker, call_log: CallLog, client: int = 0) -> list[Operation]:
         """Make the calls, and forget the tickets that they return."""
-        tickets = dict(progress.tickets)
+        tickets = dict(call_log.tickets)
         operations = []
         for call in self.calls:
-            if progress.has_tickets_for(call):
+            if call_log.has_tickets_for(call):
                 operations.append(self._make_one(call, invoker, client))
             else:
                 operations.append(Operation(call, NOT_CALLED, client))
-        progress.tickets = tickets
+        call_log.tickets = tickets
         return operations
 
     def _make_one(self, call: Call, invoker: Invoker, client: int) -> Operation:

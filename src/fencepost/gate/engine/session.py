@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from fencepost.gate.engine.activity import ActivityMonitor
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients, OpenErrors
 from fencepost.gate.engine.effect_oracle import EffectOracle
 from fencepost.gate.engine.fork import Fork
@@ -15,7 +16,6 @@ from fencepost.gate.engine.handles import Handles, LocalHandles
 from fencepost.gate.engine.invoker import Invoker
 from fencepost.gate.engine.loops import EventLoops
 from fencepost.gate.engine.observer import Observer
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.engine.snapshots import NEVER_OPENED, Prefix, Snapshots
 from fencepost.gate.engine.tasks import TaskRunner
@@ -61,7 +61,7 @@ class Session:
         self.directory = scratch / STORAGE_DIRECTORY
         self.activity = activity
         self.layout = layout
-        self.progress = Progress()
+        self.call_log = CallLog()
 
         loops = EventLoops(self.clock, activity, has_connections=lambda: self.storage.has_connections(self.directory))
         needs_threads = False
@@ -71,15 +71,15 @@ class Session:
             # any state, need none.
             needs_threads = not (target.options.single_client or target.traits.has_stateless_handles)
         self.clients = Clients(target, self.address, handles, ClientThreads(enabled=needs_threads), loops)
-        self.tasks = TaskRunner(target, self.clients, self.progress, activity)
-        self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.progress)
+        self.tasks = TaskRunner(target, self.clients, self.call_log, activity)
+        self.invoker = Invoker(target, self.address, self.clients, self.tasks, self.call_log)
         self.reuse = HandleReuse(self.clients, is_allowed=may_reuse_handles and not target.options.single_client)
-        self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.progress)
-        self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.progress)
+        self.snapshots = Snapshots(target, self.directory, self.clients, self.invoker, self.reuse, self.call_log)
+        self.observer = Observer(target, self.address, self.clients, self.invoker, self.reuse, activity, self.call_log)
         self.effect_oracle: EffectOracle | None = None
         if effects := target.effects:
             self.effect_oracle = EffectOracle(
-                target, effects, self.clients, self.invoker, self.snapshots, self.progress
+                target, effects, self.clients, self.invoker, self.snapshots, self.call_log
             )
 
         self._exit_stack = contextlib.ExitStack()

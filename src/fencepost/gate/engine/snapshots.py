@@ -6,10 +6,10 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.clients import Clients
 from fencepost.gate.engine.fork import TEMPORARY_DIRECTORY
 from fencepost.gate.engine.invoker import Invoker
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.reuse import HandleReuse
 from fencepost.gate.target.direct_state import DirectState
 from fencepost.gate.target.target import Target
@@ -50,14 +50,14 @@ class Snapshots:
         clients: Clients,
         invoker: Invoker,
         reuse: HandleReuse,
-        progress: Progress,
+        call_log: CallLog,
     ) -> None:
         self._target = target
         self._directory = directory
         self._clients = clients
         self._invoker = invoker
         self._reuse = reuse
-        self._progress = progress
+        self._call_log = call_log
         self._clock = target.instruments.clock
         self._by_prefix: dict[Prefix, Snapshot] = {}
         self._temporary_directory = os.fspath(directory.parent / TEMPORARY_DIRECTORY)
@@ -89,8 +89,8 @@ class Snapshots:
         return Snapshot(
             content=content,
             time=self._clock.now(),
-            tickets=dict(self._progress.tickets),
-            operations=tuple(operations_in(self._progress.completed)),
+            tickets=dict(self._call_log.tickets),
+            operations=tuple(operations_in(self._call_log.completed)),
         )
 
     def restore(self, snapshot: Snapshot) -> None:
@@ -111,10 +111,10 @@ class Snapshots:
         for path in self._temporary_files() - self._kept_temporary_files:
             if os.path.isfile(path):  # left by an earlier trial; a lock file would block this one
                 os.unlink(path)
-        self._progress.tickets = dict(snapshot.tickets)
-        self._progress.completed = list(snapshot.operations)
-        self._progress.aborted.clear()
-        self._progress.is_reproducible = True
+        self._call_log.tickets = dict(snapshot.tickets)
+        self._call_log.completed = list(snapshot.operations)
+        self._call_log.aborted.clear()
+        self._call_log.is_reproducible = True
 
     def go_to(self, scenario: Scenario | None) -> Snapshot:
         """Restore the snapshot in which a scenario starts, or the initial one, and return it."""
@@ -136,8 +136,8 @@ class Snapshots:
             cached = cached[:-1]
         self.restore(self._by_prefix[cached])
         for call in prefix[len(cached) :]:
-            if self._progress.has_tickets_for(call):  # if not, an earlier call failed, which ``replay`` reports
-                self._progress.completed.append(self._invoker.call(call))
+            if self._call_log.has_tickets_for(call):  # if not, an earlier call failed, which ``replay`` reports
+                self._call_log.completed.append(self._invoker.call(call))
         self._by_prefix[prefix] = self.take()
         return self._by_prefix[prefix]
 

@@ -12,9 +12,9 @@ from typing import Any
 
 from fencepost.findings.traces import CallTrace, Milestone
 from fencepost.gate.engine.activity import ActivityMonitor
+from fencepost.gate.engine.call_log import CallLog
 from fencepost.gate.engine.calling import error_result, model_result, start_call
 from fencepost.gate.engine.clients import Clients
-from fencepost.gate.engine.progress import Progress
 from fencepost.gate.engine.task_tracing import traced
 from fencepost.gate.target.async_libraries import uses_anyio
 from fencepost.gate.target.target import Target
@@ -62,11 +62,11 @@ def statements_stay_traced() -> AbstractContextManager[None]:
 class TaskRunner:
     """Carries out ``TaskPlan``s on the handles of a session."""
 
-    def __init__(self, target: Target, clients: Clients, progress: Progress, activity: ActivityMonitor) -> None:
+    def __init__(self, target: Target, clients: Clients, call_log: CallLog, activity: ActivityMonitor) -> None:
         self._watches_threads = True
         self._target = target
         self._clients = clients
-        self._progress = progress
+        self._call_log = call_log
         self._activity = activity
         # In shared memory, because most techniques make their calls in forks, and kill them.
         self._cancellations = memoryview(mmap.mmap(-1, 8)).cast("q")
@@ -120,7 +120,7 @@ class TaskRunner:
                 recording.paused_in = NO_THREAD
             outcome.rivals = []
             for rival in rivals:
-                if self._progress.has_tickets_for(rival.call):  # skip a call whose argument no earlier call returned
+                if self._call_log.has_tickets_for(rival.call):  # skip a call whose argument no earlier call returned
                     with closing(Recording(rival.trace or CallTrace())) as rival_recording:
                         outcome.rivals.append(await self._operation(rival.call, handle, rival_recording))
 
@@ -138,14 +138,14 @@ class TaskRunner:
         )
         clock = self._target.instruments.clock
         running = self._activity.running(str(operation.call), on_reused_handle=handles.are_reused)
-        with self._progress.during(pending), running, closing(recording), clock.keeping_sleeps():
+        with self._call_log.during(pending), running, closing(recording), clock.keeping_sleeps():
             # A task that waits may be waiting for a lock, which a paused client must then release.
             outcome.moment_count = self._clients.loops.resolve(await_polling(coroutine, report_blocked))
 
     async def _operation(
         self, call: Call, handle: object, recording: Recording, *, is_cancelled: bool = False
     ) -> Operation:
-        tickets = self._progress.tickets
+        tickets = self._call_log.tickets
         unrelated = sys.exception()
         begin_call()
         recording.start()

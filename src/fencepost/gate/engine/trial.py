@@ -8,7 +8,7 @@ from typing import Any
 from fencepost.base.errors import ConfigError
 from fencepost.findings.traces import CallTrace
 from fencepost.gate.engine.clients import FIRST_CLIENT, SECOND_CLIENT
-from fencepost.gate.engine.effect_oracle import Outcome
+from fencepost.gate.engine.effect_oracle import AcceptedTrial
 from fencepost.gate.engine.final_wait import WAITS_FOR_LEFTOVERS, Checkpoint, final_wait
 from fencepost.gate.engine.probes import Probes
 from fencepost.gate.engine.session import Session
@@ -45,7 +45,7 @@ class Trial:
             session.snapshots.restore(NEVER_OPENED)
         self.session = session
         self.model = session.target.model
-        self.steps: list[TimelineStep] = session.progress.completed
+        self.steps: list[TimelineStep] = session.call_log.completed
         """The timeline. It is shared with the session, so that a hang can be reported with it."""
         self.states = start.states
         """The states that the model may be in. Empty once the model cannot tell.
@@ -69,7 +69,7 @@ class Trial:
 
     def can_call(self, call: Call) -> bool:
         """Return whether earlier calls returned all the objects that this call needs."""
-        return self.session.progress.has_tickets_for(call)
+        return self.session.call_log.has_tickets_for(call)
 
     def record_unchecked(self, step: TimelineStep) -> None:
         """Add a step to the timeline, without telling the model about it."""
@@ -175,7 +175,7 @@ class Trial:
             return
         prefix = self._start.history
         history = self._history[len(prefix) :]
-        outcome = Outcome(self._scenario, self._never_opened, prefix, history, self._start.states, self.states)
+        outcome = AcceptedTrial(self._scenario, self._never_opened, prefix, history, self._start.states, self.states)
         if problem := oracle.check(outcome):
             raise self.violation(problem)
 
@@ -202,7 +202,7 @@ class Trial:
         if checkpoint.snapshot:
             session.clients.close()
             session.snapshots.restore(checkpoint.snapshot)
-        self.steps = session.progress.completed = list(checkpoint.steps)
+        self.steps = session.call_log.completed = list(checkpoint.steps)
         self._history = list(checkpoint.history)
         self.states = set(checkpoint.states)
         for _ in range(waits):

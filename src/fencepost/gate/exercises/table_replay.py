@@ -74,7 +74,7 @@ class TableReplay(Replay):
         session = context.session
         lock_in_memory()
         session.snapshots.restore(session.snapshots.initial)
-        session.progress.note_state_written_directly()
+        session.call_log.note_state_written_directly()
         handle = session.clients.open()
         disable_durability(handle)
         with contextlib.closing(self._table_state.open_reader(session.address())) as tables:

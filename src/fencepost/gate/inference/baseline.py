@@ -26,8 +26,8 @@ from fencepost.gate.inference.baseline_process import (
     Blocked,
     PrefixOutcome,
     Query,
-    Request,
-    Response,
+    QueryMessage,
+    ResultMessage,
     serve,
 )
 from fencepost.gate.inference.imprints import Imprint
@@ -136,11 +136,11 @@ class Baseline:
         timed_out = time.monotonic() - started > CALL_TIMEOUT_S - TIMEOUT_SLACK_S
         raise self._failure(query.prefix, hangs=is_blocked or timed_out)
 
-    def _exchange(self, query: Query) -> list[Response | None]:
+    def _exchange(self, query: Query) -> list[ResultMessage | None]:
         """Return the response of each process, or None for one that has exited."""
         if not self._processes:  # if a check has to start them, they end with that check
             self._start()
-        request = Request(os.getpid(), query)
+        request = QueryMessage(os.getpid(), query)
         processes = self._processes[:1] if query.undone else self._processes  # a part may have a random name
         with check_signals_delayed():  # they could leave half a message in a pipe that all checks share
             if self._target.storage.kind is None:  # without a server, the two processes can work in parallel
@@ -172,14 +172,14 @@ def _stamps(first: Imprint, second: Imprint) -> frozenset[Part]:
     )
 
 
-def _send(process: Fork, request: Request) -> None:
+def _send(process: Fork, request: QueryMessage) -> None:
     with contextlib.suppress(ConnectionError):  # it has exited, and ``_receive`` finds out why
         process.pipe.send(request)
 
 
-def _receive(process: Fork, request: Request) -> Response | None:
+def _receive(process: Fork, request: QueryMessage) -> ResultMessage | None:
     """Return the response to a request. A check that was killed may have left its own response in the pipe."""
     while True:
-        response: Response | None = process.receive()
+        response: ResultMessage | None = process.receive()
         if response is None or response.sender_pid == request.sender_pid:
             return response

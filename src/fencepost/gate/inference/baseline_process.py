@@ -52,7 +52,7 @@ class Query:
 
 
 @dataclass(frozen=True)
-class Request:
+class QueryMessage:
     """A query, and the check that sends it."""
 
     sender_pid: int
@@ -60,7 +60,7 @@ class Request:
 
 
 @dataclass(frozen=True)
-class Response:
+class ResultMessage:
     sender_pid: int
     """The ``sender_pid`` of the request."""
     result: object
@@ -120,16 +120,18 @@ class _Responder:
         self._results: dict[Query, object] = {}
         self._digests = functools.lru_cache(DIGEST_CACHE_SIZE)(self._compute_digests)
 
-    def respond(self, request: Request) -> None:
+    def respond(self, request: QueryMessage) -> None:
         query = request.query
         if query not in self._results:
-            with _giving_up_eventually(functools.partial(self._pipe.send, Response(request.sender_pid, Blocked()))):
+            with _giving_up_eventually(
+                functools.partial(self._pipe.send, ResultMessage(request.sender_pid, Blocked()))
+            ):
                 try:
                     self._results[query] = self._run(query)
                 except Exception:  # noqa: BLE001 - a check may have crashed the shared server, so retry once
                     self._session.storage.wait_until_available()
                     self._results[query] = self._run(query)
-        self._pipe.send(Response(request.sender_pid, self._results[query]))
+        self._pipe.send(ResultMessage(request.sender_pid, self._results[query]))
 
     def _run(self, query: Query) -> object:
         if query.keeps_handles:
@@ -149,7 +151,7 @@ class _Responder:
         session.snapshots.restore(replace(snapshot, content=content, tickets=tickets))
         if session.target.observer:
             return normalize(session.observer.observe_final())
-        return tuple(probe.result for probe in query.probes.make(session.invoker, session.progress))
+        return tuple(probe.result for probe in query.probes.make(session.invoker, session.call_log))
 
     def _outcome(self, prefix: Prefix) -> PrefixOutcome:
         session = self._session

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations_with_replacement
 
 from fencepost.base.text import counted, listed
-from fencepost.gate.explored import ExploredGroup, ExploredRace, Lineup, by_lineup, is_pair
+from fencepost.gate.explored import ExploredGroup, ExploredRace, Workload, by_workload, is_pair
 
 MAX_NAMED_PAIRS = 6  # ``verdict.json`` has all of them
 
@@ -15,18 +15,18 @@ def describe_explored(races: Sequence[ExploredRace]) -> list[str]:
     for group in sorted(_groups(races), key=_rank):
         by_extent.setdefault(_extent(group), []).append(group)
     phrases = [f"{extent}: {', '.join(_subjects(groups))}" for extent, groups in by_extent.items()]
-    if polling := {name for race in races if race.polled for actor in race.lineup for name in actor}:
+    if polling := {name for race in races if race.polled for actor in race.workload for name in actor}:
         phrases.append(f"polling loops were cut short in races of {listed(sorted(polling))}")
     return phrases
 
 
 def _groups(races: Sequence[ExploredRace]) -> list[ExploredGroup]:
     """Return a group for each pair of operations. Group the other races by their number of actors, and by extent."""
-    pairs = [group for lineup, group in by_lineup(races).items() if is_pair(lineup)]
+    pairs = [group for workload, group in by_workload(races).items() if is_pair(workload)]
     others: dict[tuple[int, str], list[ExploredRace]] = {}
     for race in races:
-        if not is_pair(race.lineup):
-            others.setdefault((len(race.lineup), _extent(ExploredGroup([race]))), []).append(race)
+        if not is_pair(race.workload):
+            others.setdefault((len(race.workload), _extent(ExploredGroup([race]))), []).append(race)
     return [*pairs, *(ExploredGroup(others[key]) for key in sorted(others))]
 
 
@@ -46,18 +46,18 @@ def _subjects(groups: Iterable[ExploredGroup]) -> list[str]:
     pairs = {}
     others = []
     for group in groups:
-        lineup = group.races[0].lineup
-        if is_pair(lineup):
-            pairs[lineup] = group.scenarios
-        elif len(lineup) == 2:
+        workload = group.races[0].workload
+        if is_pair(workload):
+            pairs[workload] = group.scenarios
+        elif len(workload) == 2:
             others.append(f"{counted(len(group.races), 'race')} with a sequence of calls")
         else:
             others.append(f"{counted(len(group.races), 'race')} of three calls")
     return [_describe_pairs(pairs), *others] if pairs else others
 
 
-def _describe_pairs(scenarios: Mapping[Lineup, int]) -> str:
-    operations = sorted({name for lineup in scenarios for (name,) in lineup})
+def _describe_pairs(scenarios: Mapping[Workload, int]) -> str:
+    operations = sorted({name for workload in scenarios for (name,) in workload})
     all_pairs = list(combinations_with_replacement(operations, 2))
     if len(operations) > 1 and len(scenarios) == len(all_pairs):
         names = f"every pair of {listed(operations)}"

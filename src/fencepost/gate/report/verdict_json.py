@@ -11,7 +11,7 @@ from pathlib import Path
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Kind
 from fencepost.findings.paths import relative_path
-from fencepost.gate.explored import ExploredGroup, Lineup, by_lineup
+from fencepost.gate.explored import ExploredGroup, Workload, by_workload
 from fencepost.gate.report.outcomes import Outcome, failing_statuses
 from fencepost.gate.report.run import Run
 from fencepost.gate.report.table import Row, caveats
@@ -118,13 +118,13 @@ def _encode_row(row: Row) -> JsonObject:
         "untried": row.skipped,
         "timed_out": [f"{part} {position}" for part, position in row.timeouts],
         "unseen_drivers": row.unseen_drivers,
-        "races": [_encode_races(lineup, group) for lineup, group in by_lineup(row.explored).items()],
+        "races": [_encode_races(workload, group) for workload, group in by_workload(row.explored).items()],
     }
 
 
-def _encode_races(lineup: Lineup, group: ExploredGroup) -> JsonObject:
+def _encode_races(workload: Workload, group: ExploredGroup) -> JsonObject:
     return {
-        "actors": [list(operations) for operations in lineup],
+        "actors": [list(operations) for operations in workload],
         "scenarios": group.scenarios,
         "complete_scenarios": group.complete_scenarios,
         "schedules": group.schedules,

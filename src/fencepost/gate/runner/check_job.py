@@ -102,10 +102,10 @@ class CheckJob(Job[Report]):
         session = self._active_context.current_session if self._active_context else None
         if session is None:
             return diagnose(Violation(problem), target), None
-        progress = session.progress
-        steps = [*progress.completed, *(progress.pending or progress.aborted)]
+        call_log = session.call_log
+        steps = [*call_log.completed, *(call_log.pending or call_log.aborted)]
         violation = Violation(problem, steps=steps, layout=session.layout)
-        return diagnose(violation, target), self._draft(violation) if progress.is_reproducible else None
+        return diagnose(violation, target), self._draft(violation) if call_log.is_reproducible else None
 
     def _report_error(self, context: CheckContext, error: BaseException) -> Report:
         check = self.check

@@ -14,7 +14,7 @@ from fencepost.storage.interception.failpoints import announce_effect
 from fencepost.storage.interception.tracing import responsible_recording
 
 
-class Effects:
+class EffectStubs:
     """The effects of one check file. ``location`` is where it lists them."""
 
     def __init__(self, entries: Collection[Any], location: str) -> None:

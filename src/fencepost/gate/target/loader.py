@@ -6,7 +6,7 @@ from fencepost.base.declarations import busy_results
 from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Topic, post
 from fencepost.gate.target.arguments import is_hashable
-from fencepost.gate.target.effects import Effects
+from fencepost.gate.target.effects import EffectStubs
 from fencepost.gate.target.environment import Environment
 from fencepost.gate.target.options import (
     OPTIONS_WITH_A_MODEL,
@@ -51,7 +51,7 @@ def load_target(source: Source, environment: Environment) -> Target:
     reader = OptionReader(module)
     effects = None
     if entries := reader.effects():
-        effects = Effects(entries, location_of(module, "EFFECTS"))
+        effects = EffectStubs(entries, location_of(module, "EFFECTS"))
         effects.install()
 
     is_inferred = "MODEL" not in source.names

@@ -7,7 +7,7 @@ from types import ModuleType
 from typing import Any
 
 from fencepost.gate.target.direct_state import DirectState
-from fencepost.gate.target.effects import Effects
+from fencepost.gate.target.effects import EffectStubs
 from fencepost.gate.target.frameworks import uses_web_framework
 from fencepost.gate.target.functions import CheckFunction, CloseStyle, function_of
 from fencepost.gate.target.options import Options
@@ -52,7 +52,7 @@ class Target:
     traits: Traits = field(default_factory=Traits)
     direct_state: DirectState | None = None
     """Reads and writes the state without calling the code under test, if the model describes the stored rows."""
-    effects: Effects | None = None
+    effects: EffectStubs | None = None
     """What the check file lists in ``EFFECTS``, if anything."""
     setup: CompletedSetup | None = None
     """Present once the function with ``@fencepost.setup`` has run."""

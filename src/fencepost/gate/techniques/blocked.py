@@ -146,14 +146,14 @@ def _call_under_lock(session: Session, scenario: Scenario, lock: _Lock, clients:
         other = stack.enter_context(_OtherConnection(session))
         if isinstance(lock, _ReadLock):
             fault = ReadLockHeld()
-            stack.enter_context(session.progress.during(Remark("another connection holds a read lock")))
+            stack.enter_context(session.call_log.during(Remark("another connection holds a read lock")))
             # Tracing also overrides a ``PRAGMA busy_timeout`` within the call, which would wait until the lock is gone.
             stack.enter_context(statements_stay_traced())
             other.start_reading()
             append_fault(trace, Trigger.LOCK_TIMEOUT, "another connection takes a read lock")
         else:
             fault = WriteLockHeld(statement=opening_failpoints + lock.failpoint + 1)  # a reproducer counts from 1
-            stack.enter_context(session.progress.during(Remark("another connection holds a write lock")))
+            stack.enter_context(session.call_log.during(Remark("another connection holds a write lock")))
             stack.enter_context(at_failpoint(lock.failpoint, other.start_writing))
         with on_blocked(other.release_after_many_retries), session.clock.holding_a_lock():
             operation = trial.call(scenario.call, trace=trace)

@@ -151,7 +151,7 @@ class _Processes:
         random = self._context.random
         return MakeCall(
             call=call,
-            tickets=self._session.progress.tickets,
+            tickets=self._session.call_log.tickets,
             time=now,
             started_ns=started_ns,
             storage_lag_s=self._session.clock.storage_lag_s,

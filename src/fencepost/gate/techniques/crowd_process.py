@@ -60,7 +60,7 @@ def serve(session: Session, pipe: Connection) -> None:
 
 
 def _make_call(session: Session, order: MakeCall, pipe: Connection) -> Operation:
-    session.progress.tickets = order.tickets
+    session.call_log.tickets = order.tickets
     session.clock.storage_lag_s = order.storage_lag_s
     session.clock.move_to(order.time)
     session.clock.run_since(order.started_ns)

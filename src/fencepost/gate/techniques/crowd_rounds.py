@@ -52,7 +52,7 @@ class RoundDrawer:
         for _ in range(MAX_DRAWS):
             operation = self._random.choice(operations)
             call = self._random.choice(allowed[operation])
-            has_tickets = self._context.session.progress.has_tickets_for(call)
+            has_tickets = self._context.session.call_log.has_tickets_for(call)
             if has_tickets and all(call in calls.get(operation, ()) for calls in allowed_elsewhere):
                 return call
         return None

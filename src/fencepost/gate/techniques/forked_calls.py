@@ -37,7 +37,7 @@ def send_outcome(session: Session, pipe: Connection, operation: Operation) -> bo
 
     The fork should then exit, so that its parent treats the call as killed.
     """
-    message = _Finished(operation.result, session.progress.tickets, operation.trace)
+    message = _Finished(operation.result, session.call_log.tickets, operation.trace)
     try:
         pickled_copy(message)
     except Unpicklable:
@@ -49,7 +49,7 @@ def send_outcome(session: Session, pipe: Connection, operation: Operation) -> bo
 def portable_tickets(session: Session) -> Tickets:
     """In the fork: return the tickets whose objects can be sent to the parent."""
     portable = {}
-    for ticket, value in session.progress.tickets.items():
+    for ticket, value in session.call_log.tickets.items():
         with contextlib.suppress(Unpicklable):
             portable[ticket] = pickled_copy(value)
     return portable
@@ -74,6 +74,6 @@ def receive_operation(session: Session, fork: Fork, call: Call, client: int = 0)
     while message := fork.receive():
         trace = message.trace
         if isinstance(message, _Finished):
-            session.progress.tickets.update(message.tickets)
+            session.call_log.tickets.update(message.tickets)
             return Operation(call, message.result, client, trace=trace)
     return Operation(call, INDETERMINATE, client, trace=trace)

@@ -193,7 +193,7 @@ class _Race:
                 operation = call_with_pause(self._trial, self._call, moment, child.start_from_another_thread)
                 child.await_start()
                 return operation
-            with self._session.progress.during(Remark("a forked child makes a call concurrently")):
+            with self._session.call_log.during(Remark("a forked child makes a call concurrently")):
                 child.start()
                 return self._trial.call(self._call)
 

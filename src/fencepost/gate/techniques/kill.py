@@ -135,7 +135,7 @@ def _kill_at(trial: Trial, call: Call, failpoint_number: int) -> Pause:
     if pause is None:
         trial.record_unchecked(Operation(call, INDETERMINATE))
         raise trial.violation(ProcessExited())
-    trial.session.progress.tickets.update(pause.tickets)
+    trial.session.call_log.tickets.update(pause.tickets)
     return pause
 
 

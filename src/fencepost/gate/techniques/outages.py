@@ -10,7 +10,7 @@ from fencepost.gate.engine.calling import Tickets
 from fencepost.gate.engine.session import Session
 from fencepost.gate.engine.snapshots import NEVER_OPENED
 from fencepost.gate.engine.trial import Trial
-from fencepost.gate.techniques.disk.events import AllSynced, CallReturned, Recording, Sync
+from fencepost.gate.techniques.disk.events import AllSynced, CallReturned, DiskTrace, Sync
 from fencepost.gate.techniques.disk.losses import describe_loss, loses_only_names
 from fencepost.gate.techniques.disk.recorder import record
 from fencepost.gate.techniques.disk.simulator import SimulatedDisk
@@ -23,7 +23,7 @@ from fencepost.model.base import CLOSE, Call
 from fencepost.model.history import Operation, in_sequence
 from fencepost.model.linearizability import final_states
 from fencepost.storage.files.directory import DirectorySnapshot
-from fencepost.storage.interception.tracing import Recording as TraceRecording
+from fencepost.storage.interception.tracing import Recording
 
 OPEN = "open"
 
@@ -38,7 +38,7 @@ class RecordedRun:
     """The closing of the handle after the calls, and perhaps the opening of another one."""
     times: Sequence[float]
     """The target's clock after ``open``, and after each call."""
-    recording: Recording
+    recording: DiskTrace
     tickets: Tickets
     """The objects that the calls returned. Clients elsewhere still have them after a power loss."""
 
@@ -58,7 +58,7 @@ def record_calls(session: Session, calls: Sequence[Call], *, reopens: bool = Fal
         opening = _trace(OPEN, session.clients.open, pipe)
         operations = []
         times = [session.clock.now()]
-        for call in filter(session.progress.has_tickets_for, calls):
+        for call in filter(session.call_log.has_tickets_for, calls):
             operations.append(session.invoker.call(call))
             times.append(session.clock.now())
             pipe.send(Message.CALL_RETURNED)
@@ -85,7 +85,7 @@ def record_calls(session: Session, calls: Sequence[Call], *, reopens: bool = Fal
 def _trace(name: str, function: Callable[[], object], pipe: Connection) -> Operation:
     """Open or close a handle, and describe that as a call."""
     trace = CallTrace()
-    with TraceRecording(trace):
+    with Recording(trace):
         function()
     pipe.send(Message.CALL_RETURNED)
     # These would mark the steps as a mere prelude to the call.

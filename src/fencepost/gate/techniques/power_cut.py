@@ -19,11 +19,11 @@ from fencepost.gate.stats import Stat
 from fencepost.gate.target.options import PowerCut
 from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
-from fencepost.gate.techniques.crash_checker import CrashChecker, Failure
 from fencepost.gate.techniques.disk.crash_states import crash_states
 from fencepost.gate.techniques.disk.ext4 import Ext4Disk, ext4_crash_states
 from fencepost.gate.techniques.disk.simulator import SimulatedDisk
 from fencepost.gate.techniques.disk.strace import require_strace
+from fencepost.gate.techniques.disk_checker import DiskChecker, Failure
 from fencepost.gate.techniques.outages import CrashPoint, Outage, RecordedRun, crash_points, outages_at, record_calls
 from fencepost.gate.techniques.tally import tally
 from fencepost.gate.violations.violation import Violation
@@ -71,7 +71,7 @@ class PowerLoss(ScenarioTechnique):
 
 def _check(context: CheckContext, run: RecordedRun, first_call: int) -> None:
     """Raise ``Violation`` if a disk fails. If possible, report one that ext4 can leave, since most users have that."""
-    checker = CrashChecker(context.session, run)
+    checker = DiskChecker(context.session, run)
     failure = _Search(context, run, checker, first_call, on_ext4=False).find_failure()
     if failure is None:
         return
@@ -93,7 +93,7 @@ class _Search:
     """Checks the disks that a power loss can leave, from the start of ``first_call`` on. Call 0 is ``open``."""
 
     def __init__(
-        self, context: CheckContext, run: RecordedRun, checker: CrashChecker, first_call: int, *, on_ext4: bool
+        self, context: CheckContext, run: RecordedRun, checker: DiskChecker, first_call: int, *, on_ext4: bool
     ) -> None:
         self._context = context
         self._run = run

@@ -112,7 +112,7 @@ def _try_round(context: CheckContext, prefix: Prefix, operations: Sequence[Opera
         after, result = steps(model, state, call)[0]
         scenario = Scenario(prefix, state, call, after, result)
         session.go_to(scenario)
-        if not session.progress.has_tickets_for(call) or not allowed_in_any_order(model, state, [[call], [rival.call]]):
+        if not session.call_log.has_tickets_for(call) or not allowed_in_any_order(model, state, [[call], [rival.call]]):
             continue
         if operation.result is INDETERMINATE and not isinstance(call, CancelledCall):
             Kill().run_scenario(context, scenario)

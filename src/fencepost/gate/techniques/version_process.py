@@ -44,7 +44,7 @@ class Command(enum.Enum):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Request:
+class CallMessage:
     """Tells a process what to do, on which storage, and at which time of the target's clock."""
 
     action: Command | Call
@@ -55,7 +55,7 @@ class Request:
 
 
 @dataclass(frozen=True)
-class Response:
+class ReturnMessage:
     """The result of a call, and the pickled objects behind any new tickets."""
 
     result: object = None
@@ -116,18 +116,18 @@ class VersionHandles(Handles):
     def abandon(self) -> None:
         self._open_clients.clear()
 
-    def _request(self, client: int, action: Command | Call, tickets: Tickets) -> Response:
+    def _request(self, client: int, action: Command | Call, tickets: Tickets) -> ReturnMessage:
         if client not in self._open_clients:
             self._open_clients.append(client)
         process = self._processes[client]
         address = self._target.storage.address(self._directory)
         now = self._target.instruments.clock.now()
         with contextlib.suppress(ConnectionError):  # if the process exited, ``_receive`` reports why
-            process.pipe.send(Request(action=action, address=address, time=now, tickets=tickets))
+            process.pipe.send(CallMessage(action=action, address=address, time=now, tickets=tickets))
         return self._receive(client)
 
-    def _receive(self, client: int) -> Response:
-        response: Response | None = self._processes[client].receive()
+    def _receive(self, client: int) -> ReturnMessage:
+        response: ReturnMessage | None = self._processes[client].receive()
         if response is None:
             raise ConfigError(f"the process that runs version {client + 1} exited unexpectedly")
         return response
@@ -170,7 +170,7 @@ def _serve(check_file: Path, pipe: Connection) -> None:
         instruments = target.instruments
         with instruments.watching(lock_timeout_ms=0, sql_follows_clock=True), instruments.clock.frozen():
             server = _Server(target)
-            pipe.send(Response())  # ready
+            pipe.send(ReturnMessage())  # ready
             while True:
                 pipe.send(server.respond(pipe.recv()))
 
@@ -186,7 +186,7 @@ class _Server:
         self._loops = EventLoops(target.instruments.clock, activity, has_connections=lambda: False)
         self._handles = LocalHandles(target, lambda: self._address, self._loops, activity)
 
-    def respond(self, request: Request) -> Response:
+    def respond(self, request: CallMessage) -> ReturnMessage:
         storage = self._target.storage
         self._address = request.address
         if isinstance(storage, ServerStorage):
@@ -195,19 +195,19 @@ class _Server:
 
         if request.action is Command.OPEN:
             self._handles.get(_ONLY_CLIENT)
-            return Response()
+            return ReturnMessage()
         if request.action is Command.CLOSE:
             self._close()
-            return Response()
+            return ReturnMessage()
         return self._call(request.action, request.tickets)
 
-    def _call(self, call: Call, pickled_tickets: dict[Ticket, bytes]) -> Response:
+    def _call(self, call: Call, pickled_tickets: dict[Ticket, bytes]) -> ReturnMessage:
         for argument in call.arguments:
             if isinstance(argument, Ticket) and argument not in self._tickets:  # the other version returned it
                 self._tickets[argument] = pickle.loads(pickled_tickets[argument])  # noqa: S301 - our own process
         result = self._handles.call(call, _ONLY_CLIENT, self._tickets)
         new_tickets = [ticket for ticket in self._tickets if ticket not in pickled_tickets]
-        return Response(result, {ticket: pickle.dumps(self._tickets[ticket]) for ticket in new_tickets})
+        return ReturnMessage(result, {ticket: pickle.dumps(self._tickets[ticket]) for ticket in new_tickets})
 
     def _close(self) -> None:
         for client in self._handles.open_clients:

@@ -19,7 +19,7 @@ from fencepost.storage.postgres.waits import LOOK_INTERVAL_S, StatementInServer
 from fencepost.storage.sql.analyzer import load_parser
 from fencepost.storage.sql.catalog import Catalog
 from fencepost.storage.sql.effects import Control, Effects, Isolation, StatementDetails, Verb
-from fencepost.storage.sql.transactions import Completion, Session, before_request
+from fencepost.storage.sql.transactions import Completion, ConnectionState, before_request
 
 Around = AbstractContextManager[Callable[[], None]]
 """Entered when a statement may be sent, and left when it has completed. What it yields is called while it runs."""
@@ -45,7 +45,7 @@ class _Connection:
     """A session that an actor has used in this execution."""
 
     session: ProxySession
-    state: Session
+    state: ConnectionState
     owner: Actor
     """The actor that used it last. A pool may pass it on to another."""
     is_in_use: bool = False
@@ -313,11 +313,11 @@ def _ending(connection: _Connection, text: str) -> Iterator[None]:
         actor.respond(Response(details=details))
 
 
-def _state_of(session: ProxySession) -> Session:
+def _state_of(session: ProxySession) -> ConnectionState:
     """Ask the server about a session. SHOW takes no snapshot, so it does not affect an open transaction."""
     if session.status is TransactionStatus.FAILED:  # it cannot be asked, so assume the level with the most conflicts
-        return Session(Isolation.SERIALIZABLE)
-    state = Session(_show_isolation(session, "default_transaction_isolation"))
+        return ConnectionState(Isolation.SERIALIZABLE)
+    state = ConnectionState(_show_isolation(session, "default_transaction_isolation"))
     if session.in_transaction:
         begin = Control(Verb.BEGIN, _show_isolation(session, "transaction_isolation"))
         state.complete(Effects(controls=(begin,)), Completion(in_transaction=True))

@@ -54,7 +54,7 @@ class _Transaction:
         return OPAQUE in self.locks or any(rows.overlaps(written) for rows in regions for written in self.written)
 
 
-class Session:
+class ConnectionState:
     """What is known about one connection. Call ``complete`` for each of its statements, whether it is a step or not."""
 
     def __init__(self, isolation: Isolation = Isolation.READ_COMMITTED) -> None:

@@ -18,7 +18,7 @@ from fencepost.storage.sqlite.connections import RoutedConnection, is_open
 from fencepost.storage.sqlite.leftovers import Leftovers
 from fencepost.storage.sqlite.locks import Lock
 from fencepost.storage.sqlite.responses import Responder, is_busy_error
-from fencepost.storage.sqlite.session import Attempt, Session
+from fencepost.storage.sqlite.session import Attempt, ConnectionState
 from fencepost.storage.sqlite.statements import Kind, Statement, classify, with_literals
 
 
@@ -47,10 +47,10 @@ class SqliteBackend(Backend, CallHandler):
         self.analyzed: AnalyzedFile | None = None
         """The database whose statements conflict by rows. In any other, a commit conflicts with every read."""
         self.leftovers = Leftovers()
-        self._unpublished: set[Session] = set()
+        self._unpublished: set[ConnectionState] = set()
         self._responder: Responder | None = None  # for the latest step
         # The garbage collector would end these transactions at a time that no schedule repeats.
-        self._in_transaction: dict[Session, RoutedConnection] = {}
+        self._in_transaction: dict[ConnectionState, RoutedConnection] = {}
 
     # For the actor
 
@@ -80,13 +80,13 @@ class SqliteBackend(Backend, CallHandler):
         return current_actor() is not None
 
     def is_unfinished(self, cursor: sqlite3.Cursor) -> bool:
-        session: Session | None = getattr(cursor.connection, "fencepost_session", None)
+        session: ConnectionState | None = getattr(cursor.connection, "fencepost_session", None)
         return session is not None and session.locks.is_unfinished(id(cursor))
 
     def executing(self, call: Call) -> AbstractContextManager[None]:
         actor = current_actor()
         if actor is None or not is_open(call.connection):
-            earlier: Session | None = call.connection.fencepost_session
+            earlier: ConnectionState | None = call.connection.fencepost_session
             return earlier.used_by(None) if earlier else contextlib.nullcontext()
         session = _session_of(call.connection, actor)
         statement = classify(call.sql)
@@ -95,7 +95,7 @@ class SqliteBackend(Backend, CallHandler):
         return self._scheduled(call, statement, session, actor)
 
     @contextlib.contextmanager
-    def _scheduled(self, call: Call, statement: Statement, session: Session, actor: Actor) -> Iterator[None]:
+    def _scheduled(self, call: Call, statement: Statement, session: ConnectionState, actor: Actor) -> Iterator[None]:
         if statement.journal_mode:
             with session.used_by(actor):
                 if session.switches_wal(call.connection, statement.journal_mode):
@@ -112,7 +112,7 @@ class SqliteBackend(Backend, CallHandler):
                 yield
 
     @contextlib.contextmanager
-    def _running(self, call: Call, session: Session, statement: Statement, text: str) -> Iterator[None]:
+    def _running(self, call: Call, session: ConnectionState, statement: Statement, text: str) -> Iterator[None]:
         """Follow a statement while it runs. It has a ``text`` if it is a step."""
         connection = call.connection
         attempt = session.attempt(connection, id(call.cursor or call), statement.kind)
@@ -152,7 +152,7 @@ class SqliteBackend(Backend, CallHandler):
     @contextlib.contextmanager
     def fetching(self, fetch: Fetch) -> Iterator[None]:
         connection = fetch.connection
-        session: Session = connection.fencepost_session
+        session: ConnectionState = connection.fencepost_session
         key = id(fetch.cursor)
         actor = current_actor()
         if actor is None or not session.actor.is_controlled or not is_open(connection):
@@ -197,7 +197,7 @@ class SqliteBackend(Backend, CallHandler):
             actor.touch([OPAQUE] if session.is_opaque else [])
             Responder(actor, call, Kind.ROLLBACK, effects).succeeded(call)
 
-    def _account_for(self, session: Session, connection: RoutedConnection) -> None:
+    def _account_for(self, session: ConnectionState, connection: RoutedConnection) -> None:
         if session.locks.held_by_transaction:
             self._in_transaction[session] = connection
         else:
@@ -208,7 +208,7 @@ class SqliteBackend(Backend, CallHandler):
             self._unpublished.discard(session)
             session.actor.touch(session.locks.publish())
 
-    def _effects(self, session: Session, text: str) -> Effects | None:
+    def _effects(self, session: ConnectionState, text: str) -> Effects | None:
         if not text or self.analyzed is None or self.analyzed.path not in session.locks.files:
             return None
         effects = self.analyzed.analyzer.effects(text)
@@ -217,7 +217,7 @@ class SqliteBackend(Backend, CallHandler):
             session.actor.touch([OPAQUE])
         return effects
 
-    def _data(self, session: Session, effects: Effects | None, attempt: Attempt) -> data.Data:
+    def _data(self, session: ConnectionState, effects: Effects | None, attempt: Attempt) -> data.Data:
         writes = Lock.RESERVED in attempt.locks
         if attempt.kind not in (Kind.READ, Kind.WRITE, Kind.MAY_WRITE, Kind.OPAQUE):
             return data.Data()
@@ -226,9 +226,9 @@ class SqliteBackend(Backend, CallHandler):
         return data.rows(effects, writes=writes) if session.has_one_database else data.everything(writes=writes)
 
 
-def _session_of(connection: RoutedConnection, actor: Actor) -> Session:
-    session: Session | None = connection.fencepost_session
+def _session_of(connection: RoutedConnection, actor: Actor) -> ConnectionState:
+    session: ConnectionState | None = connection.fencepost_session
     if session is None or not session.actor.is_controlled:
         # It starts afresh, so that no footprint depends on an earlier execution.
-        session = connection.fencepost_session = Session(connection, actor)
+        session = connection.fencepost_session = ConnectionState(connection, actor)
     return session

@@ -12,7 +12,7 @@ from fencepost.gate.engine.context import CheckContext
 from fencepost.gate.engine.normalization import generalize
 from fencepost.gate.target.source import WORD
 from fencepost.gate.techniques.clock.changes import NEW_PERIODS, ClockPlan
-from fencepost.gate.techniques.clock.runs import NOT_CALLED, OBSERVE, Case, Run, Runs
+from fencepost.gate.techniques.clock.runs import NOT_CALLED, OBSERVE, Case, CaseResult, Runs
 from fencepost.gate.violations.timeline import ClockChange
 from fencepost.model.base import Raised
 from fencepost.model.comparison import Wildcard, same_result
@@ -26,14 +26,14 @@ _TIME_UNITS = (1, 10**3, 10**6, 10**9)
 _OVER_A_MINUTE_S = 61
 _YEAR_S = 365 * 86_400
 
-Controls = tuple[Run, Run]
+Controls = tuple[CaseResult, CaseResult]
 
 
 @dataclass(frozen=True)
 class Deviation:
     """The first call whose result is incorrect because of the change."""
 
-    run: Run
+    run: CaseResult
     index: int
     expected: object
     repeats: int | None = None
@@ -140,7 +140,7 @@ class Comparison:
         return isinstance(result, Raised) and all(scenario.result != result for scenario in usual)
 
 
-def _first_deviation(case: Case, run: Run, controls: Controls) -> Deviation | None:
+def _first_deviation(case: Case, run: CaseResult, controls: Controls) -> Deviation | None:
     for index in range(len(case.calls)):
         actual = run.results[index]
         first, second = (control.results[index] for control in controls)
@@ -155,7 +155,7 @@ def _first_deviation(case: Case, run: Run, controls: Controls) -> Deviation | No
     return None
 
 
-def _earlier_occurrence(case: Case, index: int, run: Run, controls: Sequence[Run]) -> int | None:
+def _earlier_occurrence(case: Case, index: int, run: CaseResult, controls: Sequence[CaseResult]) -> int | None:
     """Return a call before the change that has the same result, although it has not with a steady clock."""
     for earlier in range(case.position):
         is_same_operation = case.calls[earlier].function == case.calls[index].function
@@ -175,7 +175,7 @@ def _matches(actual: object, expected: object) -> bool:
     return same_result(actual, expected)
 
 
-def _spans_midnight(run: Run, last_index: int) -> bool:
+def _spans_midnight(run: CaseResult, last_index: int) -> bool:
     return len({time.date() for time in run.times[: last_index + 1]}) > 1
 
 

@@ -55,7 +55,7 @@ class Case:
 
 
 @dataclass
-class Run:
+class CaseResult:
     """What the calls of a case have done. The lists have an item for each call, except for ``steps``."""
 
     operations: list[Operation] = field(default_factory=list)
@@ -88,14 +88,16 @@ class Runs:
         readings = readings_in(trace, has_server=session.storage.kind is not None)
         return any(reading.source is ClockSource.SERVER for reading in readings)
 
-    def run(self, case: Case, plan: ClockPlan, *, catch_up_at: int | None = None, watch_writes: bool = False) -> Run:
+    def run(
+        self, case: Case, plan: ClockPlan, *, catch_up_at: int | None = None, watch_writes: bool = False
+    ) -> CaseResult:
         """Make the calls. Before the call with the index ``catch_up_at``, the clock makes up for its step back.
 
         ``watch_writes`` closes the handle after each call, which may change the results.
         """
         zone = "" if self._code_sets_zone else plan.zone
         self._start(case, plan, zone)
-        run = Run(steps=self._session.progress.completed)  # shared, so that a hang is reported with these steps
+        run = CaseResult(steps=self._session.call_log.completed)  # shared, so that a hang is reported with these steps
         content = self._content() if watch_writes else None
         for index, call in enumerate(case.calls):
             if index == case.position:
@@ -131,13 +133,13 @@ class Runs:
             self._initial[created, zone] = snapshots.take()
         snapshots.restore(replace(self._initial[created, zone], time=start + MID_MILLISECOND_S))
 
-    def _call(self, call: Call, run: Run, zone: str) -> None:
+    def _call(self, call: Call, run: CaseResult, zone: str) -> None:
         session = self._session
         now = datetime.fromtimestamp(self._clock.now() + TIME_BETWEEN_CALLS_S).astimezone()
         readings: list[Reading] = []
         if call.function == WAIT:
             operation = session.invoker.call(call)
-        elif not session.progress.has_tickets_for(call):
+        elif not session.call_log.has_tickets_for(call):
             operation = Operation(call, NOT_CALLED)
         else:
             run.steps.append(ClockSet(now, zone))

@@ -84,7 +84,7 @@ Event = FileChanged | NamesChanged | FileTouched | NameAssumedDurable | Sync | C
 
 
 @dataclass(frozen=True)
-class Recording:
+class DiskTrace:
     """The events in a directory, in order. They begin at the time ``start_ns``."""
 
     start_ns: int

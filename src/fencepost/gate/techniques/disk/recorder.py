@@ -21,6 +21,7 @@ from fencepost.gate.techniques.disk.events import (
     ROOT_DIRECTORY,
     AllSynced,
     CallReturned,
+    DiskTrace,
     Event,
     FileChanged,
     FileId,
@@ -30,7 +31,6 @@ from fencepost.gate.techniques.disk.events import (
     NameAssumedDurable,
     NamesChanged,
     RangeSynced,
-    Recording,
 )
 from fencepost.gate.techniques.disk.stops import STOP_OPTIONS, STOPPING_SYSCALLS, ThreadId, stops
 from fencepost.gate.techniques.disk.strace import Message, traced
@@ -53,7 +53,7 @@ SYNC_FLAG = re.compile("RWF_D?SYNC")
 """Matches the flags with which ``pwritev2`` syncs a single write."""
 
 
-def record(process: Fork, directory: Path) -> Recording:
+def record(process: Fork, directory: Path) -> DiskTrace:
     """Record a fork until it sends ``Message.FINISHED`` or exits.
 
     The fork must start with ``wait_for_strace`` and send ``Message.CALL_RETURNED`` after each call. The first call is
@@ -63,7 +63,7 @@ def record(process: Fork, directory: Path) -> Recording:
     existing = recorder.existing_files()
     with traced(process, STOPPING_SYSCALLS, *STOP_OPTIONS) as lines:
         recorder.follow(process, lines)
-    return Recording(recorder.start_ns, tuple(recorder.events), tuple(recorder.times_ns), existing)
+    return DiskTrace(recorder.start_ns, tuple(recorder.events), tuple(recorder.times_ns), existing)
 
 
 class _Recorder:

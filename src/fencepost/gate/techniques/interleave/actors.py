@@ -75,17 +75,17 @@ class Actors(Backend):
         """Like ``run_in_threads``, with a new process and a new handle for each actor. All handles must be closed."""
         session = self._session
         self._shared_clock = SharedClock(session.clock)
-        session.progress.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
+        session.call_log.is_reproducible = False  # if a call hangs, this process does not know which ones have begun
         hosts = [
             ProcessHost(caller.make_calls_in_fork, on_entry=session.clients.open, on_exit=session.clients.close)
             for caller in self._callers
         ]
         with self._restoring_activity():
             execution = Scheduler(self._backends).run(hosts, choose)
-        session.progress.is_reproducible = True
+        session.call_log.is_reproducible = True
         for outcome in execution.outcomes.values():
             if isinstance(outcome.value, ActorLog):
-                session.progress.tickets.update(outcome.value.tickets)
+                session.call_log.tickets.update(outcome.value.tickets)
         self._shared_clock.catch_up()
         return execution
 
@@ -123,10 +123,10 @@ class Caller:
     def make_calls(self, client: int) -> ActorLog:
         """Make the calls, except for those that need an object which no earlier call has returned."""
         with on_failpoint(self._pass_failpoint):
-            for call in filter(self._session.progress.has_tickets_for, self._calls):
+            for call in filter(self._session.call_log.has_tickets_for, self._calls):
                 operation = replace(self._make(call, client), client=self._number)
                 self._log.operations.append(operation)
-                self._session.progress.completed.append(operation)  # for the report, if another actor hangs
+                self._session.call_log.completed.append(operation)  # for the report, if another actor hangs
         return self._log
 
     def make_calls_in_fork(self) -> ActorLog:

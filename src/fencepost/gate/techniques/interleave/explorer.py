@@ -83,7 +83,7 @@ class Explorer:
     def _turns(self, race: Race, limits: Limits) -> Generator[None]:
         """Explore one race, and yield after each schedule."""
         trials = Trials(self._session, race, self._hosting_for(race))
-        explored = ExploredRace(lineup=race.lineup, scenario=digest(race.scenario))
+        explored = ExploredRace(workload=race.workload, scenario=digest(race.scenario))
         if trials.hosting is Hosting.REUSED_HANDLES:
             try:
                 return (yield from self._search(trials, limits, explored))

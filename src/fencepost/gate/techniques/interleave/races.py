@@ -8,7 +8,7 @@ from itertools import permutations
 from random import Random
 from typing import NamedTuple
 
-from fencepost.gate.explored import Lineup
+from fencepost.gate.explored import Workload
 from fencepost.gate.techniques.rivals import FIRST_RIVAL_TICKET, MAX_RIVALS, draw_rivals
 from fencepost.model.base import WAIT, Call, Model, Ticket
 from fencepost.model.comparison import same_result
@@ -40,7 +40,7 @@ class Race:
         return ((self.scenario.call,), *self.rivals)
 
     @property
-    def lineup(self) -> Lineup:
+    def workload(self) -> Workload:
         return tuple(sorted(tuple(call.function for call in calls) for calls in self.actors))
 
     @property

@@ -180,7 +180,7 @@ def _cancel(call: ClientCall, plan: TaskPlan, trial: LockTrial) -> bool:
     fault = TaskCancelled(tuple(plan.moments), anyio_scope=plan.cancels_by_anyio)
     unfinished = FaultEvent(fault, Operation(call, INDETERMINATE, call.client))
     trial.open(call.client)
-    with trial.session.progress.during(unfinished):
+    with trial.session.call_log.during(unfinished):
         outcome: TaskOutcome | None = trial.processes.run(call.client, partial(_run_task, call, plan, fault))
     if outcome is None:
         trial.record_unchecked(unfinished)

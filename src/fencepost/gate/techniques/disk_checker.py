@@ -71,7 +71,7 @@ class _Unreadable:
     problem: Problem
 
 
-class CrashChecker:
+class DiskChecker:
     """Compares the disks of one run with the states of the model."""
 
     def __init__(self, session: Session, run: RecordedRun) -> None:
@@ -181,7 +181,7 @@ class CrashChecker:
     def _restore(self, outage: Outage, steps: Iterable[TimelineStep]) -> None:
         returned = outage.point.returned
         self._session.snapshots.restore(Snapshot(outage.files, self._run.times[returned], self._tickets(returned)))
-        self._session.progress.completed = list(steps)  # for the report, if the target hangs
+        self._session.call_log.completed = list(steps)  # for the report, if the target hangs
 
     def _open_and_observe(self, probes: Probes) -> object:
         session = self._session
@@ -226,7 +226,7 @@ class CrashChecker:
     def _start_trial(self, outage: Outage, steps: list[TimelineStep]) -> Trial:
         trial = Trial(self._session)
         self._restore(outage, steps)
-        trial.steps = self._session.progress.completed
+        trial.steps = self._session.call_log.completed
         trial.probes = self._probes[outage.point.returned]
         return trial
 

@@ -8,7 +8,7 @@ from fencepost.model.base import Call, Ticket
 
 
 @dataclass
-class Progress:
+class CallLog:
     """The steps so far, and the objects that their calls returned."""
 
     tickets: Tickets = field(default_factory=dict)
@@ -37,15 +37,15 @@ class Progress:
 class _Pending:
     """Not a ``contextlib.contextmanager``: its call of ``next`` would count as a moment of the code under test."""
 
-    def __init__(self, progress: Progress, step: TimelineStep) -> None:
-        self._progress = progress
+    def __init__(self, call_log: CallLog, step: TimelineStep) -> None:
+        self._call_log = call_log
         self._step = step
 
     def __enter__(self) -> None:
-        self._progress.pending.append(self._step)
-        self._progress.aborted.clear()
+        self._call_log.pending.append(self._step)
+        self._call_log.aborted.clear()
 
     def __exit__(self, error_type: object, *_: object) -> None:
-        self._progress.pending.remove(self._step)  # not pop(): a call in another thread may have started since
+        self._call_log.pending.remove(self._step)  # not pop(): a call in another thread may have started since
         if error_type is not None:
-            self._progress.aborted.insert(0, self._step)
+            self._call_log.aborted.insert(0, self._step)
