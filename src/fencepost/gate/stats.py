@@ -59,6 +59,12 @@ class Stats(Counter[Stat]):
     def tried_anything(self) -> bool:
         return any(count for stat, count in self.items() if stat.is_trial)
 
+    def tally(self, stat: Stat, *, happened: bool) -> None:
+        """Add one if the event ``happened``. List the stat either way: a zero shows that the check looked."""
+        self.setdefault(stat, 0)
+        if happened:
+            self[stat] += 1
+
     def by_key(self) -> dict[str, int]:
         """Return the counts by their keys in ``verdict.json``."""
         return {stat.key: count for stat, count in self.items()}

@@ -17,7 +17,6 @@ from fencepost.gate.target.target import Target
 from fencepost.gate.techniques.base import Technique
 from fencepost.gate.techniques.cancellation import CANCELLATIONS, Canceller
 from fencepost.gate.techniques.rivals import FIRST_RIVAL_TICKET
-from fencepost.gate.techniques.tally import tally
 from fencepost.model.base import Ticket
 from fencepost.model.explore import Scenario
 from fencepost.model.queries import allowed_in_any_order
@@ -96,7 +95,7 @@ def _dry_run(context: CheckContext, canceller: Canceller, scenario: Scenario) ->
 def _cancel_before_response(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
     for case in passed:
         moment_count = canceller.cancel(case.scenario, (case.moment,), delays_response=True)
-        tally(context.stats, BEFORE_THE_RESPONSE, happened=moment_count >= case.moment)
+        context.stats.tally(BEFORE_THE_RESPONSE, happened=moment_count >= case.moment)
 
 
 def _cancel_after_rival(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
@@ -105,11 +104,11 @@ def _cancel_after_rival(context: CheckContext, canceller: Canceller, passed: Seq
         rival = call if call.ticket is None else call._replace(ticket=Ticket(FIRST_RIVAL_TICKET))
         if allowed_in_any_order(context.target.model, case.scenario.before, [[call], [rival]]):
             moment_count = canceller.cancel(case.scenario, (case.moment,), rivals=[rival])
-            tally(context.stats, WITH_A_RIVAL, happened=moment_count >= case.moment)
+            context.stats.tally(WITH_A_RIVAL, happened=moment_count >= case.moment)
 
 
 def _cancel_twice(context: CheckContext, canceller: Canceller, passed: Sequence[_Cancelled]) -> None:
     for case in passed:
         for second in range(case.moment + 1, case.moment_count + 1, 2):  # once in each wait of the cleanup
             moment_count = canceller.cancel(case.scenario, (case.moment, second))
-            tally(context.stats, TWICE, happened=moment_count >= second)
+            context.stats.tally(TWICE, happened=moment_count >= second)

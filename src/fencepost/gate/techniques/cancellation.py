@@ -16,7 +16,6 @@ from fencepost.gate.engine.trial import BOTH_CLIENTS, NO_CLIENTS, Trial
 from fencepost.gate.reproducer.faults import TaskCancelled, TaskCancelledBeforeResult
 from fencepost.gate.stats import Stat
 from fencepost.gate.target.async_libraries import uses_anyio
-from fencepost.gate.techniques.tally import tally
 from fencepost.gate.violations.problems import ResourceLeaked
 from fencepost.gate.violations.timeline import Fault, FaultEvent, Leak
 from fencepost.gate.violations.violation import Violation
@@ -95,7 +94,7 @@ class Canceller:
                 operation = replace(operation, result=INDETERMINATE)
             was_swallowed = self._checks_cleanup and operation.result is not INDETERMINATE
             if clients:  # the other attempt only repeats this one
-                tally(self._context.stats, SWALLOWED, happened=was_swallowed)
+                self._context.stats.tally(SWALLOWED, happened=was_swallowed)
             trial.check(FaultEvent(fault, operation, tuple(outcome.rivals)))
             trial.check_recovery(clients)
         _check_for_leaks(trial)

@@ -34,7 +34,6 @@ from fencepost.gate.techniques.atomicity import (
 from fencepost.gate.techniques.base import Profile, ScenarioTechnique
 from fencepost.gate.techniques.forked_calls import portable_tickets, record_kill
 from fencepost.gate.techniques.kill_at_effects import killed_at_effects
-from fencepost.gate.techniques.tally import tally
 from fencepost.gate.violations.problems import ProcessExited
 from fencepost.gate.violations.timeline import CancelledCall, FaultEvent
 from fencepost.model.base import Call
@@ -100,7 +99,7 @@ def _kill_at_each_failpoint(context: CheckContext, checker: CrashChecker, scenar
         checker.check(trial)
 
         context.count_fault(scenario.call, KILLS, during_call=pause.is_open and failpoint is not None)
-        tally(context.stats, KILLS_AT_HOOKS, happened=is_hook)
+        context.stats.tally(KILLS_AT_HOOKS, happened=is_hook)
         if failpoint is None:
             return
         passed.append(failpoint)

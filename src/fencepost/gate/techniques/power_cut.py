@@ -25,7 +25,6 @@ from fencepost.gate.techniques.disk.simulator import SimulatedDisk
 from fencepost.gate.techniques.disk.strace import require_strace
 from fencepost.gate.techniques.disk_checker import DiskChecker, Failure
 from fencepost.gate.techniques.outages import CrashPoint, Outage, RecordedRun, crash_points, outages_at, record_calls
-from fencepost.gate.techniques.tally import tally
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.explore import Scenario, random_writes
 from fencepost.model.history import INDETERMINATE, Operation
@@ -172,7 +171,7 @@ class _Search:
         if key not in self._tried:
             self._tried.add(key)
             context.stats[DISKS] += 1
-        tally(context.stats, BROKEN_DISKS, happened=is_broken and key not in self._broken)
+        context.stats.tally(BROKEN_DISKS, happened=is_broken and key not in self._broken)
         if is_broken:
             self._broken.add(key)
         if point.started > point.returned:

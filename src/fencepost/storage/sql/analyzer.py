@@ -1,13 +1,13 @@
 """From the text of a statement to its effects. What is not understood is opaque, and conflicts with everything."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from itertools import pairwise
 
+from fencepost.schedules.footprints import Region
 from fencepost.storage.sql.catalog import Catalog
 from fencepost.storage.sql.commands import command_effects, configuration_effects
-from fencepost.storage.sql.definitions import redundant_definition
 from fencepost.storage.sql.effects import Effects, combine
 from fencepost.storage.sql.routines import calls_one_of, may_commit
 from fencepost.storage.sql.schema import Schema
@@ -82,7 +82,7 @@ class Analyzer:
             return replace(_MAY_COMMIT if may_commit(script) else _OPAQUE_QUERY, changes_schema=True)
         if verb == "declare":
             return self._analyze_cursor(tokens)
-        if effects := redundant_definition(tokens, self._schema, self.catalog.schemas):
+        if effects := _redundant_definition(tokens, self._schema, self.catalog.schemas):
             return effects
         return Effects(is_opaque=True, changes_schema=verb in _SCHEMA_VERBS)
 
@@ -141,3 +141,40 @@ class Analyzer:
 def _selects_into(tokens: Sequence[Token]) -> bool:
     """Return whether a query creates a table."""
     return any(token == _INTO and before.text not in _BEFORE_INSERT_INTO for before, token in pairwise(tokens))
+
+
+def _redundant_definition(tokens: Sequence[Token], schema: Schema, schemas: Collection[str]) -> Effects | None:
+    """Return the effects of ``CREATE ... IF NOT EXISTS`` for a table or an index that exists, or else None.
+
+    Many libraries send such DDL whenever they connect.
+    """
+    words = [token.text for token in tokens]
+    try:
+        match words:
+            case ["create", "table", "if", "not", "exists", qualifier, ".", name, "(", *_]:
+                schema.find(name, qualifier)
+                return Effects(reads_schema=True)
+            case ["create", "table", "if", "not", "exists", name, "(", *_] if len(schemas) <= 1:
+                schema.find(name)  # with several schemas, it might be created in another one
+                return Effects(reads_schema=True)
+            case ["create", "unique", "index", "if", "not", "exists", index, "on", *rest]:
+                return _redundant_index(index, rest, schema)
+            case ["create", "index", "if", "not", "exists", index, "on", *rest]:
+                return _redundant_index(index, rest, schema)
+    except NotUnderstood:
+        pass
+    return None
+
+
+def _redundant_index(index: str, rest: list[str], schema: Schema) -> Effects | None:
+    match rest:
+        case [qualifier, ".", name, *_]:
+            key = schema.find(name, qualifier)
+        case [name, *_]:
+            key = schema.find(name)
+        case _:
+            return None
+    if index not in schema.readable(key).indexes:
+        return None
+    locks = {Region(key)} if schema.dialect.locks_table_for_index else set()
+    return Effects(reads_schema=True, shared_locks=frozenset(locks))
