@@ -23,15 +23,22 @@ from fencepost.gate.target.arguments import varied_combinations
 from fencepost.model.base import WAIT, Call, Raised, Ticket
 from fencepost.model.comparison import same_result
 
-ROUNDS = 7  # each makes the chains one call longer
-STEPS_PER_ROUND = 300  # shared equally by the operations
-MIN_STEPS_PER_ROUND = 24  # of one operation
-STEPS_AFTER_UNRELATED_WRITES = 120  # in all rounds together, shared equally by the operations
-MAX_STREAK = 12  # enough to exceed a limit of ten
-
-# The combinations of arguments that are tried in one state.
-FEW_COMBINATIONS = 2
+# A new step is a real call in two processes, made before the first check can start. These limits trade that delay for
+# reach. A behavior beyond them gets no scenario from this search, which can hide a bug.
+ROUNDS = 7
+"""A round builds only on the writes of earlier ones, so this limits the length of a chain of preconditions."""
+STEPS_PER_ROUND = 300
+"""The operations share these equally, so that one with many candidates cannot starve the others."""
+MIN_STEPS_PER_ROUND = 24
+"""The least share of an operation, however many there are: enough to try ``MANY_COMBINATIONS`` in three states."""
+STEPS_AFTER_UNRELATED_WRITES = 120
+"""``Relation.NONE`` is only a guess, so such writes get a small budget, which all rounds and operations share."""
+MAX_STREAK = 12
+"""How many equal calls are made to see the result change. That exceeds a limit of ten, as of a rate limiter."""
 MANY_COMBINATIONS = 8
+"""How many combinations of arguments are tried in one state. Their total grows exponentially with the parameters."""
+FEW_COMBINATIONS = 2
+"""The limit instead, if the arguments made no difference in the first state, and this one shows nothing new."""
 
 
 class Relation(IntEnum):
@@ -64,7 +71,7 @@ def behavior_of(step: LearnedStep) -> Hashable:
 
 
 class BehaviorSearch:
-    """The constructor runs the search."""
+    """Call ``run`` once. The results are then in ``kept`` and ``streaks``."""
 
     def __init__(self, machine: LearnedMachine, operations: Operations, wait_s: float | None) -> None:
         self.kept: dict[Hashable, LearnedStep] = {}
@@ -81,9 +88,9 @@ class BehaviorSearch:
         self._depends_on_arguments: dict[str, bool] = {}
         self._steps_taken = 0
         self._unrelated_steps: Counter[str] = Counter()
-        self._search()
 
-    def _search(self) -> None:
+    def run(self) -> None:
+        """Try each operation in the empty state, then in the rounds, and then in a streak."""
         for name in self._names:
             self._try(name, ())
         for _ in range(ROUNDS):

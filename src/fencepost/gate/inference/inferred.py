@@ -75,7 +75,10 @@ class InferredModel(ProbedModel):
 
     @cached_property
     def search(self) -> BehaviorSearch:
-        return BehaviorSearch(self.machine, self._operations, self._wait_s)
+        """The completed search for behaviors, which runs on first use."""
+        search = BehaviorSearch(self.machine, self._operations, self._wait_s)
+        search.run()
+        return search
 
     def behavior_of(self, scenario: Scenario) -> Hashable:
         return behavior_of(self.machine.steps[scenario.before, scenario.call])
