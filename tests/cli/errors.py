@@ -1,7 +1,5 @@
 """Reads the error with which a command exited."""
 
-# ruff: noqa: S101 - a helper of tests
-
 import re
 import subprocess
 

@@ -76,6 +76,7 @@ class PreemptionBounding:
             require_branch(prefix, expected, execution)
 
             _extend(path, execution.steps)
+            assert all(state.preemptions <= bound for state in path), "the path exceeds the bound"
             if self._symmetric and path:
                 path[0].untried.clear()
             self._mark_contention(path, execution.steps)

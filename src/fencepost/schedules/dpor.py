@@ -106,6 +106,7 @@ class Dpor:
         between = [index for index in range(first + 1, second) if first not in happens_before[index]]
         witness = [*between, second]
         initials = {steps[index].actor for index in witness if happens_before[index].isdisjoint(witness)}
+        assert initials, "no actor can begin the reversed race"
         state = self._path[first]
         if not initials <= set(state.enabled):
             return  # the second actor waits until the first step has been taken
@@ -116,6 +117,7 @@ class Dpor:
         """Shorten the path to the last state with an actor left to try. Return False if there is none."""
         while self._path:
             state = self._path[-1]
+            assert state.chosen not in state.sleep, "an actor was explored although it was asleep"
             state.sleep[state.chosen] = steps[len(self._path) - 1].footprint
             if untried := state.backtrack - state.sleep.keys():
                 state.chosen = min(untried)

@@ -68,6 +68,8 @@ class Independence:
         for footprint in footprints:
             self._clock.learn(footprint)
             for access in footprint:
+                assert access.space is not Space.UNKNOWN or access == OPAQUE, "an unknown access is not OPAQUE"
+                assert access.space is not Space.CLOCK or not access.writes, "an access writes the clock"
                 if access == OPAQUE or (access.space is Space.ORDER and not access.writes):
                     columns = frozenset(column for column, _ in access.region.where)
                     self._learn_order_read(_OrderRead(access.region.name, columns))

@@ -71,6 +71,7 @@ class _Run:
         while any(actor.outcome is None for actor in self._actors):
             if len(steps) >= MAX_STEPS:
                 raise Inconclusive(f"the actors have taken {MAX_STEPS} steps without finishing")
+            ready = [actor for actor in self._actors if actor.is_enabled]
             if enabled := self._enabled():
                 self._take_step(choose, enabled)
             elif impatient := [actor for actor in self._waiting(Wait.FOR_LOCK) if actor.can_time_out]:
@@ -78,6 +79,10 @@ class _Run:
             elif not self._wakes_by_itself():
                 self._break_deadlock()
             self._settle()
+            assert all(actor.is_enabled or actor.number == self._step.actor for actor in ready), (
+                "a step has disabled another actor"
+            )
+            assert all(actor.blockers for actor in self._waiting(Wait.IN_SERVER)), "a wait has ended without a resume"
         self._execution.outcomes = {actor.number: actor.outcome for actor in self._actors if actor.outcome}
         return self._execution
 
@@ -101,7 +106,9 @@ class _Run:
         """Let the chosen actor continue. If it waits, its request fails."""
         by_number = {actor.number: actor for actor in candidates}
         enabled = tuple(by_number)
-        actor = by_number[choose(self._execution.steps, enabled)]
+        chosen = choose(self._execution.steps, enabled)
+        assert chosen in enabled, "the chosen actor is not enabled"
+        actor = by_number[chosen]
         action = Action(actor.number, actor.request)
         timed_out = actor.wait is not None
         footprint = frozenset({OPAQUE} if timed_out else ())

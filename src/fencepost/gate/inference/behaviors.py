@@ -91,6 +91,7 @@ class BehaviorSearch:
 
     def run(self) -> None:
         """Try each operation in the empty state, then in the rounds, and then in a streak."""
+        assert not self._tried, "the search has run before"
         for name in self._names:
             self._try(name, ())
         for _ in range(ROUNDS):

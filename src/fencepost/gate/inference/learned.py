@@ -79,6 +79,7 @@ class LearnedMachine:
 
     def step(self, state: Prefix, call: Call) -> LearnedStep | None:
         """Return what the call does, or None if it needs a ticket that does not exist."""
+        assert state in self.tickets, "these calls are not the name of a learned state"
         if not self._states_by_key:
             self._states_by_key[self._baseline.step(()).state_key] = ()
         if any(ticket not in self.tickets[state] for ticket in ticket_arguments(call)):

@@ -78,7 +78,7 @@ class Relay:
 
     def __init__(self, part: Part, shared: SharedState) -> None:
         actor = current_actor()
-        assert actor is not None  # noqa: S101 - a host creates the relay
+        assert actor is not None  # a host creates the relay
         self._actor: Actor = actor
         self._part = part
         self._shared = shared

@@ -151,7 +151,7 @@ class Recorder:
     def _candidate(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
         if trace.obstacle is not None:
             raise trace.obstacle
-        assert trace.orm and trace.snapshot and checkpoint  # noqa: S101, PT018 - or there would be an obstacle
+        assert trace.orm and trace.snapshot and checkpoint  # noqa: PT018 - or there would be an obstacle
         if request.status is None or request.status >= 500:
             raise Unsuitable("fails with a server error in its test")
         recording = Recording(

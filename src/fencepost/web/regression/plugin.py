@@ -63,7 +63,7 @@ def replay_for(test: pytest.Item) -> ReplayFixture:
     if original.skip_reason is not None:
         pytest.skip(f"{marked.test} is skipped: {original.skip_reason}")
     plugin = test.config.pluginmanager.get_plugin(PLUGIN_NAME)
-    assert isinstance(plugin, RegressionTests)  # noqa: S101 - it has run the original
+    assert isinstance(plugin, RegressionTests)  # it has run the original
     try:
         options = options_of(test.config)
         own_settings = parse_settings(f"{name}={value!r}" for name, value in marked.settings.items())

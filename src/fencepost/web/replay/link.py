@@ -57,7 +57,7 @@ class Link:
 
     def end(self, message: object) -> NoReturn:
         """Exit with a last message. When it arrives, the connections to the copy are closed already."""
-        assert self._channel is not None  # noqa: S101 - only a replay may end
+        assert self._channel is not None  # only a replay may end
         try:
             with self._lock:
                 for tripwire in self._tripwires:

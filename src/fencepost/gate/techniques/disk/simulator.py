@@ -112,7 +112,7 @@ class SimulatedFile:
                 case SectorWrite(unit=Sector(offset=offset)):
                     if offset < len(sectors):  # otherwise the write that made room for this sector is lost
                         sectors[offset : offset + SECTOR_BYTES] = write.data
-        assert self.mtime_ns is not None  # noqa: S101 - a file gets a time no later than its first name
+        assert self.mtime_ns is not None  # a file gets a time no later than its first name
         return Entry(mode, bytes(sectors[:size]), self.mtime_ns, self.synced.inode)
 
 

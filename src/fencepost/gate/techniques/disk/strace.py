@@ -89,8 +89,8 @@ def traced(process: Fork, syscalls: Iterable[str], *options: str) -> Iterator[IO
     with subprocess.Popen(  # noqa: S603 - our own command
         command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as strace:
-        assert strace.stdout is not None  # noqa: S101 - for mypy
-        assert strace.stderr is not None  # noqa: S101 - for mypy
+        assert strace.stdout is not None  # for mypy
+        assert strace.stderr is not None  # for mypy
         try:
             first_line = strace.stderr.readline()
             if "attached" not in first_line:

@@ -31,7 +31,7 @@ class Harm:
     rule: Rule = Rule.HARM
 
     def __post_init__(self) -> None:
-        assert self.rule.rank is not Rank.DISMISSED  # noqa: S101 - a dismissal is a bare rule
+        assert self.rule.rank is not Rank.DISMISSED  # a dismissal is a bare rule
 
     @property
     def is_error(self) -> bool:
