@@ -1,10 +1,50 @@
 """Dynamic partial-order reduction: one execution for each class of equivalent schedules, and few more.
 
-This is source-set DPOR with sleep sets, from "Optimal Dynamic Partial Order Reduction" (Abdulla, Aronis, Jonsson and
-Sagonas, 2014). It requires that no actor disables another, which holds because beginning to wait is a step. The
-exception is an actor that gives up on a lock, and so ends the waits of others. There, all enabled actors are tried.
+Two schedules are equivalent if one becomes the other by swapping adjacent steps that commute, which ``Independence``
+decides from their footprints. What a step touches is known only once it has run. So the search runs one schedule,
+finds its *races*, and plans a schedule that reverses each. A race is a pair of dependent steps of different actors that
+no third step orders. This is source-set DPOR with sleep sets, from "Optimal Dynamic Partial Order Reduction" (Abdulla,
+Aronis, Jonsson and Sagonas, 2014).
 
-The search is stateless: it reaches a state by repeating the steps before it. So it keeps only the current path.
+Each state on the current path has two sets. ``backtrack`` has the actors that must be tried there. ``sleep`` has those
+whose next step has been explored, there or in an earlier state with only commuting steps in between.
+
+``Search`` gives this algorithm half of its budget. If that is not enough, ``bounding`` takes over, and tries the
+schedules with the fewest preemptions first. Both keep only the current path, so their memory does not grow with the
+number of schedules.
+
+Invariants
+----------
+- No actor disables another; see ``scheduler``. The exception is an actor that gives up on a lock, and so ends the
+  waits of others. There, all enabled actors are tried.
+- The same choices lead to the same steps. That depends on the code under test, so a difference raises ``Diverged``.
+- Each race has an actor that can begin its reversal, unless that actor has to wait for the first step.
+- No actor is explored in a state in which it is asleep. If all are, the rest of the execution is redundant. It still
+  runs, because real actors have to finish, but it adds no state to the path.
+- The independence relation only shrinks. When it does, ``Search`` starts over: what it has skipped may matter now.
+
+The tests of each backend compare the outcomes with those of brute force on random programs, and show that the
+comparison fails if a kind of conflict is overlooked.
+
+Example
+-------
+A and B each read x, which is 0, and then write x + 1. The two reads commute, so four of the six schedules are run::
+
+    A A B B    x = 2    A's write races with B's read, so B is tried after A's read
+    A B B A    x = 1    stands for B A B A, too
+    A B A B    x = 1    stands for B A A B, too
+    B B A A    x = 2    A is asleep after B's read, until B's write wakes it
+
+If B used another key, there would be no race, and one schedule would be enough.
+
+Rejected alternatives
+---------------------
+- Random schedules. They cannot show that no schedule fails. The gate uses them for actors that diverge.
+- Saving states instead of repeating the steps before them. Threads and open transactions cannot be copied.
+- The paper's optimal variant. It avoids the redundant executions, but its wakeup trees can grow exponentially.
+- DPOR alone. Cut short, it has varied mostly the ends of the schedules, and can claim nothing about the rest.
+- A bound on preemptions within DPOR. The schedule that stands for a class may exceed the bound although another one
+  of that class does not, so the plain combination loses bugs.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,6 +1,46 @@
 """The footprint of a step says what it touches. Two steps commute unless their footprints conflict.
 
-A footprint that is too large costs schedules. One that is too small loses bugs.
+A footprint is a set of accesses. Each reads or writes one ``Space`` of a ``Region``, such as the locks on the rows of
+``item`` with id 1. Two accesses conflict if they are in the same space, their regions overlap, and one of them writes.
+The order of rows and the clock have rules of their own, since they matter only once something looks at them; see
+``independence`` and ``clock``.
+
+The backends compute the footprints. For SQL, that takes two stages in ``storage.sql``. ``analyzer`` derives from the
+statement and the catalog which rows it may read, lock and write. Then the state of its transaction decides when others
+can see that: see ``transactions`` for PostgreSQL, and ``storage.sqlite.locks`` for SQLite. Another SQL server needs a
+proxy, a ``Dialect``, a ``Backend``, and for ``race`` a ``Database``.
+
+Invariants
+----------
+- A footprint may be too large, which costs schedules. It must never be too small, which loses bugs. So a condition
+  that is not understood is left out of the region, and a statement that is not understood is ``OPAQUE``.
+- Regions of one table are disjoint only if they require different values of one column, or if one of those is
+  ``FRESH``. So a value must have only one spelling, or be left out.
+- A value that may differ between executions belongs in ``where``, never in the name. ``Independence.portable`` can
+  then drop it.
+- ``OPAQUE`` is the only access in ``Space.UNKNOWN``, and no access writes ``Space.CLOCK``.
+
+A backend runs within an actor, where an ``AssertionError`` would count as an outcome. So it asserts nothing:
+``Independence.learn`` asserts the last rule, and the comparisons with brute force test the others.
+
+Example
+-------
+In PostgreSQL at READ COMMITTED, leaving out the order of rows and the clock::
+
+    BEGIN                                     is no step
+    SELECT stock FROM item WHERE id = 1       reads DATA of item[id=1]
+    UPDATE item SET stock = 0 WHERE id = 1    reads DATA and writes LOCK of item[id=1]
+    COMMIT                                    writes DATA and LOCK of item[id=1]
+
+If two actors run this, one's SELECT commutes with the other's UPDATE, which it cannot see yet, but conflicts with its
+COMMIT. The two UPDATEs conflict through the lock. With id 2 in one actor, none of these accesses conflict.
+
+Rejected alternatives
+---------------------
+- Whole tables. That is correct, and it is the fallback. But all writers of a table would conflict.
+- The rows that a statement has returned. A query that finds nothing would commute with the INSERT that it missed.
+- Arbitrary predicates. Deciding whether two overlap needs a solver, and the server's exact types and collations.
+- A conflict between all INSERTs into a table, or all readings of the clock. Nearly every write does one of these.
 """
 
 from collections.abc import Collection, Iterator

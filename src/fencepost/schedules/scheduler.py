@@ -1,10 +1,54 @@
 """Runs actors one step at a time, in the order that a chooser dictates.
 
-A step ends only when every actor is paused, has finished, or is known to wait for another one. Timers decide when the
-scheduler looks for such a wait, but never whether there is one. So the same choices lead to the same execution.
+The gate's ``interleave``, ``fencepost.race`` and the pytest plugin all use this scheduler. They differ in how they
+reset the storage and check an outcome. Which schedules they run is the subject of ``dpor``.
 
-A server aborts that statement of a deadlock whose timer expires first, which can be any of them. So each actor on a
-cycle of waits is enabled, and its step is to be the victim. The other actors may continue in the meantime.
+Actors that share only a storage affect each other only through their requests to it. So it is enough to control the
+order of those. A backend intercepts a request and calls ``Actor.step``, which pauses until that actor is chosen. The
+request and the code up to the next one are a *step*, whose footprint the backend reports. The scheduler and an actor
+only exchange ``messages``, so an actor can be a thread or a fork.
+
+Waits
+-----
+A request may have to wait for an actor that is paused. The scheduler must then notice, and let another one run:
+
+- In PostgreSQL, the backend asks ``pg_blocking_pids``. The server aborts that statement of a deadlock whose timer
+  expires first, which can be any. So each actor on a cycle of waits is enabled, and its step is to be the victim.
+- In SQLite, for a file lock, or in a blocking Redis command, an attempt fails. It is repeated after a conflicting
+  step of another actor.
+- A loop of the actor's own shows in repeated requests; see ``polling``.
+- A lock in memory shows in the system call in which the thread sleeps, or on macOS in its frame; see ``sleeping``. No
+  footprint covers such a lock, so it turns the reduction off.
+
+Invariants
+----------
+- Only one actor runs at a time. So a request is that actor's, whichever thread or pooled connection it comes from.
+- A step ends only when every actor is paused, has finished, or is known to wait. A statement that the server has
+  unblocked continues as a part of the step that unblocked it. So the same choices lead to the same execution.
+- Only an enabled actor is chosen, and no step disables another actor that was ready to continue: beginning to wait is
+  a step of the actor that waits. The reduction relies on this.
+
+They are asserted on the scheduler's side only. In an actor, an ``AssertionError`` would count as its outcome.
+
+Example
+-------
+A and B each take a lock, write, and unlock. The chooser picks A, then B, and then has no more choice::
+
+    step  enabled  chosen
+    1     A B      A  lock
+    2     A B      B  lock      the attempt fails, and B waits
+    3     A        A  write
+    4     A        A  unlock    this conflicts with B's attempt, so B is enabled again
+    5-7   B        B  lock, write, unlock
+
+Rejected alternatives
+---------------------
+- Taking a slow request for a blocked one. The schedule would depend on the load of the machine. A timer decides when
+  to look for a wait in the storage, but never whether there is one.
+- Disabling an actor while its next lock is taken. That needs an exact model of each storage's locks, whereas trying
+  the request lets the storage decide.
+- Always aborting the statement that closes a deadlock. A missing retry in the other actor would pass.
+- Switching at every line of Python. That adds schedules which the storage cannot tell apart, and tracing is slow.
 """
 
 import contextlib

@@ -1,4 +1,51 @@
-"""The model of a check file that has none: whatever its functions do without faults is taken to be correct."""
+"""The model of a check file that has none: whatever its functions do without faults is taken to be correct.
+
+So the code is compared with itself: after a fault or a race, it must behave as after some serial run. A bug that the
+serial runs have, too, goes unnoticed. The model is a state machine that is learned on demand:
+
+- ``baseline`` runs a sequence of calls in two processes with different clocks, directories and generated ids, and
+  keeps what their results have in common.
+- ``learned`` has the states and transitions that are known so far.
+- ``behaviors`` searches for the ways in which each operation can behave, guided by the data that each call touches,
+  which ``imprints`` records.
+- ``probe_choice`` chooses the calls that read a state (``engine.probes``), for the tickets that a trial holds.
+- ``unobserved`` warns of stored data on which no probe depends.
+- ``excuses`` has the results by which a call may give up under contention.
+- ``lock_recognition`` finds a handle that holds a lock, and ``lock_model`` then replaces this model. No snapshot of the
+  storage restores such a lock. So ``techniques.locks`` reaches each state by repeating its calls, with a process for
+  each client. It uses the same scheduler, ``Trial`` and diagnosis.
+
+Invariants
+----------
+- A state is named by the first sequence of calls that was found to lead to it, and steps start only from such names.
+  Two sequences lead to the same state if, in both processes, they leave the same logical content and the same objects
+  behind the tickets. If the file lets time pass, the elapsed time counts, too.
+- The result of a call depends only on the state. That is up to the code under test, so the runner repeats calls before
+  the first check, and refuses a file whose results differ.
+- The search for behaviors runs once, and the probes are chosen after it, before the checks are forked. So all checks
+  read a state in the same way.
+
+Example
+-------
+``claim`` inserts a row unless it exists, and returns whether it did, and the time. ``is_claimed`` looks for the row::
+
+    state      call          result               next state
+    ()         is_claimed()  False                ()
+    ()         claim()       (True, some float)   (claim,)
+    (claim,)   is_claimed()  True                 (claim,)
+    (claim,)   claim()       (False, some float)  (claim,)
+
+The time differs between the two processes, so only its type counts. A second ``claim`` leaves the same rows, so there
+are just two states. Two concurrent claims that both return True fit no path of this machine. Both results depend on
+the state, so both operations are probes.
+
+Rejected alternatives
+---------------------
+- One baseline process. A time or an id would look like a guarantee, and correct code would fail.
+- Comparing the stored data after a fault. Correct code may leave a temporary file or a gap in its ids.
+- Only a breadth-first search. With many operations, it spends its whole budget near the empty state.
+- Probing only with the calls whose results varied in that search. Most tables of a larger file were never read.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
@@ -34,10 +81,7 @@ def with_inferred_model(target: Target, resources: Resources) -> Target:
 
 
 class InferredModel(ProbedModel):
-    """Each public function of the check file is an operation. Its results come from the baseline, on demand.
-
-    A state is the first sequence of calls that was found to lead to it.
-    """
+    """Each public function of the check file is an operation. Its results come from the baseline, on demand."""
 
     empty: Prefix = ()
     # Every step is a real call in two processes.

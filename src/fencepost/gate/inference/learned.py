@@ -1,7 +1,4 @@
-"""The state machine of a check file without a model, which is learned from the baseline one call at a time.
-
-A state is the first sequence of calls that was found to lead to it.
-"""
+"""The state machine of a check file without a model, which is learned from the baseline one call at a time."""
 
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

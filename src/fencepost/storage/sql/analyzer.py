@@ -1,4 +1,7 @@
-"""From the text of a statement to its effects. What is not understood is opaque, and conflicts with everything."""
+"""From the text of a statement to its effects. What is not understood is opaque, and conflicts with everything.
+
+This is the first stage of a footprint; see ``schedules.footprints``. It knows the catalog, but no transaction.
+"""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace

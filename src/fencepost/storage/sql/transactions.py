@@ -2,6 +2,7 @@
 
 PostgreSQL keeps several versions of a row. A write in a transaction touches only locks, and its COMMIT changes the
 data. So a plain read commutes with an uncommitted write, and races with the COMMIT alone.
+``schedules.footprints`` has the design and an example.
 """
 
 from collections.abc import Iterable
