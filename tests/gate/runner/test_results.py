@@ -18,12 +18,12 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
 @pytest.mark.parametrize(
     ("module", "function", "status"),
     [
-        ("target.target", "Target.clauses_on", 2),
-        ("reproducer.writer", "_write", 1),
-        ("reproducer.formatting", "_with_wrapped_comments", 1),
-        ("runner.confirmation", "Recording", 1),
-        ("runner.check_job", "without_faults", 1),
-        ("inference.inferred", "InferredModel.require_useful_calls", 2),
+        ("gate.target.target", "Target.clauses_on", 2),
+        ("gate.reproducer.writer", "_write", 1),
+        ("findings.formatting", "_with_wrapped_comments", 1),
+        ("gate.runner.confirmation", "Recording", 1),
+        ("gate.runner.check_job", "without_faults", 1),
+        ("gate.inference.inferred", "InferredModel.require_useful_calls", 2),
     ],
 )
 def test_an_internal_error_is_never_a_pass_and_is_logged(module, function, status, tmp_path):
