@@ -7,8 +7,14 @@ from dataclasses import dataclass, replace
 import psycopg
 
 from benchmarks.errors import BenchmarkError
-from fencepost.races.servers import SERVER_VARIABLE, Server, choose_server, named_server
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.postgres.server import (
+    EMPTY_TEMPLATE,
+    SERVER_VARIABLE,
+    Databases,
+    Server,
+    choose_server,
+    named_server,
+)
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from fencepost.races.servers import _embedded_server
+from fencepost.storage.postgres.server import _shared_cluster
 
 PROJECT = Path(__file__).with_name("django_project")
 USER = "django_user"
@@ -25,7 +25,7 @@ fencepost.race(lambda: redeem("ann"), lambda: redeem("bob"))
 @pytest.fixture(scope="module")
 def postgres():
     """The settings for a user who can create databases, but is no superuser."""
-    server = _embedded_server()
+    server = _shared_cluster().url
     with psycopg.connect(server.text, autocommit=True) as connection:
         connection.execute(f"DROP ROLE IF EXISTS {USER}; CREATE ROLE {USER} LOGIN CREATEDB PASSWORD '{PASSWORD}'")
     login = {"HOST": server.host, "PORT": server.port, "USER": USER, "PASSWORD": PASSWORD}

@@ -15,9 +15,9 @@ import pytest
 
 import fencepost
 from fencepost.base.errors import ConfigError
-from fencepost.races.servers import SERVER_VARIABLE, _embedded_server
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard
+from fencepost.storage.postgres.server import SERVER_VARIABLE, _shared_cluster
 
 INVALID_URL = "postgresql://ann:hunter2@localhost:port"
 # The server is started by a thread that ends before the database is used.
@@ -67,7 +67,7 @@ def query(url, sql):
 
 
 def databases():
-    return query(_embedded_server().text, "SELECT datname FROM pg_database ORDER BY 1")
+    return query(_shared_cluster().url.text, "SELECT datname FROM pg_database ORDER BY 1")
 
 
 def test_the_process_is_left_as_it_is(monkeypatch):
@@ -91,9 +91,11 @@ def test_the_database_is_dropped_despite_an_open_connection():
 def test_on_a_named_server_only_a_new_database_is_used(by_variable, monkeypatch):
     with fencepost.postgres() as existing:
         query(existing, "CREATE TABLE precious AS SELECT 1")
-        named = replace(_embedded_server(), database=ServerURL.parse(existing).database).text
+        named = replace(_shared_cluster().url, database=ServerURL.parse(existing).database).text
         before = databases()
-        monkeypatch.setattr("fencepost.races.servers._embedded_server", lambda: pytest.fail("it is not needed"))
+        monkeypatch.setattr(
+            "fencepost.storage.postgres.server._shared_cluster", lambda: pytest.fail("it is not needed")
+        )
         if by_variable:
             monkeypatch.setenv(SERVER_VARIABLE, named)
         with fencepost.postgres(None if by_variable else named.replace("postgresql", "postgresql+psycopg2")) as url:
@@ -103,7 +105,7 @@ def test_on_a_named_server_only_a_new_database_is_used(by_variable, monkeypatch)
 
 
 def test_a_failed_login_is_reported_without_the_password():
-    server = replace(_embedded_server(), password="not-the-password").text  # noqa: S106 - made up
+    server = replace(_shared_cluster().url, password="not-the-password").text  # noqa: S106 - made up
     with pytest.raises(ConfigError, match=r"cannot connect .* authentication") as error, fencepost.postgres(server):
         pass
     assert "not-the-password" not in str(error.getrepr(style="short"))
@@ -113,11 +115,11 @@ def test_a_failing_test_does_not_show_the_password():
     def fail(_url):
         raise AssertionError
 
-    with fencepost.postgres(_embedded_server().text) as url, pytest.raises(AssertionError) as error:
+    with fencepost.postgres(_shared_cluster().url.text) as url, pytest.raises(AssertionError) as error:
         fail(url)
     report = str(error.getrepr(funcargs=True))
     assert "postgresql://postgres:***@" in report
-    assert _embedded_server().password not in report
+    assert _shared_cluster().url.password not in report
 
 
 def test_the_url_of_a_temporary_server_is_a_plain_string():
@@ -133,7 +135,7 @@ def test_an_invalid_url_is_reported_without_the_password(monkeypatch):
 
 
 def test_pg8000_does_not_log_in_without_the_tls_that_the_environment_demands(monkeypatch):
-    server = _embedded_server().text
+    server = _shared_cluster().url.text
     find_spec = importlib.util.find_spec
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if "psycopg" in name else find_spec(name))
     monkeypatch.setenv("PGSSLMODE", "require")

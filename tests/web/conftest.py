@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from fencepost.races.servers import SERVER_VARIABLE, choose_server
+from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 
 PROJECTS = Path(__file__).with_name("projects")
 

@@ -5,8 +5,7 @@ import json
 import pytest
 import sqlalchemy
 
-from fencepost.races.servers import choose_server
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.web.orms.sqlalchemy import hook
 from fencepost.web.recording.traces import RequestTrace
 from tests.web.test_copies import engine_for, with_connection

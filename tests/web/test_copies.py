@@ -15,9 +15,8 @@ import sqlalchemy as sa
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from fencepost.races.servers import choose_server
 from fencepost.storage.postgres.client import QueryFailed
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.workspace import Workspace

@@ -11,8 +11,8 @@ import psutil
 import pytest
 
 from fencepost.program.processes import is_alive
-from fencepost.races.servers import choose_server
 from fencepost.storage.postgres.client import Client
+from fencepost.storage.postgres.server import choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination import replayer
 from fencepost.web.obstacles import Aborted

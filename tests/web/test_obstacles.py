@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from fencepost.races.servers import SERVER_VARIABLE, choose_server
 from fencepost.schedules.executions import Stalled
+from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.examiner import Examiner
 from fencepost.web.examination.ledger import MAX_ATTEMPTS, PASSED_OVER, Ledger

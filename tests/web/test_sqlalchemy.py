@@ -5,8 +5,7 @@ import sqlalchemy
 from sqlalchemy import create_engine
 from starlette.routing import Route
 
-from fencepost.races.servers import choose_server
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.web.frameworks.starlette import route_template
 from fencepost.web.obstacles import UnsupportedStack
 from fencepost.web.orms.sqlalchemy import hook

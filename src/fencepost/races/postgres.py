@@ -11,10 +11,9 @@ from fencepost.base.text import redact
 from fencepost.program.postgres_address import url_with_address
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.current import using
-from fencepost.races.servers import Server, choose_server, named_server
-from fencepost.storage.postgres.client import Client, QueryFailed, configure
+from fencepost.storage.postgres.client import QueryFailed
 from fencepost.storage.postgres.database import PostgresDatabase
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
+from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server, choose_server, named_server
 
 
 @contextlib.contextmanager
@@ -46,11 +45,8 @@ class _SecretURL(str):
 
 @contextlib.contextmanager
 def _new_database(server: Server) -> Iterator[str]:
-    with (
-        _reporting_failure(f"cannot connect to PostgreSQL at {server.address}"),
-        contextlib.closing(Client(server.connect)) as client,
-    ):
-        client.query("SELECT 1")
+    with _reporting_failure(f"cannot connect to PostgreSQL at {server.address}"):
+        server.require_available()
     databases = Databases(server)
     name = server.run_name
     owner = os.getpid()
@@ -58,7 +54,6 @@ def _new_database(server: Server) -> Iterator[str]:
         with _reporting_failure(f"cannot create a database at {server.address}"):
             databases.create(name, template=EMPTY_TEMPLATE)
         with contextlib.closing(server.connect(name)) as connection:
-            configure(connection)
             databases.require_ours(connection, name)
         yield name
     finally:

@@ -8,7 +8,7 @@ import pytest
 from fencepost.program.postgres_address import server_address, url_with_address
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.storage.postgres.own_server import OwnPostgresServer
-from fencepost.storage.postgres.server import AdminConnection
+from fencepost.storage.postgres.snapshots import AdminConnection
 from fencepost.storage.resources import Resources
 from tests.program.proxy.observers import Recorder
 

@@ -16,8 +16,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from fencepost.base.errors import ConfigError
 from fencepost.storage.busy import is_busy, is_busy_message
 from fencepost.storage.guard.addresses import ServerURL
-from fencepost.storage.postgres.external_server import ExternalPostgresServer
-from fencepost.storage.postgres.server import PostgresServer
+from fencepost.storage.postgres import external_server
 
 GERMAN_DEADLOCK = "DO $$ BEGIN RAISE 'Verklemmung entdeckt' USING ERRCODE = '40P01'; END $$"
 QUOTES_A_LOCK_ERROR = "SELECT 'database is locked'::int"
@@ -101,23 +100,23 @@ def test_the_text_decides_if_there_is_no_code():
 
 
 def test_a_server_that_refuses_the_login_is_not_waited_for_whatever_it_says(server, monkeypatch):
-    def refuse(_server):
+    def refuse(_url):
         raise psycopg.OperationalError("FATAL:  Rolle »niemand« existiert nicht")
 
-    monkeypatch.setattr(PostgresServer, "connect", refuse)
+    monkeypatch.setattr(psycopg, "connect", refuse)
     with pytest.raises(ConfigError, match=r"cannot connect to PostgreSQL at .*niemand"):
-        ExternalPostgresServer(replace(server.url, user="niemand"))
+        external_server.external_server(replace(server.url, user="niemand"))
 
 
 def test_a_server_that_is_still_starting_is_waited_for_whatever_it_says(server, monkeypatch):
     failures = [psycopg.OperationalError("invalid state, authentication is not possible yet")] * 3
-    connect = PostgresServer.connect
+    connect = psycopg.connect
 
-    def connect_when_started(self):
+    def connect_when_started(url):
         if failures:
             raise failures.pop()
-        return connect(self)
+        return connect(url)
 
-    monkeypatch.setattr(PostgresServer, "connect", connect_when_started)
-    monkeypatch.setattr(ExternalPostgresServer, "_is_ready", lambda _server: not failures)
-    assert ExternalPostgresServer(server.url).url.port == server.url.port
+    monkeypatch.setattr(psycopg, "connect", connect_when_started)
+    monkeypatch.setattr(external_server, "_is_ready", lambda _url: not failures)
+    assert external_server.external_server(server.url).url.port == server.url.port

@@ -2,6 +2,7 @@
 
 import contextlib
 import shutil
+from dataclasses import replace
 
 import psycopg2
 import pytest
@@ -11,9 +12,8 @@ from fencepost import worker_postgres
 from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, RunSettings, Status
 from fencepost.program.postgres_admin import while_read
-from fencepost.races.servers import SERVER_VARIABLE
 from fencepost.storage.postgres import client, cluster
-from fencepost.storage.postgres.server import PostgresServer
+from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 from fencepost.storage.resources import Resources
 from tests.check_files import run_checks, write_check_file
@@ -43,8 +43,7 @@ def server_url(request):
                 cluster, "INITDB_OPTIONS", [*options, "--locale-provider=libc", f"--encoding={request.param}"]
             )
             url = cluster.Cluster(resources).url
-        with PostgresServer(url).connect() as connection:
-            assert connection.info.parameter_status("server_encoding") == request.param
+        assert execute(url.text, "UTF8", "SHOW server_encoding") == [(request.param,)]
         yield url
 
 
@@ -73,7 +72,7 @@ def test_the_gate_tells_right_from_wrong(server_url, tmp_path):
 
 @pytest.mark.parametrize("client_encoding", ["UTF8", "LATIN1"])
 def test_a_snapshot_restores_what_any_client_has_written(server_url, client_encoding):
-    server = PostgresServer(server_url)
+    server = replace(choose_server(server_url.text), driver="psycopg")
     with fencepost.postgres(server_url.text) as url:
         execute(url, client_encoding, "CREATE TABLE people AS SELECT %s AS name", "Zoë")
         with server.connect(url.partition("?")[0].rpartition("/")[2]) as connection:

@@ -11,7 +11,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.gate.runner import Check, Runner, RunSettings, Status
 from fencepost.storage.postgres.clock import _is_blocked
-from fencepost.storage.postgres.databases import Databases
+from fencepost.storage.postgres.server import Databases
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 
 pytestmark = pytest.mark.essential

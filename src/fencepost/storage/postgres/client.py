@@ -13,6 +13,7 @@ from typing import Any, Self
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line
 from fencepost.storage.guard.addresses import ServerURL
+from fencepost.storage.guard.rules import guard
 
 Connect = Callable[[], Any]
 """Opens a DB-API connection that bypasses the proxy."""
@@ -85,13 +86,12 @@ class Client:
         with self._lock:
             connection, self._connection = self._connection, None
             if connection is not None:
-                with contextlib.suppress(Exception):  # pg8000 complains if the connection is broken
-                    connection.close()
+                _close(connection)
 
     def _execute(self, sql: str) -> list[tuple[Any, ...]]:
         if self._connection is None:
             self._connection = self._connect()
-            configure(self._connection)
+            _configure(self._connection)
             if self._setup:
                 self._execute(self._setup)
         with contextlib.closing(self._connection.cursor()) as cursor:
@@ -99,7 +99,7 @@ class Client:
             return [tuple(row) for row in cursor.fetchall()] if cursor.description else []
 
 
-def configure(connection: Any) -> None:
+def _configure(connection: Any) -> None:
     """Put a new connection into autocommit mode, and make it use UTF-8.
 
     The default is the encoding of the database. For SQL_ASCII, a driver would return bytes, or accept only ASCII.
@@ -112,6 +112,11 @@ def configure(connection: Any) -> None:
         cursor.execute("SET client_encoding = 'UTF8'")
 
 
+def _close(connection: Any) -> None:
+    with contextlib.suppress(Exception):  # pg8000 complains if the connection is broken
+        connection.close()
+
+
 def literal(value: str | None) -> str:
     """Quote a value, in a way that does not depend on ``standard_conforming_strings``.
 
@@ -122,15 +127,32 @@ def literal(value: str | None) -> str:
     return f"E'{value.translate(_ESCAPES)}'"
 
 
-def open_connection(url: ServerURL, libpq_options: Mapping[str, str]) -> Any:
-    """Connect with psycopg2, psycopg or pg8000. Prefer a driver that is imported already."""
+def open_connection(url: ServerURL, libpq_options: Mapping[str, str], driver: str | None = None) -> Any:
+    """Open a connection in autocommit mode and in UTF-8, which the guard neither checks nor sends through a proxy.
+
+    ``driver`` is psycopg2, psycopg or pg8000. The default is one that is installed, and if possible imported already.
+    """
+    driver = driver or _choose_driver()
+    with guard.trusted():
+        if driver == "pg8000":
+            connection = _open_with_pg8000(url, libpq_options)
+        else:
+            url = replace(url, parameters={**url.parameters, **libpq_options})
+            connection = importlib.import_module(driver).connect(url.text)
+    try:
+        _configure(connection)
+    except BaseException:
+        _close(connection)
+        raise
+    return connection
+
+
+def _choose_driver() -> str:
     installed = [name for name in _LIBPQ_DRIVERS if importlib.util.find_spec(name)]
     if installed:
-        name = next((name for name in installed if name in sys.modules), installed[0])
-        url = replace(url, parameters={**url.parameters, **libpq_options})
-        return importlib.import_module(name).connect(url.text)
+        return next((name for name in installed if name in sys.modules), installed[0])
     if importlib.util.find_spec("pg8000"):
-        return _open_with_pg8000(url, libpq_options)
+        return "pg8000"
     raise ConfigError(
         "Fencepost needs psycopg, psycopg2 or pg8000 for a connection of its own;"
         " run pip install 'fencepost[postgres-server]'"

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret
+from fencepost.program.postgres_address import ServerAddress
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
@@ -78,6 +79,7 @@ class Cluster:
         self._initialize(password)
         self.process, port = start_on_free_port(self._start)
         self.url = ServerURL(ServerKind.POSTGRES, LOOPBACK, port, SUPERUSER, password)
+        self.address = ServerAddress(LOOPBACK, port, sslmode="disable")
 
     def _initialize(self, password: str) -> None:
         if self._user_id is not None:

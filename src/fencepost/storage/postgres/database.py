@@ -17,17 +17,16 @@ from fencepost.storage.postgres.client import INSUFFICIENT_PRIVILEGE, Client, Co
 from fencepost.storage.postgres.restorability import restorable_rows
 from fencepost.storage.postgres.rows import LOCK_TIMEOUT_S, SETTINGS
 from fencepost.storage.postgres.sequences import Sequences
+from fencepost.storage.postgres.sessions import other_sessions
 
 # ruff: noqa: S608 - only numbers are inserted
 
 QUERY_WIDTH = 100
 
-_OTHER_SESSIONS = """
-pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type = 'client backend'"""
-_WRITERS = f"SELECT query FROM {_OTHER_SESSIONS} AND backend_xid IS NOT NULL"
+_WRITERS = f"SELECT query {other_sessions()} AND backend_xid IS NOT NULL"
 # Those that may keep an actor or the restore waiting, and whether they are executing a statement.
 _LOCK_HOLDERS = f"""
-SELECT pid, state = 'active' FROM {_OTHER_SESSIONS}
+SELECT pid, state = 'active' {other_sessions()}
 AND pid IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid' AND mode <> 'AccessShareLock')"""
 
 
@@ -167,7 +166,7 @@ class PostgresSeed:
     def _terminate(self, session: ProxySession) -> None:
         if not session.is_closed:  # otherwise another session may have its process id by now
             terminate = f"pg_terminate_backend(pid, {LOCK_TIMEOUT_S * 1000})"
-            self._client.query(f"SELECT {terminate} FROM {_OTHER_SESSIONS} AND pid = {session.backend_pid}")
+            self._client.query(f"SELECT {terminate} {other_sessions()} AND pid = {session.backend_pid}")
         session.close()
 
 

@@ -6,10 +6,10 @@ from functools import partial
 from fencepost.program.postgres_session import ProxySession
 from fencepost.storage.base import ConnectionFault, ConnectionFaultKind
 from fencepost.storage.postgres.interceptor import PostgresInterceptor
-from fencepost.storage.postgres.server import PostgresServer
+from fencepost.storage.postgres.server import Server
 
 
-def connection_faults(interceptor: PostgresInterceptor, server: PostgresServer) -> list[ConnectionFault]:
+def connection_faults(interceptor: PostgresInterceptor, server: Server) -> list[ConnectionFault]:
     """Return the faults, each of which affects the session that the interceptor saw last."""
 
     def inject(fault: Callable[[ProxySession], None]) -> bool:
@@ -38,7 +38,7 @@ def connection_faults(interceptor: PostgresInterceptor, server: PostgresServer) 
     ]
 
 
-def _terminate(server: PostgresServer, session: ProxySession) -> None:
+def _terminate(server: Server, session: ProxySession) -> None:
     """Terminate the backend of a session. It handles the signal before it reads another statement."""
     with server.connect() as connection:
         # The backend may have exited, and its pid may belong to an unrelated session by now.

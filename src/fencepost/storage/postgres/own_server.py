@@ -1,4 +1,4 @@
-"""A temporary PostgreSQL server that Fencepost starts, and may therefore crash."""
+"""The temporary server that the gate starts for itself. It may therefore crash it, and set its clock."""
 
 import select
 from concurrent.futures import ThreadPoolExecutor
@@ -10,7 +10,7 @@ from fencepost.storage.guard import environment
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.interception.threads import ENGINE_THREAD_PREFIX
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
-from fencepost.storage.postgres.server import PostgresServer
+from fencepost.storage.postgres.server import Server
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import scratch_directory
 from fencepost.storage.sql.analyzer import load_parser
@@ -20,8 +20,8 @@ from fencepost.storage.time.server_clock import ServerClock
 PROBE_TIME_S = 10**9  # in 2001, so no real clock shows it
 
 
-class OwnPostgresServer(PostgresServer):
-    """The server of a new ``Cluster``, for the gate."""
+class OwnPostgresServer(Server):
+    """The server of a new ``Cluster``."""
 
     def __init__(self, resources: Resources, faketime: Faketime | None = None) -> None:
         environment.forget_libpq_settings()
@@ -32,7 +32,7 @@ class OwnPostgresServer(PostgresServer):
                 "the check file needs a PostgreSQL server; run pip install 'fencepost[postgres]' to get a temporary"
                 " one, or pass --database postgresql://USER@HOST:PORT"
             ) from None
-        super().__init__(self._cluster.url, CONNECTION_OPTIONS)
+        super().__init__(self._cluster.url, self._cluster.address, CONNECTION_OPTIONS, driver="psycopg")
 
         self.clock: ServerClock | None = None
         """The server's clock, if it can be set."""

@@ -3,17 +3,21 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+import psycopg
 
 from fencepost.program.postgres_admin import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
-from fencepost.storage.postgres.server import AdminConnection
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
 
 SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
 SMALL_TABLE_BYTES = 512  # in the format of COPY; so few rows fit into one page
 _UNCONVERTED = "(ENCODING 'SQL_ASCII')"  # a database in that encoding may hold bytes that are not UTF-8
+
+AdminConnection = psycopg.Connection[Any]
+"""What ``Server.connect`` returns in the gate."""
 
 Schema = tuple[str, ...]
 """A description of everything in a database except the rows of its tables and the positions of its sequences.

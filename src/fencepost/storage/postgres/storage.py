@@ -8,7 +8,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from random import Random
-from typing import Any
 
 import psycopg
 from psycopg import sql
@@ -27,15 +26,16 @@ from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.postgres.backend import PostgresBackend
+from fencepost.storage.postgres.client import Query
 from fencepost.storage.postgres.clock import PostgresClock
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases
-from fencepost.storage.postgres.external_server import ExternalPostgresServer
+from fencepost.storage.postgres.external_server import external_server
 from fencepost.storage.postgres.faults import connection_faults
 from fencepost.storage.postgres.interceptor import PostgresInterceptor, is_driver_return
 from fencepost.storage.postgres.own_server import OwnPostgresServer, start_own_server
-from fencepost.storage.postgres.server import AdminConnection, PostgresServer
+from fencepost.storage.postgres.server import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases, Server
 from fencepost.storage.postgres.sessions import are_advisory_locks_settled, has_sessions, terminate_sessions
 from fencepost.storage.postgres.snapshots import (
+    AdminConnection,
     PostgresSnapshot,
     Schema,
     SequencePosition,
@@ -69,14 +69,14 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     def __init__(self, instruments: Instruments, resources: Resources, url: ServerURL | None) -> None:
         self._instruments = instruments
         self._own_server: OwnPostgresServer | None = None
-        self._server: PostgresServer
+        self._server: Server
         self._server_clock: ServerClock | None = None
         if url is None:
             self._own_server = start_own_server(instruments, resources)
             self._server = self._own_server
             self._server_clock = self._own_server.clock
         else:
-            self._server = ExternalPostgresServer(url)
+            self._server = external_server(url)
         self.databases = Databases(self._server)
         if not self.is_ours:
             resources.callback(self.databases.drop_all)
@@ -164,7 +164,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         # Terminate the sessions that the last trial left behind, such as the open transaction of a cancelled task.
         while True:
             was_busy = self._interceptor.is_busy()  # then a statement may have yet to reach the server
-            terminate_sessions(connection, name, only_busy=in_use)
+            terminate_sessions(self._query(directory), name, only_busy=in_use)
             if not was_busy:
                 break
         self.wait_until_idle(directory)
@@ -239,9 +239,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
     @contextlib.contextmanager
     def backends(self, directory: Path) -> Iterator[Sequence[Backend]]:
         """Schedule the statements that pass through the proxy, and any use of local files. Lock waits are real."""
-
-        def query(statement: str) -> list[Any]:
-            return self._connection(directory).execute(statement).fetchall()
+        query = self._query(directory)
 
         def waits_for_lock(session: ProxySession) -> bool:
             return bool(query(f"SELECT unnest(pg_blocking_pids({session.backend_pid}))"))
@@ -302,7 +300,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
 
     def settle(self, directory: Path) -> None:
         """Wait until clients that have gone have lost their advisory locks. This needs Fencepost's own server."""
-        while self.is_ours and not are_advisory_locks_settled(self._connection(directory)):
+        while self.is_ours and not are_advisory_locks_settled(self._query(directory)):
             time.sleep(POLL_INTERVAL_S)
 
     def wait_until_available(self) -> None:
@@ -345,7 +343,11 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         return replace(self._server.url, database=self.databases.name_for(directory))
 
     def _has_sessions(self, directory: Path, *, only_busy: bool) -> bool:
-        return has_sessions(self._connection(directory), self.databases.name_for(directory), only_busy=only_busy)
+        return has_sessions(self._query(directory), self.databases.name_for(directory), only_busy=only_busy)
+
+    def _query(self, directory: Path) -> Query:
+        """Return a function that uses the connection of whichever process calls it."""
+        return lambda statement: self._connection(directory).execute(statement).fetchall()
 
     def _connection(self, directory: Path) -> AdminConnection:
         """Return this process's connection. It stays open, since connecting takes longer than a whole restore."""

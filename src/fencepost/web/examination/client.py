@@ -6,7 +6,7 @@ import socket
 from collections.abc import Iterator
 
 from fencepost.base.errors import ConfigError
-from fencepost.races.servers import named_server
+from fencepost.storage.postgres.server import named_server
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.examination.processes import start_module
 from fencepost.web.options import Options

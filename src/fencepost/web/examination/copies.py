@@ -11,12 +11,11 @@ from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from fencepost.program.postgres_proxy import PostgresProxy
-from fencepost.races.servers import Server
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.client import Client, QueryFailed, literal
 from fencepost.storage.postgres.database import PostgresDatabase
-from fencepost.storage.postgres.databases import EMPTY_TEMPLATE, Databases
 from fencepost.storage.postgres.rows import DISABLE_TRIGGERS, SETTINGS
+from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.examination.literals import literal_for

@@ -12,9 +12,9 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.host.orphans import end_with_parent
 from fencepost.base.text import add_secret
 from fencepost.races.secrets import Secrets
-from fencepost.races.servers import Server
 from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.client import Client, QueryFailed
+from fencepost.storage.postgres.server import Server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.replayer import Replayer

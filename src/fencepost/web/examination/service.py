@@ -17,10 +17,9 @@ from pathlib import Path
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.files import allow_usual_open_files
 from fencepost.base.host.orphans import end_with_parent
-from fencepost.races.servers import Server, choose_server
 from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.client import QueryFailed
-from fencepost.storage.postgres.databases import Databases
+from fencepost.storage.postgres.server import Databases, Server, choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.ledger import Ledger
 from fencepost.web.examination.processes import start_module

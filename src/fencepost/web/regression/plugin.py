@@ -12,9 +12,8 @@ from _pytest.runner import runtestprotocol
 
 from fencepost.base.errors import ConfigError
 from fencepost.races.public import RaceFound
-from fencepost.races.servers import choose_server
 from fencepost.schedules.executions import Inconclusive
-from fencepost.storage.postgres.databases import Databases
+from fencepost.storage.postgres.server import Databases, choose_server
 from fencepost.storage.scratch import scratch_directory
 from fencepost.web.configuration import options_of
 from fencepost.web.examination.copies import Copies
