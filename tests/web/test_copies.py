@@ -223,6 +223,20 @@ def test_a_snapshot_of_postgres_is_exact_and_goes_unnoticed(server, source, copy
     assert rows_in(server, copy_of(snapshot)) == rows
 
 
+def test_a_value_that_a_cast_to_text_would_change_arrives_unchanged(server, source, copy_of):
+    with engine_for(server, source).connect() as connection:
+        connection.exec_driver_sql("""
+            CREATE TYPE size AS ENUM ('s', 'l');
+            CREATE FUNCTION label(size) RETURNS text LANGUAGE sql
+                AS $$ SELECT CASE $1 WHEN 's' THEN 'small' ELSE 'large' END $$;
+            CREATE CAST (size AS text) WITH FUNCTION label(size);
+            CREATE TABLE shirt (code bpchar, size size);
+            INSERT INTO shirt VALUES ('a  ', 's')""")
+        snapshot = take_snapshot(connection.connection, "postgresql")
+    assert snapshot.tables["shirt"].rows == [("a  ", "s")]
+    assert copy_of(snapshot).query("TABLE shirt") == [("a  ", "s")]
+
+
 def test_the_copy_gets_the_default_isolation_level_of_the_connection(server, source, copy_of):
     with engine_for(server, source).connect() as connection:
         connection.exec_driver_sql("SET default_transaction_isolation = 'repeatable read'")

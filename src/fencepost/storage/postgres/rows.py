@@ -1,11 +1,21 @@
-"""Reads the rows of tables as text, and writes them back."""
+"""Saves the rows of a database for ``fencepost.race``, and puts them back between two executions."""
 
-import json
 from collections import Counter
 from collections.abc import Collection, Mapping
 
+from fencepost.base.errors import ConfigError
+from fencepost.base.text import listed, one_line
 from fencepost.storage.database import Contents, Row
-from fencepost.storage.postgres.client import Client, QueryFailed, literal
+from fencepost.storage.postgres.catalog import USER_SCHEMAS
+from fencepost.storage.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal
+from fencepost.storage.postgres.row_text import (
+    DISABLE_TRIGGERS,
+    EXACT_INPUT,
+    EXACT_OUTPUT,
+    insert_statement,
+    parse_rows,
+    rows_as_json,
+)
 from fencepost.storage.sql.catalog import Table
 from fencepost.storage.sql.quoting import identifier
 
@@ -14,12 +24,7 @@ from fencepost.storage.sql.quoting import identifier
 LOCK_TIMEOUT_S = 30
 SETTINGS = "; ".join(
     [
-        # The text of each value must be exact, and must be read back as that value.
-        "SET extra_float_digits = 3",
-        "SET DateStyle = 'ISO'",
-        "SET IntervalStyle = 'postgres'",
-        "SET xmloption = 'content'",
-        "SET array_nulls = on",
+        *(f"SET {name} = '{value}'" for name, value in (EXACT_OUTPUT | EXACT_INPUT).items()),
         # A query must return all rows, in their physical order.
         "SET row_security = off",
         "SET synchronize_seqscans = off",
@@ -36,7 +41,6 @@ SETTINGS = "; ".join(
 )
 """What the client's session needs."""
 
-DISABLE_TRIGGERS = "SET LOCAL session_replication_role = replica"
 DEFER_CONSTRAINTS = "SET CONSTRAINTS ALL DEFERRED"
 
 # A database in SQL_ASCII stores whatever bytes its clients send. The server would refuse to return them as UTF-8 text.
@@ -47,6 +51,29 @@ _UTF8_IF_KNOWN = "CASE getdatabaseencoding() WHEN 'SQL_ASCII' THEN 'SQL_ASCII' E
 _MAX_DEAD_BYTES = 2048
 _BYTES_PER_ROW = 32  # its header and its pointer
 _BYTES_PER_EXECUTION = 256  # an estimate of what the actors write
+
+# The triggers and rules that fire when rows are deleted or inserted, and when they do: in ordinary sessions (O), in
+# replicas (R) or always (A). A foreign key does not matter if it only checks, and can be deferred.
+_REACTIONS = f"""
+SELECT format('%s of table %I', reaction, relname), enabled::text
+FROM (
+  SELECT tgrelid, format('trigger %I', tgname), tgenabled FROM pg_trigger
+  WHERE NOT tgisinternal AND tgtype & (4 | 8 | 32) <> 0  -- INSERT, DELETE or TRUNCATE
+  UNION ALL
+  SELECT ev_class, format('rule %I', rulename), ev_enabled FROM pg_rewrite WHERE ev_type IN ('3', '4')
+  UNION ALL
+  SELECT conrelid, format('foreign key %I', conname), 'O' FROM pg_constraint
+  WHERE contype = 'f' AND NOT (condeferrable AND confdeltype = 'a')
+) AS reactions (oid, reaction, enabled) JOIN pg_class USING (oid)
+WHERE relkind IN ('r', 'p') AND relnamespace IN ({USER_SCHEMAS})
+ORDER BY 1"""
+
+# Such as spatial_ref_sys of PostGIS, which belongs to the superuser.
+_READ_ONLY_TABLES_OF_EXTENSIONS = """
+SELECT nspname, relname
+FROM pg_depend JOIN pg_class c ON classid = 'pg_class'::regclass AND objid = c.oid
+JOIN pg_namespace n ON n.oid = relnamespace
+WHERE deptype = 'e' AND relkind = 'r' AND NOT has_table_privilege(c.oid, 'INSERT, UPDATE, DELETE, TRUNCATE')"""
 
 
 class SavedRows:
@@ -130,6 +157,46 @@ class SavedRows:
         return [_insert(self._tables[key], self.contents[key]) for key in keys if self.contents[key]]
 
 
+def restorable_rows(client: Client, tables: Mapping[str, Table]) -> SavedRows:
+    """Save the rows of all tables. Raise ``ConfigError`` or ``QueryFailed`` if they could not be put back."""
+    rows = SavedRows(client, tables, _preamble(client))
+    read_only = set(client.query(_READ_ONLY_TABLES_OF_EXTENSIONS))
+    writable = [key for key, table in tables.items() if (table.schema, table.name) not in read_only]
+    if damaged := rows.rehearse(writable):
+        raise ConfigError(
+            f"cannot restore the table {one_line(listed(damaged))}: its values change when they are written as text"
+        )
+    return rows
+
+
+def _preamble(client: Client) -> str:
+    """Return the statement after which rows can be replaced without any side effect."""
+    reactions = client.query(_REACTIONS)
+    if _can_disable_triggers(client):
+        if names := [name for name, enabled in reactions if enabled in ("R", "A")]:
+            raise ConfigError(
+                f"cannot restore rows without firing the {one_line(names[0])}, which is enabled with REPLICA or ALWAYS;"
+                " enable it without that keyword in the test database"
+            )
+        return DISABLE_TRIGGERS
+    if names := [name for name, enabled in reactions if enabled in ("O", "A")]:
+        raise ConfigError(
+            f"restoring rows requires the privilege to disable the {one_line(names[0])}; connect as a superuser,"
+            " or let one run GRANT SET ON PARAMETER session_replication_role TO your user"
+        )
+    return DEFER_CONSTRAINTS
+
+
+def _can_disable_triggers(client: Client) -> bool:
+    try:
+        client.query(f"BEGIN; {DISABLE_TRIGGERS}; ROLLBACK")
+    except QueryFailed as error:
+        if error.sqlstate != INSUFFICIENT_PRIVILEGE:
+            raise
+        return False
+    return True
+
+
 def _name(table: Table) -> str:
     return identifier(table.schema, table.name)
 
@@ -143,21 +210,12 @@ def _size(row: Row) -> int:
 
 
 def _select(table: Table) -> str:
-    # `format` calls the output function of the type. A cast to text may lose something, such as trailing spaces.
-    # Unlike IS NULL, num_nulls tells a null from a composite value whose fields are all null.
-    columns = map(identifier, table.stored_columns)
-    values = [f"CASE num_nulls({column}) WHEN 0 THEN format('%s', {column}) END" for column in columns]
-    rows = f"json_agg(ARRAY[{', '.join(values)}]::text[])::text"
-    return f"SELECT convert_to({rows}, {_UTF8_IF_KNOWN}) FROM ONLY {_name(table)}"
+    return f"SELECT convert_to({rows_as_json(table.stored_columns)}, {_UTF8_IF_KNOWN}) FROM ONLY {_name(table)}"
 
 
 def _parse_rows(data: bytes | memoryview | None) -> list[Row]:
-    return [tuple(row) for row in json.loads(str(data or b"[]", "utf-8", "surrogateescape"))]
+    return parse_rows(str(data or b"", "utf-8", "surrogateescape"))
 
 
 def _insert(table: Table, rows: Collection[Row]) -> str:
-    if not table.stored_columns:
-        return f"INSERT INTO {_name(table)} SELECT FROM generate_series(1, {len(rows)})"
-    columns = ", ".join(map(identifier, table.stored_columns))
-    values = ", ".join(f"({', '.join(map(literal, row))})" for row in rows)
-    return f"INSERT INTO {_name(table)} ({columns}) OVERRIDING SYSTEM VALUE VALUES {values}"
+    return insert_statement(_name(table), table.stored_columns, [map(literal, row) for row in rows])

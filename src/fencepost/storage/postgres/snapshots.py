@@ -1,4 +1,8 @@
-"""Reads and writes the content of a PostgreSQL database."""
+"""Reads and writes the content of a PostgreSQL database, for the gate.
+
+This uses COPY, which is as exact as ``row_text``. It needs psycopg, but is twice as fast for a table of 100 rows, and
+gains more with larger ones. The gate restores a snapshot for every trial.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -9,6 +13,7 @@ import psycopg
 
 from fencepost.program.postgres_admin import EXPECT_ONE_ROW, relation_names
 from fencepost.storage.base import require_small
+from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
 
@@ -71,7 +76,7 @@ def read_snapshot(connection: AdminConnection, schema: Schema) -> PostgresSnapsh
 def write_snapshot(connection: AdminConnection, snapshot: PostgresSnapshot, *, expect_one_row: bool) -> None:
     """Replace the rows and sequences of a database that already has the snapshot's schema."""
     with connection.transaction():
-        connection.execute("SET LOCAL session_replication_role = replica")  # disables triggers and foreign keys
+        connection.execute(DISABLE_TRIGGERS)
         if expect_one_row and _has_outgrown_its_page(connection, snapshot):
             connection.execute(f"TRUNCATE {', '.join(snapshot.tables)}")  # all, since foreign keys may connect them
         for table, rows in snapshot.tables.items():

@@ -14,7 +14,8 @@ from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.client import Client, QueryFailed, literal
 from fencepost.storage.postgres.database import PostgresDatabase
-from fencepost.storage.postgres.rows import DISABLE_TRIGGERS, SETTINGS
+from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS, insert_statement
+from fencepost.storage.postgres.rows import SETTINGS
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
@@ -207,11 +208,8 @@ class Copy:
             return
         stored = {place: column for place, column in enumerate(table.columns) if column in columns}
         types = {place: columns[column].type for place, column in stored.items()}
-        rows = [", ".join(literal_for(row[place], types[place]) for place in stored) for row in table.rows]
-        yield (
-            f"INSERT INTO {name} ({', '.join(map(identifier, stored.values()))})"
-            f" OVERRIDING SYSTEM VALUE VALUES ({'), ('.join(rows)})"
-        )
+        rows = [[literal_for(row[place], types[place]) for place in stored] for row in table.rows]
+        yield insert_statement(name, stored.values(), rows)
         for column in stored.values():
             if sequence := columns[column].sequence:
                 yield f"SELECT setval({literal(sequence)}, greatest(max({identifier(column)}), 1)) FROM {name}"

@@ -2,11 +2,11 @@
 
 import contextlib
 import itertools
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from fencepost.storage.postgres.client import Query
+from fencepost.storage.postgres.row_text import EXACT_OUTPUT, parse_rows, rows_as_json
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
@@ -19,7 +19,7 @@ from fencepost.web.schemas.base import Schema, TableName, table_keys
 MAX_ROWS = 50_000
 """In one table. Each schedule reads the tables that a request writes, so more would take too long."""
 
-_RowsByTable = dict[TableName, list[tuple[Value, ...]]]
+_RowsByTable = Mapping[TableName, Sequence[tuple[Value, ...]]]
 
 _VENDOR_NAMES = {"mysql": "MySQL", "mariadb": "MariaDB", "oracle": "Oracle", "mssql": "SQL Server"}
 _TABLES_PER_QUERY = 500
@@ -27,9 +27,7 @@ _POSTGRES_SETTINGS = {
     "lock_timeout": "1s",  # the test's next statement may be what another connection is waiting for
     "statement_timeout": "0",
     "jit": "off",
-    "DateStyle": "ISO",
-    "IntervalStyle": "postgres",
-    "extra_float_digits": "3",
+    **EXACT_OUTPUT,
 }
 
 # A function that is not volatile cannot write, and those in C belong to extensions. BEGIN ATOMIC leaves no source.
@@ -102,10 +100,9 @@ def _read_sqlite(query: Query, columns: Mapping[TableName, Sequence[str]]) -> _R
 def _read_postgres(query: Query, columns: Mapping[TableName, Sequence[str]]) -> _RowsByTable:
     expressions = {}
     for table, names in columns.items():
-        values = ", ".join(f"{identifier(name)}::text" for name in names)
-        select = f"SELECT ARRAY[{values}]::text[] AS row FROM {table.sql} LIMIT {MAX_ROWS + 1}"
-        expressions[table] = f"(SELECT json_agg(rows.row)::text FROM ({select}) AS rows)"
-    return {table: list(map(tuple, json.loads(text))) for table, text in _select_each(query, expressions) if text}
+        first_rows = f"SELECT {', '.join(map(identifier, names))} FROM {table.sql} LIMIT {MAX_ROWS + 1}"
+        expressions[table] = f"(SELECT {rows_as_json(names)} FROM ({first_rows}) AS first_rows)"
+    return {table: parse_rows(text) for table, text in _select_each(query, expressions)}
 
 
 @contextlib.contextmanager
