@@ -45,7 +45,6 @@ MAY_USE_LINUX = (
     "fencepost.program.host",
     "fencepost.program.processes",
     # These need Linux by nature, and ask first, or are reached only through a module that does.
-    "fencepost.schedules.sleeping",
     "fencepost.storage.time.faketime",
     "fencepost.gate.techniques.disk",
     "fencepost.gate.techniques.syscalls",

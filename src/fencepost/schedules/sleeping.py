@@ -6,35 +6,20 @@ its frame, and nothing is known of other processes. An actor whose wait is not r
 
 import ctypes
 import os
-import platform
-import re
 import threading
 from collections.abc import Callable
-from typing import NamedTuple
 
+from fencepost.base.host.threads import Syscall, ThreadStatus, current_syscall, thread_ids
 from fencepost.program.host import IS_LINUX
 from fencepost.program.host_threads import darwin_thread, darwin_threads
 from fencepost.schedules.hosts import Sleep
 from fencepost.schedules.lock_frames import lock_call_of
 
-
-class _SyscallNumbers(NamedTuple):
-    futex: int
-    fcntl: int
-    flock: int
-
-
-_NUMBERS = {"x86_64": _SyscallNumbers(202, 72, 73), "aarch64": _SyscallNumbers(98, 25, 32)}.get(platform.machine())
+_FILE_LOCKS = ("fcntl", "flock")
 _FUTEX_COMMAND_MASK = 0x7F
 _FUTEX_PRIVATE_FLAG = 0x80
 _FUTEX_WAIT_BITSET = 9  # what semaphores use, and so all of Python's locks
 _RUNTIME_SIZE = 1 << 17  # the GIL lies within this many bytes from the start of the interpreter's state
-_CONTEXT_SWITCHES = re.compile(r"ctxt_switches:\s*(\d+)")
-
-
-class _Syscall(NamedTuple):
-    number: int
-    arguments: list[int]
 
 
 def lock_sleep(pid: int, thread: int) -> Sleep | None:
@@ -43,12 +28,12 @@ def lock_sleep(pid: int, thread: int) -> Sleep | None:
         state = darwin_thread(pid, thread) if pid == os.getpid() else None
         return lock_call_of(thread) if state and state.is_asleep else None
     call = _sleeping_syscall(pid, thread)
-    if call is None or _NUMBERS is None:
+    if call is None:
         return None
-    if call.number in (_NUMBERS.fcntl, _NUMBERS.flock):
+    if call.name in _FILE_LOCKS:
         return Sleep.FOREVER
     _, command, _, timeout, *_ = call.arguments
-    if call.number != _NUMBERS.futex or command & _FUTEX_COMMAND_MASK != _FUTEX_WAIT_BITSET:
+    if call.name != "futex" or command & _FUTEX_COMMAND_MASK != _FUTEX_WAIT_BITSET:
         return None
     return Sleep.WITH_TIMEOUT if timeout else Sleep.FOREVER
 
@@ -66,16 +51,16 @@ def watch_for_waking(thread: int) -> Callable[[], bool]:
 def waits_for_other_process(pid: int) -> bool:
     """Return whether the main thread of a process sleeps in a file lock, or in a semaphore that processes share."""
     call = _sleeping_syscall(pid, pid)
-    if call is None or _NUMBERS is None:
+    if call is None:
         return False
-    is_shared_futex = call.number == _NUMBERS.futex and not call.arguments[1] & _FUTEX_PRIVATE_FLAG
-    return is_shared_futex or call.number in (_NUMBERS.fcntl, _NUMBERS.flock)
+    is_shared_futex = call.name == "futex" and not call.arguments[1] & _FUTEX_PRIVATE_FLAG
+    return is_shared_futex or call.name in _FILE_LOCKS
 
 
 def is_deadlocked(pid: int) -> bool:
     """Return whether the only thread of a process sleeps without a timeout, in a lock that no other process has."""
     call = _sleeping_syscall(pid, pid)
-    if call is None or _NUMBERS is None or call.number != _NUMBERS.futex:
+    if call is None or call.name != "futex":
         return False
     _, command, _, timeout, *_ = call.arguments
     if timeout or not command & _FUTEX_PRIVATE_FLAG or command & _FUTEX_COMMAND_MASK != _FUTEX_WAIT_BITSET:
@@ -108,38 +93,29 @@ def _all_asleep_on_darwin(pid: int) -> bool:
     return len(sleepers) + callers == len(before) == len(after)
 
 
-def _sleeping_syscall(pid: int, thread: int) -> _Syscall | None:
-    """Return the system call in which a thread sleeps. None if it can run, or only waits for the GIL."""
+def _sleeping_syscall(pid: int, thread: int) -> Syscall | None:
+    """Return the system call in which a thread sleeps. None if it can run, has exited, or only waits for the GIL."""
     if not IS_LINUX:
         return None
-    # A thread that is being woken still shows its system call, but no longer counts as sleeping.
-    if "State:\tS" not in _read(pid, thread, "status"):
+    try:
+        call = current_syscall(pid, thread) if ThreadStatus(pid, thread).is_asleep else None
+    except OSError:
         return None
-    number, *arguments = _read(pid, thread, "syscall").split() or [""]
-    if _NUMBERS is None or not number.isdigit():
-        return None
-    call = _Syscall(int(number), [int(argument, 16) for argument in arguments])
     runtime = ctypes.addressof(ctypes.c_char.in_dll(ctypes.pythonapi, "_PyRuntime"))  # the same in a fork
-    if call.number == _NUMBERS.futex and 0 <= call.arguments[0] - runtime < _RUNTIME_SIZE:
+    if call is not None and call.name == "futex" and 0 <= call.arguments[0] - runtime < _RUNTIME_SIZE:
         return None
     return call
 
 
-def _context_switches(pid: int, thread: int) -> list[str]:
-    return _CONTEXT_SWITCHES.findall(_read(pid, thread, "status"))
+def _context_switches(pid: int, thread: int) -> int | None:
+    try:
+        return ThreadStatus(pid, thread).context_switches
+    except OSError:
+        return None
 
 
 def _threads(pid: int, ignoring: int | None) -> set[int]:
     try:
-        return {int(name) for name in os.listdir(f"/proc/{pid}/task") if int(name) != ignoring}
+        return {thread for thread in thread_ids(pid) if thread != ignoring}
     except OSError:
         return set()
-
-
-def _read(pid: int, thread: int, name: str) -> str:
-    try:
-        # Text mode would import a codec. If another thread forked just then, its child would inherit the import's lock.
-        with open(f"/proc/{pid}/task/{thread}/{name}", "rb") as file:
-            return file.read().decode("ascii", errors="replace")
-    except OSError:  # the thread has exited
-        return ""
