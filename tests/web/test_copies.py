@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from fencepost.storage.postgres.client import QueryFailed
+from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from fencepost.program.processes import is_alive
-from fencepost.storage.postgres.client import Client
+from fencepost.storage.postgres.connection import Client
 from fencepost.storage.postgres.server import choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination import replayer

@@ -11,7 +11,7 @@ from fencepost.base.text import redact
 from fencepost.program.postgres_address import url_with_address
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.races.current import using
-from fencepost.storage.postgres.client import QueryFailed
+from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.database import PostgresDatabase
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server, choose_server, named_server
 

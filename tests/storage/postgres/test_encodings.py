@@ -12,7 +12,8 @@ from fencepost import worker_postgres
 from fencepost.gate.results import Reproduction
 from fencepost.gate.runner import Check, RunSettings, Status
 from fencepost.program.postgres_admin import while_read
-from fencepost.storage.postgres import client, cluster
+from fencepost.storage.postgres import cluster
+from fencepost.storage.postgres import connection as own_connection
 from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.storage.postgres.snapshots import read_schema, read_snapshot, write_snapshot
 from fencepost.storage.resources import Resources
@@ -101,7 +102,7 @@ def test_a_reproducer_can_lock_the_tables(server_url):
 @pytest.mark.parametrize("own_driver", OWN_DRIVERS)
 @pytest.mark.parametrize(("client_encoding", "table"), [("UTF8", "zähler"), ("LATIN1", "counter")])
 def test_a_race_is_found_and_undone(server_url, own_driver, client_encoding, table, monkeypatch):
-    monkeypatch.setattr(client, "_LIBPQ_DRIVERS", {own_driver} - {"pg8000"})
+    monkeypatch.setattr(own_connection, "_LIBPQ_DRIVERS", {own_driver} - {"pg8000"})
     with fencepost.postgres(server_url.text) as url:
 
         def append():

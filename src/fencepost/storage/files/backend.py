@@ -14,7 +14,7 @@ from fencepost.program.file_patch import ignoring_files, intercept_files
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.executions import Response
 from fencepost.storage.files.descriptors import DescriptorSet
-from fencepost.storage.files.footprints import FileState, Part, anywhere, footprint_of_failure, footprint_of_success
+from fencepost.storage.files.footprints import FilePart, FileState, anywhere, footprint_of_failure, footprint_of_success
 from fencepost.storage.files.trace import display_name
 from fencepost.storage.interception.tracing import paused
 
@@ -58,10 +58,10 @@ class FileBackend(Backend):
         with ignoring_files():
             self._find_unseen_descriptors()
             if self._unseen:
-                actor.touch([anywhere(Part.CONTENT, writes=True)])
+                actor.touch([anywhere(FilePart.CONTENT, writes=True)])
             self._unseen.forget_closed()
             if self._locked.forget_closed():
-                actor.touch([anywhere(Part.LOCKS, writes=True)])
+                actor.touch([anywhere(FilePart.LOCKS, writes=True)])
 
     def resume(self, actor: Actor) -> None:  # noqa: ARG002 - part of the protocol
         """Forget what was closed in the meantime, which is not this actor's doing."""
@@ -88,7 +88,7 @@ class FileBackend(Backend):
         with paused():  # looking at the files is not a part of the call's trace
             files = [FileState(argument, self._directories) for argument in call.files]
             if self._may_release_lock(call):
-                actor.touch(files[0].part(Part.LOCKS, writes=True))
+                actor.touch(files[0].part(FilePart.LOCKS, writes=True))
         try:
             result = (call.attempt or call.run)()
         except OSError as error:

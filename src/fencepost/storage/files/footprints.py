@@ -23,20 +23,20 @@ FILE = "file"
 END_OF_PATH = ""
 
 
-class Part(StrEnum):
+class FilePart(StrEnum):
     NAME = auto()
     CONTENT = auto()
     LOCKS = auto()
 
 
-def anywhere(part: Part, *, writes: bool) -> Access:
+def anywhere(part: FilePart, *, writes: bool) -> Access:
     """Return the access to this part of all files."""
     return Access(Space.DATA, Region.of(FILE, part=part.value), writes)
 
 
 def content_of(path: str) -> Region:
     """Return the content of the file with this absolute path, which has no symbolic links."""
-    return _access([*_components(path), END_OF_PATH], Part.CONTENT, writes=False).region
+    return _access([*_components(path), END_OF_PATH], FilePart.CONTENT, writes=False).region
 
 
 class FileState:
@@ -57,17 +57,17 @@ class FileState:
     def lookup(self) -> set[Access]:
         """Return the accesses that find the file, or find that it is missing."""
         if self._follows_links:
-            return {anywhere(Part.NAME, writes=False)}
-        return self.part(Part.NAME, writes=False)
+            return {anywhere(FilePart.NAME, writes=False)}
+        return self.part(FilePart.NAME, writes=False)
 
-    def part(self, part: Part, *, writes: bool) -> set[Access]:
+    def part(self, part: FilePart, *, writes: bool) -> set[Access]:
         if self._is_nameless:
             return {anywhere(part, writes=writes)}
         return {_access([*_components(path), END_OF_PATH], part, writes=writes) for path in self._paths}
 
     def listing(self) -> set[Access]:
         """Return the accesses that read the names in this directory."""
-        return {_access([*_components(path), None, END_OF_PATH], Part.NAME, writes=False) for path in self._paths}
+        return {_access([*_components(path), None, END_OF_PATH], FilePart.NAME, writes=False) for path in self._paths}
 
     def change(self) -> set[Access]:
         """Return the accesses that write all parts of the file, or of everything in the directory."""
@@ -105,7 +105,7 @@ def footprint_of_failure(call: FileCall, files: Sequence[FileState], error: OSEr
     accesses: set[Access] = set()
     for file in files:
         if call.verb in (FileVerb.FLOCK, FileVerb.LOCKF):
-            accesses |= file.part(Part.LOCKS, writes=False)
+            accesses |= file.part(FilePart.LOCKS, writes=False)
         else:
             accesses |= file.lookup()
         if error.errno == errno.ENOTEMPTY:
@@ -122,9 +122,9 @@ def _effect(call: FileCall, file: FileState, *, is_last: bool) -> set[Access]:  
         case FileVerb.CREATE_DATABASE:
             return {OPAQUE}  # connecting is not a step if the file exists
         case FileVerb.READ | FileVerb.STAT:
-            return file.part(Part.CONTENT, writes=False)
+            return file.part(FilePart.CONTENT, writes=False)
         case FileVerb.WRITE:
-            return file.part(Part.CONTENT, writes=True)
+            return file.part(FilePart.CONTENT, writes=True)
         case FileVerb.LIST:
             return file.listing() | file.order()
         case FileVerb.CREATE | FileVerb.RENAME | FileVerb.LINK:
@@ -132,7 +132,7 @@ def _effect(call: FileCall, file: FileState, *, is_last: bool) -> set[Access]:  
         case FileVerb.DELETE | FileVerb.SET_ATTRIBUTES:
             return file.change()
         case FileVerb.FLOCK | FileVerb.LOCKF:
-            return file.part(Part.LOCKS, writes=True)
+            return file.part(FilePart.LOCKS, writes=True)
         case FileVerb.CLOSE:
             return set()  # the backend knows whether it releases a lock
 
@@ -141,9 +141,9 @@ def _effect_of_open(flags: int, file: FileState) -> set[Access]:
     if not file.exists:
         return file.creation()
     if flags & os.O_TRUNC:
-        return file.part(Part.CONTENT, writes=True)
+        return file.part(FilePart.CONTENT, writes=True)
     if flags & os.O_APPEND:
-        return file.part(Part.CONTENT, writes=False)  # the position is the size of the file
+        return file.part(FilePart.CONTENT, writes=False)  # the position is the size of the file
     return set()
 
 
@@ -151,7 +151,7 @@ def _components(path: str) -> list[str]:
     return [name for name in path.split("/") if name]
 
 
-def _access(components: Sequence[str | None], part: Part | None, *, writes: bool) -> Access:
+def _access(components: Sequence[str | None], part: FilePart | None, *, writes: bool) -> Access:
     """None stands for any name, and for all parts."""
     where = {str(depth): name for depth, name in enumerate(components) if name is not None}
     if part is not None:

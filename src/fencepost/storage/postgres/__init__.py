@@ -1,5 +1,13 @@
 """PostgreSQL. Its statements pass through the proxy in ``fencepost.program``, which reproducers need as well.
 
-What ``fencepost.race`` uses must work with any driver, since installing one can change which driver the code under test
-picks. Only ``storage`` and what serves it may need psycopg, which is optional and slow to import.
+These modules work with any driver, since installing one can change which driver the code under test picks:
+
+- Administration: ``server`` creates and drops databases through a ``connection``, ``cluster`` runs a temporary server,
+  and ``other_sessions`` sees who else is connected.
+- Scheduling: ``backend`` makes each statement a step, with ``waits``, and the ``catalog`` in an ``analyzer_cache``.
+- State for ``fencepost.race`` and the plugin: ``database``, with ``saved_rows``, ``row_text`` and ``sequences``.
+- Fault injection for the gate: ``interceptor``, ``faults`` and ``clock``.
+
+The gate's ``storage`` needs psycopg, which is optional and slow to import. It keeps ``snapshots`` of a database on its
+``own_server`` or on an ``external_server``.
 """

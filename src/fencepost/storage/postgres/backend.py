@@ -13,8 +13,8 @@ from fencepost.program.postgres_session import ProxySession, TransactionStatus
 from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Gap, Refusal, Response
 from fencepost.schedules.footprints import OPAQUE
-from fencepost.storage.postgres.client import Query
-from fencepost.storage.postgres.schema import Schema
+from fencepost.storage.postgres.analyzer_cache import AnalyzerCache
+from fencepost.storage.postgres.connection import Query
 from fencepost.storage.postgres.waits import LOOK_INTERVAL_S, StatementInServer
 from fencepost.storage.sql.analyzer import load_parser
 from fencepost.storage.sql.catalog import Catalog
@@ -85,7 +85,7 @@ class PostgresBackend(ProxyObserver):
         self._query = query
         self._ends_transactions = ends_transactions
         self._commits_rows_at_once = commits_rows_at_once
-        self._schema = Schema(query, generated_ids)
+        self._analyzer_cache = AnalyzerCache(query, generated_ids)
         self._connections: dict[ProxySession, _Connection] = {}
         self._finished: weakref.WeakSet[Actor] = weakref.WeakSet()
         self._busy: set[ProxySession] = set()  # those for which the server works, apart from steps that are paused
@@ -94,11 +94,11 @@ class PostgresBackend(ProxyObserver):
     def prepare(self) -> Catalog:
         """Do now what the first statement would otherwise do, in each fork again. Return the current catalog."""
         load_parser()
-        return self._schema.analyzer().catalog
+        return self._analyzer_cache.analyzer().catalog
 
     def forget_catalog(self) -> None:
         """Take note that the schema may have been changed, other than through the proxy."""
-        self._schema.forget()
+        self._analyzer_cache.forget()
 
     def sessions_of_actors(self) -> list[ProxySession]:
         """Return the sessions of the actors that have not finished."""
@@ -129,7 +129,7 @@ class PostgresBackend(ProxyObserver):
         actor = current_actor()
         if actor is None:
             self._pass(exchange, around)
-            self._schema.note(exchange.session, exchange.sql, None)
+            self._analyzer_cache.note(exchange.session, exchange.sql, None)
             return
         with self._using(exchange.session, actor) as connection:
             self._control(exchange, connection, around)
@@ -229,12 +229,12 @@ class PostgresBackend(ProxyObserver):
         )
         footprint, details = connection.state.complete(effects, completion)
         connection.owner.touch(footprint)
-        self._schema.note(exchange.session, exchange.sql, effects)
+        self._analyzer_cache.note(exchange.session, exchange.sql, effects)
         return details
 
     def _effects(self, exchange: Exchange) -> Effects:
         with self._working_for(exchange.session):
-            effects = self._schema.analyzer().effects(exchange.text)
+            effects = self._analyzer_cache.analyzer().effects(exchange.text)
         if self._commits_rows_at_once and effects.is_single_row and not effects.is_opaque:
             return replace(effects, is_atomic=True)
         return effects
@@ -290,7 +290,7 @@ class PostgresBackend(ProxyObserver):
             session.query(ROLL_BACK_UNNOTICED)  # without control, it may have taken locks unseen
         else:
             return  # it affects no actor, and may belong to a pool that is setting up the connection
-        self._schema.rolled_back(session)
+        self._analyzer_cache.rolled_back(session)
 
     def _release(self, connection: _Connection) -> None:
         """Forget a session, so that each execution begins with the same knowledge of it."""

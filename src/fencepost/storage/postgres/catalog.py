@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping
 
 from fencepost.schedules.clock import TimeUse
-from fencepost.storage.postgres.client import Query, literal
+from fencepost.storage.postgres.connection import Query, literal
 from fencepost.storage.sql.catalog import CLOCK_FUNCTIONS, Catalog, Column, Comparison, ForeignKey, Table, UniqueKey
 from fencepost.storage.sql.dialects import POSTGRES
 from fencepost.storage.sql.routines import may_commit

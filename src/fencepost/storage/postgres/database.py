@@ -13,10 +13,10 @@ from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import GENERATED_IDS, Contents, UncommittedSeed
 from fencepost.storage.postgres.backend import ROLL_BACK_UNNOTICED, PostgresBackend
 from fencepost.storage.postgres.catalog import intact_tables
-from fencepost.storage.postgres.client import INSUFFICIENT_PRIVILEGE, Client, Connect, QueryFailed
-from fencepost.storage.postgres.rows import LOCK_TIMEOUT_S, SETTINGS, restorable_rows
+from fencepost.storage.postgres.connection import INSUFFICIENT_PRIVILEGE, Client, Connect, QueryFailed
+from fencepost.storage.postgres.other_sessions import other_sessions
+from fencepost.storage.postgres.saved_rows import LOCK_TIMEOUT_S, SETTINGS, restorable_rows
 from fencepost.storage.postgres.sequences import Sequences
-from fencepost.storage.postgres.sessions import other_sessions
 
 # ruff: noqa: S608 - only numbers are inserted
 

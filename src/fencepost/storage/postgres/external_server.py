@@ -12,7 +12,7 @@ from fencepost.program.postgres_address import server_address
 from fencepost.storage.guard import environment
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.guard.rules import guard
-from fencepost.storage.postgres.client import open_connection
+from fencepost.storage.postgres.connection import open_connection
 from fencepost.storage.postgres.server import MAINTENANCE_DATABASE, Server
 from fencepost.storage.server_process import connect_when_ready
 

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from fencepost.storage.database import GENERATED_IDS
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
-from fencepost.storage.postgres.client import Client, literal
+from fencepost.storage.postgres.connection import Client, literal
 from fencepost.storage.sql.quoting import identifier
 
 # ruff: noqa: S608 - all names are quoted

@@ -18,8 +18,8 @@ from typing import Any
 from fencepost.base.errors import ConfigError
 from fencepost.program.postgres_address import ServerAddress, server_address
 from fencepost.storage.guard.addresses import SCRATCH_PREFIX, ServerKind, ServerURL, parse_option
-from fencepost.storage.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal, open_connection
 from fencepost.storage.postgres.cluster import CONNECTION_OPTIONS, Cluster, ServerNotInstalled
+from fencepost.storage.postgres.connection import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal, open_connection
 from fencepost.storage.resources import Resources
 from fencepost.storage.server_process import connect_when_ready
 from fencepost.storage.sql.analyzer import load_parser

@@ -17,14 +17,14 @@ from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS
 
 # ruff: noqa: S608 - `relation_names` returns quoted names
 
-SCHEMA_QUERY = Path(__file__).with_name("schema.sql").read_text(encoding="utf-8")
+SCHEMA_QUERY = Path(__file__).with_name("describe_schema.sql").read_text(encoding="utf-8")
 SMALL_TABLE_BYTES = 512  # in the format of COPY; so few rows fit into one page
 _UNCONVERTED = "(ENCODING 'SQL_ASCII')"  # a database in that encoding may hold bytes that are not UTF-8
 
 AdminConnection = psycopg.Connection[Any]
 """What ``Server.connect`` returns in the gate."""
 
-Schema = tuple[str, ...]
+SchemaDescription = tuple[str, ...]
 """A description of everything in a database except the rows of its tables and the positions of its sequences.
 
 It serves only for comparison. A schema is restored by copying a database that has it.
@@ -42,13 +42,13 @@ class SequencePosition(NamedTuple):
 class PostgresSnapshot:
     """All that a database holds. The default is an empty database."""
 
-    schema: Schema = ()
+    schema: SchemaDescription = ()
     tables: Mapping[str, bytes] = field(default_factory=dict)
     """Maps the quoted name of each table to its rows, in the text format of COPY."""
     sequences: Mapping[str, SequencePosition] = field(default_factory=dict)
 
 
-def read_schema(connection: AdminConnection) -> Schema:
+def read_schema(connection: AdminConnection) -> SchemaDescription:
     """Describe the objects in the database."""
     ((lines,),) = connection.execute(SCHEMA_QUERY).fetchall()
     # The rows of a materialized view (relkind "m") cannot be written directly, so they count as part of the schema.
@@ -58,7 +58,7 @@ def read_schema(connection: AdminConnection) -> Schema:
     return tuple(lines)
 
 
-def read_snapshot(connection: AdminConnection, schema: Schema) -> PostgresSnapshot:
+def read_snapshot(connection: AdminConnection, schema: SchemaDescription) -> PostgresSnapshot:
     """Read the rows and sequences of a database that has this schema. Raise ``ConfigError`` if it is too large."""
     tables = {}
     for table in relation_names(connection, "r"):

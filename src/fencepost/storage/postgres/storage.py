@@ -26,18 +26,18 @@ from fencepost.storage.interception.base import Interceptor
 from fencepost.storage.interception.instruments import Instruments
 from fencepost.storage.parts import LogicalContent, Part, PartKind
 from fencepost.storage.postgres.backend import PostgresBackend
-from fencepost.storage.postgres.client import Query
 from fencepost.storage.postgres.clock import PostgresClock
+from fencepost.storage.postgres.connection import Query
 from fencepost.storage.postgres.external_server import external_server
 from fencepost.storage.postgres.faults import connection_faults
 from fencepost.storage.postgres.interceptor import PostgresInterceptor, is_driver_return
+from fencepost.storage.postgres.other_sessions import are_advisory_locks_settled, has_sessions, terminate_sessions
 from fencepost.storage.postgres.own_server import OwnPostgresServer, start_own_server
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, SESSION_END_TIMEOUT_S, Databases, Server
-from fencepost.storage.postgres.sessions import are_advisory_locks_settled, has_sessions, terminate_sessions
 from fencepost.storage.postgres.snapshots import (
     AdminConnection,
     PostgresSnapshot,
-    Schema,
+    SchemaDescription,
     SequencePosition,
     read_rows_as_text,
     read_schema,
@@ -85,7 +85,9 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         self._clocks = PostgresClock(instruments.clock, self._server_clock)
         self._interceptor = PostgresInterceptor(self._clocks)
         self._initial_state = PostgresSnapshot()
-        self._templates: dict[Schema, str] = {}  # for each schema that a snapshot has, a database to copy it from
+        self._templates: dict[
+            SchemaDescription, str
+        ] = {}  # for each schema that a snapshot has, a database to copy it from
         self._expects_one_row = False  # whether the planner expects one row in each table, or many
         self._lock_timeout_ms = NO_LOCK_TIMEOUT  # the setting of the current database
         self._backend: PostgresBackend | None = None  # within `backends`
@@ -357,7 +359,7 @@ class Postgres(ServerStorage[PostgresSnapshot]):
             self._connections[pid].execute("SET lock_timeout = 0")  # the timeout is only for the code under test
         return self._connections[pid]
 
-    def _is_connected_to(self, name: str, schema: Schema) -> bool:
+    def _is_connected_to(self, name: str, schema: SchemaDescription) -> bool:
         connection = self._connections.get(os.getpid())
         return connection is not None and connection.info.dbname == name and read_schema(connection) == schema
 

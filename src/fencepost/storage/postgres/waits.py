@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from fencepost.program.postgres_exchange import Exchange
 from fencepost.schedules.wait_graphs import awaited_by, is_on_cycle
-from fencepost.storage.postgres.client import Query
+from fencepost.storage.postgres.connection import Query
 
 LOOK_INTERVAL_S = 0.002
 MAX_INTERVALS_PER_QUERY = 25

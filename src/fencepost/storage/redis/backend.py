@@ -16,7 +16,7 @@ from fencepost.storage.redis.connection import AdminConnection
 from fencepost.storage.redis.footprints import CommandTable, as_reads, has_changed_nothing, key_accesses
 from fencepost.storage.redis.interceptor import describe_commands
 from fencepost.storage.redis.responses import execute_packet
-from fencepost.storage.redis.session import Session
+from fencepost.storage.redis.session import RedisSession
 
 _WAITS_FOR_REPLICAS = (b"WAIT", b"WAITAOF")
 _PUBLISH = (b"PUBLISH", b"SPUBLISH")
@@ -39,7 +39,7 @@ class RedisBackend(Backend):
         self._url = url
         self._server_time = server_time
         self._table = CommandTable(self._admin)
-        self._sessions: weakref.WeakKeyDictionary[socket.socket, Session] = weakref.WeakKeyDictionary()
+        self._sessions: weakref.WeakKeyDictionary[socket.socket, RedisSession] = weakref.WeakKeyDictionary()
         self._admin_by_process: dict[int, AdminConnection] = {}
         self._was_listening = False
 
@@ -49,7 +49,7 @@ class RedisBackend(Backend):
 
     def send(self, connection: socket.socket, packet: bytes, announce: Callable[[], None]) -> bool:
         """Execute the packet, and return True, if it is an actor's."""
-        session = self._sessions.setdefault(connection, Session(self._url.database.encode()))
+        session = self._sessions.setdefault(connection, RedisSession(self._url.database.encode()))
         commands, _ = split_commands(packet)
         actor = current_actor()
         if actor is None:
@@ -94,7 +94,7 @@ class RedisBackend(Backend):
             batch.append(command)
         self._execute(actor, connection, batch)
 
-    def _wait(self, actor: Actor, session: Session, blocking: BlockingCommand) -> RedisCommand:
+    def _wait(self, actor: Actor, session: RedisSession, blocking: BlockingCommand) -> RedisCommand:
         """Wait as the server would, and return the command to send then."""
         admin = self._admin()
         while True:

@@ -8,7 +8,7 @@ _SUBSCRIPTIONS = (b"SUBSCRIBE", b"PSUBSCRIBE", b"SSUBSCRIBE", b"MONITOR")
 
 
 @dataclass
-class Session:
+class RedisSession:
     database: bytes
     is_listening: bool = False
     """Whether the server may send data unasked, such as messages. The client reads those without any packet."""

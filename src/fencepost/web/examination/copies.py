@@ -12,10 +12,10 @@ from typing import Any, NamedTuple, cast
 
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
-from fencepost.storage.postgres.client import Client, QueryFailed, literal
+from fencepost.storage.postgres.connection import Client, QueryFailed, literal
 from fencepost.storage.postgres.database import PostgresDatabase
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS, insert_statement
-from fencepost.storage.postgres.rows import SETTINGS
+from fencepost.storage.postgres.saved_rows import SETTINGS
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier

@@ -13,7 +13,7 @@ from fencepost.base.host.orphans import end_with_parent
 from fencepost.base.text import add_secret
 from fencepost.races.secrets import Secrets
 from fencepost.storage.files.directory import remove_tree
-from fencepost.storage.postgres.client import Client, QueryFailed
+from fencepost.storage.postgres.connection import Client, QueryFailed
 from fencepost.storage.postgres.server import Server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.copies import Copies

@@ -5,7 +5,7 @@ import json
 import re
 from datetime import datetime, timedelta
 
-from fencepost.storage.postgres.client import literal
+from fencepost.storage.postgres.connection import literal
 from fencepost.web.records import Value
 
 NUL_SYMBOL = "\N{SYMBOL FOR NULL}"

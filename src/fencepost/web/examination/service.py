@@ -18,7 +18,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.host.files import allow_usual_open_files
 from fencepost.base.host.orphans import end_with_parent
 from fencepost.storage.files.directory import remove_tree
-from fencepost.storage.postgres.client import QueryFailed
+from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import Databases, Server, choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.ledger import Ledger

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
-from fencepost.storage.postgres.client import Client, literal
+from fencepost.storage.postgres.connection import Client, literal
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.obstacles import Mismatch
 from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName, table_keys

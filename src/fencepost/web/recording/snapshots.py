@@ -5,7 +5,7 @@ import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from fencepost.storage.postgres.client import Query
+from fencepost.storage.postgres.connection import Query
 from fencepost.storage.postgres.row_text import EXACT_OUTPUT, parse_rows, rows_as_json
 from fencepost.storage.sql.effects import Isolation
 from fencepost.storage.sql.quoting import identifier

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import combinations
 
 from fencepost.schedules.executions import Schedule
-from fencepost.storage.postgres.client import QueryFailed, literal
+from fencepost.storage.postgres.connection import QueryFailed, literal
 from fencepost.web.examination.actors import Part
 from fencepost.web.examination.changes import Change, Verb
 from fencepost.web.examination.copies import Copy

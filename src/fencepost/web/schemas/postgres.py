@@ -4,7 +4,7 @@ import json
 from typing import Any
 
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
-from fencepost.storage.postgres.client import Query
+from fencepost.storage.postgres.connection import Query
 from fencepost.web.schemas.base import Definition, PostgresSchema, TableName
 
 # ruff: noqa: S608 - the queries are built from the constants of this module

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
-from fencepost.storage.postgres.client import Query
+from fencepost.storage.postgres.connection import Query
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.schemas.base import (
     SqliteColumn,

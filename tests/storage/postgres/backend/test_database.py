@@ -14,9 +14,9 @@ from fencepost.base.errors import ConfigError
 from fencepost.races.current import current_database
 from fencepost.storage.database import GENERATED_IDS, UncommittedSeed
 from fencepost.storage.guard.addresses import ServerURL
-from fencepost.storage.postgres import client
+from fencepost.storage.postgres import connection as own_connection
 from fencepost.storage.postgres.database import PostgresDatabase
-from fencepost.storage.postgres.rows import SavedRows
+from fencepost.storage.postgres.saved_rows import SavedRows
 
 VALUES = {
     "text": r"""E'it''s a \\ "quoted" 100% \n naïve 🦊 $1 %s'""",
@@ -63,7 +63,7 @@ def database_as(url, **changes):
     """Return the current database, but with another URL for Fencepost's own connection."""
     proxy = current_database()._proxy
     direct = replace(ServerURL.parse(url), port=proxy.upstream.port, **changes)
-    return PostgresDatabase(proxy, functools.partial(client.open_connection, direct, {}))
+    return PostgresDatabase(proxy, functools.partial(own_connection.open_connection, direct, {}))
 
 
 @pytest.fixture
@@ -76,7 +76,7 @@ def counter(db):
 
 @pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "pg8000"])
 def test_values_of_every_type_survive(db, driver, monkeypatch):
-    monkeypatch.setattr(client, "_LIBPQ_DRIVERS", () if driver == "pg8000" else (driver,))
+    monkeypatch.setattr(own_connection, "_LIBPQ_DRIVERS", () if driver == "pg8000" else (driver,))
     columns = ", ".join(f'"{kind}" {kind}' for kind in VALUES)
     db.execute(f"""
         CREATE TYPE pair AS (x int, y int); CREATE TYPE mood AS ENUM ('glad');

@@ -6,14 +6,14 @@ from collections.abc import Mapping
 
 from fencepost.program.postgres_session import ProxySession
 from fencepost.storage.postgres.catalog import read_catalog
-from fencepost.storage.postgres.client import Query
+from fencepost.storage.postgres.connection import Query
 from fencepost.storage.sql.analyzer import Analyzer
 from fencepost.storage.sql.effects import Effects
 
 _MAY_BE_DDL = re.compile(r"(^|;|\*/|\$|\bbegin|\bthen)\s*(create|alter|drop)\s", re.IGNORECASE | re.MULTILINE)
 
 
-class Schema:
+class AnalyzerCache:
     """The catalog is read when it is first needed, and again after each change."""
 
     def __init__(self, query: Query, generated_ids: Mapping[str, range] | None) -> None:

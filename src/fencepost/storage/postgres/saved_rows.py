@@ -7,7 +7,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.text import listed, one_line
 from fencepost.storage.database import Contents, Row
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
-from fencepost.storage.postgres.client import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal
+from fencepost.storage.postgres.connection import INSUFFICIENT_PRIVILEGE, Client, QueryFailed, literal
 from fencepost.storage.postgres.row_text import (
     DISABLE_TRIGGERS,
     EXACT_INPUT,

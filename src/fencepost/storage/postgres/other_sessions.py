@@ -1,7 +1,7 @@
 """Looks at the sessions that other clients have in a database, and ends them."""
 
 from fencepost.base.host.processes import RunState, process_state
-from fencepost.storage.postgres.client import Query, literal
+from fencepost.storage.postgres.connection import Query, literal
 
 _ADVISORY_LOCK_HOLDERS = (
     "SELECT pid, wait_event = 'ClientRead' FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)"
