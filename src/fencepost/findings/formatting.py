@@ -1,5 +1,6 @@
 """Formats the Python source that Fencepost writes for a finding."""
 
+import ast
 import io
 import textwrap
 import tokenize
@@ -12,12 +13,14 @@ LINE_LENGTH = 88  # the default of Black
 
 
 def formatted(lines: Sequence[str]) -> list[str]:
-    """Format a module. If that fails, report an internal error and return it as it is."""
+    """Format a module, with Black if that is installed. On failure, report an internal error and return it as it is."""
     try:
-        import black  # noqa: PLC0415 - slow to import, and needed only after a check has failed
-
-        source = "\n".join(_with_wrapped_comments(lines))
-        return black.format_str(source, mode=black.Mode(line_length=LINE_LENGTH)).splitlines()
+        wrapped = _with_wrapped_comments(lines)
+        try:
+            import black  # noqa: PLC0415 - optional, slow to import, and needed only after a check has failed
+        except ImportError:
+            return _with_spaced_definitions(wrapped)
+        return black.format_str("\n".join(wrapped), mode=black.Mode(line_length=LINE_LENGTH)).splitlines()
     except Exception as error:  # noqa: BLE001 - a finding must not be lost over its layout
         post_internal_error(error, "while formatting a reproducer")
         return list(lines)
@@ -32,6 +35,29 @@ def docstring_lines(text: str) -> list[str]:
     """Return untrusted text as lines of a docstring."""
     escaped = escaped_for_triple_quotes(one_line(text))
     return textwrap.wrap(escaped, LINE_LENGTH - len('"""'), break_long_words=False, break_on_hyphens=False)
+
+
+def _with_spaced_definitions(lines: Sequence[str]) -> list[str]:
+    """Put two blank lines around each top-level function and class, as PEP 8 asks."""
+    boundaries = set()
+    for statement in ast.parse("\n".join(lines)).body:
+        if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+            start = min(node.lineno for node in (statement, *statement.decorator_list)) - 1
+            while start > 0 and lines[start - 1].startswith("#"):
+                start -= 1
+            boundaries.update((start, statement.end_lineno))
+    spaced: list[str] = []
+    is_at_boundary = False
+    for index, line in enumerate(lines):
+        is_at_boundary |= index in boundaries
+        if is_at_boundary and line and not line.startswith(" "):  # an indented comment belongs to the definition
+            while spaced and not spaced[-1]:
+                spaced.pop()
+            if spaced:
+                spaced += ["", ""]
+            is_at_boundary = False
+        spaced.append(line)
+    return spaced
 
 
 def _with_wrapped_comments(lines: Sequence[str]) -> list[str]:

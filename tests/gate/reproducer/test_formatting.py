@@ -1,6 +1,7 @@
 """A reproducer looks like ordinary Python, whatever text the code under test has put into it."""
 
 import ast
+import sys
 
 import pytest
 
@@ -32,6 +33,12 @@ def test_a_long_result_moves_above_its_call_but_a_string_is_left_alone():
         "shop.all()",
         "a = " + text.replace("'", '"'),
     ]
+
+
+def test_without_black_definitions_are_set_apart(monkeypatch):
+    monkeypatch.setitem(sys.modules, "black", None)
+    function = ["# Why.", "@cache", "def main():", "    print('a')"]
+    assert formatted(["import os", *function, "", "main()"]) == ["import os", "", "", *function, "", "", "main()"]
 
 
 def test_a_message_cannot_break_out_of_the_docstring():

@@ -92,6 +92,7 @@ class Source:
             "",
             *docstring_lines(_USAGE),
             '"""',
+            "",
             "import pytest",
             "",
             "import fencepost",
