@@ -39,7 +39,7 @@ def docstring_lines(text: str) -> list[str]:
 
 def _with_spaced_definitions(lines: Sequence[str]) -> list[str]:
     """Put two blank lines around each top-level function and class, as PEP 8 asks."""
-    boundaries = set()
+    boundaries: set[int | None] = set()
     for statement in ast.parse("\n".join(lines)).body:
         if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             start = min(node.lineno for node in (statement, *statement.decorator_list)) - 1
