@@ -2,6 +2,7 @@
 
 from typing import Self
 
+from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
 
 
@@ -34,6 +35,10 @@ class UnsupportedStack(NotExamined):
     """Fencepost cannot examine any request of this kind, so the run must not pass."""
 
     remedy = ""  # if there is one, the message has it
+
+    @classmethod
+    def of(cls, error: UnsupportedRelease) -> Self:
+        return cls(f"cannot be replayed: {error}")
 
 
 class WrongTypes(UnsupportedStack):

@@ -10,20 +10,20 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.program.call_sites import CallSite, CallStack, is_under_test
+from fencepost.web.orms import django_private, sqlalchemy_private
 
 _ENTRY_POINTS = "fencepost.web.frameworks."
 _VIEW_CALLERS = frozenset(
     {
         ("asyncio.events", "_run"),
-        ("django.core.handlers.base", "_get_response"),
-        ("django.core.handlers.base", "_get_response_async"),
+        *(("django.core.handlers.base", name) for name in django_private.VIEW_CALLERS),
         ("fastapi.routing", "run_endpoint_function"),
         ("flask.app", "dispatch_request"),
     }
 )
 """Further out, there is only middleware that has passed the request on."""
 _FRAMEWORKS = frozenset({"fastapi", "flask", "flask_sqlalchemy", "starlette", "werkzeug"})
-_FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", "_flush"))
+_FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", sqlalchemy_private.FLUSH))
 """A listener for all flushes, as for an audit log, has the same lines at every endpoint."""
 _THREAD_ENTRY = ("asgiref.sync", "thread_handler")
 

@@ -7,11 +7,12 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import pytest
 
 from fencepost.base.notices import Notice
+from fencepost.base.pytest_private import suppress_interrupt_banner
 from fencepost.findings.display import Display, Progress
 from fencepost.gate.plugin import known
 from fencepost.gate.plugin.collection import CheckItem, TargetFile, let_keywords_match_paths, target_files
@@ -254,6 +255,4 @@ class GatePlugin:
 def _suppress_banners(session: pytest.Session) -> None:
     """Keep pytest from printing a line of exclamation marks below the verdict, after ``-x`` or Ctrl-C."""
     session.shouldfail = ""
-    # No option or hook turns off the banner for Ctrl-C, so patch the reporter, which only this session uses.
-    reporter: Any = session.config.pluginmanager.get_plugin("terminalreporter")
-    reporter._report_keyboardinterrupt = lambda: None  # noqa: SLF001
+    suppress_interrupt_banner(session.config.pluginmanager.get_plugin("terminalreporter"))

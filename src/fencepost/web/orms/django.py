@@ -7,6 +7,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.orms import django_private
 from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.orms.django_tables import create_tables
@@ -32,6 +33,7 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
         return traced
 
     cursors = module.CursorWrapper
+    django_private.check_for_recording(cursors)
     call = cursors.callproc
 
     @functools.wraps(call)
@@ -39,11 +41,10 @@ def hook(trace: Trace, module: Any) -> Iterator[None]:
         trace(_statement(cursor.db, f"SELECT {_text_of(procname, cursor)}()"))
         return call(cursor, procname, *arguments, **options)
 
-    with (
-        patched(cursors, "_execute", tracing(cursors._execute)),  # noqa: SLF001 - `execute_wrapper` is per connection
-        patched(cursors, "_executemany", tracing(cursors._executemany)),  # noqa: SLF001 - as above
-        patched(cursors, "callproc", traced_call),
-    ):
+    with contextlib.ExitStack() as stack:
+        for name in django_private.DRIVER_CALLS:
+            stack.enter_context(patched(cursors, name, tracing(getattr(cursors, name))))
+        stack.enter_context(patched(cursors, "callproc", traced_call))
         yield
 
 
@@ -72,13 +73,13 @@ class DjangoRedirection:
     """Implements ``Redirection``."""
 
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
+        django_private.check_for_replays()
         self._address = address
         self._before_statement = before_statement
         self._has_missed_copy = False
         connections = django_module("db").connections
         # A connection that is garbage-collected would be closed.
-        self._inherited = connections._connections  # noqa: SLF001 - no public method forgets those of all threads
-        connections._connections = type(connections)()._connections  # noqa: SLF001 - as above
+        self._inherited = django_private.forget_connections(connections)
         databases = dict(connections.settings)
         for alias in databases:
             connections.settings[alias] = _redirected(alias, databases, address, settings)
@@ -90,10 +91,10 @@ class DjangoRedirection:
         if "sqlite" in databases[ALIAS]["ENGINE"] and not django_module("conf").settings.USE_TZ:
             wrappers.timezone_name = "UTC"  # in which the naive times of the snapshot have been loaded
         cursors = django_module("db.backends.utils").CursorWrapper
-        for method in ("_execute_with_wrappers", "callproc"):
+        for method in (django_private.EXECUTE_WITH_WRAPPERS, "callproc"):
             _call_before(cursors, method, lambda cursor: self._announce(cursor.db))
-        _call_before(wrappers, "_commit", self._announce)
-        _call_before(wrappers, "_rollback", self._announce)
+        for method in django_private.TRANSACTION_ENDS:
+            _call_before(wrappers, method, self._announce)
 
     @staticmethod
     def load_drivers() -> None:

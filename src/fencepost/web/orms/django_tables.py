@@ -8,11 +8,10 @@ import pytest
 
 from fencepost.races.values import error_text
 from fencepost.web.instances import active_patchers
+from fencepost.web.orms import django_private
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import Snapshot
 from fencepost.web.schemas.base import THE_COPY, Declarations, Schema, TableName, table_keys
-
-# ruff: noqa: SLF001 - only an override itself has a public way to undo it
 
 FROM_MODELS = f"{THE_COPY} lacks any constraint that only a migration creates"
 FROM_TESTS = f"{THE_COPY} has only the constraints of the models and of the test database"
@@ -35,11 +34,7 @@ def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -
 
 def _undo_overrides() -> None:
     """All tests share the tables, so those must not depend on the settings of the one that happens to be first."""
-    conf = django_module("conf")
-    holder = conf.settings._wrapped
-    while isinstance(getattr(holder, "default_settings", None), conf.Settings | conf.UserSettingsHolder):
-        holder = holder.default_settings
-    conf.settings._wrapped = holder
+    django_private.undo_overridden_settings()
     apps = django_module("apps").apps
     while apps.stored_app_configs:
         apps.unset_installed_apps()
@@ -88,7 +83,7 @@ def _skips_migrations() -> bool:
 def _models_by_table(models: Iterable[Any], tables: Collection[str]) -> dict[str, Any]:
     by_table: dict[str, Any] = {}
     for model in models:
-        meta = model._meta
+        meta = model._meta  # noqa: SLF001 - documented
         if meta.db_table in tables and not meta.proxy:
             by_table.setdefault(meta.db_table, model)
     return by_table
@@ -99,7 +94,8 @@ def _create_from_models(connection: Any, models: Iterable[Any]) -> None:
     # If a model does not suit PostgreSQL, the tables are created from the test database and the types of the fields.
     with contextlib.suppress(django_module("db").Error), connection.schema_editor() as editor:
         for model in models:
-            if not model._meta.auto_created:  # the table of a many-to-many field comes with its model
+            # The table of a many-to-many field comes with its model.
+            if not model._meta.auto_created:  # noqa: SLF001 - documented
                 editor.create_model(model)
 
 
@@ -107,7 +103,7 @@ def _column_types(connection: Any, models: Mapping[str, Any], schema: Schema) ->
     names = {key: table for table, key in table_keys(schema.columns).items()}
     types = {}
     for key, model in models.items():
-        for field in model._meta.local_concrete_fields:
+        for field in model._meta.local_concrete_fields:  # noqa: SLF001 - documented
             if column_type := field.db_type(connection):
                 types[names[key], field.column] = column_type
     return types

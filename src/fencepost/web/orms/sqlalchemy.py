@@ -8,6 +8,7 @@ from typing import Any
 
 from fencepost.program.call_sites import CallStack
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
+from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.base import MISSES_COPY, Address, BeforeStatement, OrmStatement, Trace
 from fencepost.web.orms.sqlalchemy_changes import ChangeSites
 from fencepost.web.orms.sqlalchemy_engines import StandIns, load_drivers
@@ -63,6 +64,7 @@ class SqlAlchemyRedirection:
     """Implements ``Redirection``. It covers every engine, and the connections and sessions that fixtures have made."""
 
     def __init__(self, address: Address, settings: Mapping[str, object], before_statement: BeforeStatement) -> None:
+        sqlalchemy_private.check_for_replays()
         self._before_statement = before_statement
         self._has_missed_copy = False
         self._last_stack: CallStack = ()

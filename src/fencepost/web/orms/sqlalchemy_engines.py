@@ -10,9 +10,8 @@ from typing import Any, NamedTuple
 from fencepost.web.frameworks.base import run_in_new_loop
 from fencepost.web.instances import instances_of
 from fencepost.web.obstacles import UnsupportedStack
+from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.base import Address
-
-# ruff: noqa: SLF001 - SQLAlchemy has no public way to do any of this
 
 _SYNC_DRIVERS = ("psycopg2", "psycopg", "pg8000")
 _ASYNC_DRIVERS = ("asyncpg", "psycopg")
@@ -42,7 +41,7 @@ class StandIns:
         binds = [each for each in instances_of(engines, connections) if "dialect" in vars(each)]
         self._test_engines = [each for each in binds if isinstance(each, engines)]
         self._test_connections = [
-            each for each in binds if isinstance(each, connections) and getattr(each, "_dbapi_connection", None)
+            each for each in binds if isinstance(each, connections) and sqlalchemy_private.is_connected(each)
         ]
         self._inherited: list[object] = []  # a connection that is garbage-collected would be rolled back
 
@@ -71,8 +70,11 @@ class StandIns:
             if options := _without_isolation_level(engine):
                 stand_in = stand_in.execution_options(**options)
             self._stand_ins[engine] = stand_in
-            for each in (engine, _root_of(engine)):  # an application may ask for the dialect, as to choose an upsert
-                self._test_dialects.setdefault(_root_of(engine), each.dialect)
+            for each in (
+                engine,
+                sqlalchemy_private.root_of(engine),
+            ):  # an application may ask for the dialect, as to choose an upsert
+                self._test_dialects.setdefault(sqlalchemy_private.root_of(engine), each.dialect)
                 each.dialect = stand_in.dialect
         return self._stand_ins[engine]
 
@@ -118,26 +120,24 @@ class StandIns:
             return
         options = _without_isolation_level(connection)
         self._inherited.append(dict(vars(connection)))
-        vars(connection).clear()
-        connection.__init__(stand_in, connection=object())
-        connection._dbapi_connection = None  # as after a disconnect
-        connection._execution_options = connection._execution_options.union(options)
+        sqlalchemy_private.reinitialize(connection, stand_in, options)
 
     def _configuration_of(self, engine: Any) -> _Configuration:
-        root = _root_of(engine)
+        root = sqlalchemy_private.root_of(engine)
         dialect = self._test_dialects.get(root, engine.dialect)
         level = engine.get_execution_options().get("isolation_level")
         if level == root.get_execution_options().get("isolation_level"):  # the application has not made an exception
-            on_connect = getattr(dialect, "_on_connect_isolation_level", getattr(dialect, "isolation_level", None))
+            on_connect = sqlalchemy_private.isolation_level_on_connect(dialect)
             level = self._isolation_level or level or on_connect
+        serializer, deserializer = sqlalchemy_private.json_functions(dialect)
         return _Configuration(
             driver=_driver(dialect.driver, is_async=dialect.is_async),
             is_async=dialect.is_async,
             replaces_sqlite=dialect.name == "sqlite",
             isolation_level=level,
-            json_serializer=getattr(dialect, "_json_serializer", None),
-            json_deserializer=getattr(dialect, "_json_deserializer", None),
-            is_future=not self._sqlalchemy.__version__.startswith("1.") or root._is_future,
+            json_serializer=serializer,
+            json_deserializer=deserializer,
+            is_future=sqlalchemy_private.is_future(root),
         )
 
     def _engine_for(self, configuration: _Configuration) -> Any:
@@ -183,13 +183,6 @@ async def call(function: Any, *, is_async: bool) -> None:
         await importlib.import_module("sqlalchemy.util").greenlet_spawn(function)
     else:
         function()
-
-
-def _root_of(engine: Any) -> Any:
-    """Return the engine from which ``execution_options`` has derived this one."""
-    while hasattr(engine, "_proxied"):
-        engine = engine._proxied
-    return engine
 
 
 def _without_isolation_level(bind: Any) -> dict[str, object]:

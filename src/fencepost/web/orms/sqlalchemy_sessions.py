@@ -10,20 +10,13 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.instances import instances_of
+from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.sqlalchemy_engines import StandIns, call
-
-# ruff: noqa: SLF001 - the public methods would use the connection of the test
 
 _OFTEN_REPLACED = ("commit", "rollback", "close", "remove")
 """Fixtures turn these into a flush, or into nothing, so that they can roll everything back after the test."""
 
 _is_flushing_set_up = ContextVar("is_flushing_set_up", default=False)
-
-
-def live_sessions() -> list[Any]:
-    registry = getattr(sys.modules.get("sqlalchemy.orm.session"), "_sessions", None)
-    sessions = [reference() for reference in registry.valuerefs()] if registry else []
-    return [session for session in sessions if hasattr(session, "identity_map")]
 
 
 def is_flushing_set_up() -> bool:
@@ -38,7 +31,7 @@ def noticing_set_up() -> Iterator[None]:
     They belong into the snapshot, and are not among the writes of the request.
     """
     with contextlib.ExitStack() as stack:
-        for session in live_sessions():
+        for session in sqlalchemy_private.live_sessions():
             if changes := _pending_changes(session):
                 stack.enter_context(patched(session, "flush", _noticing_flush(session, changes)))
         yield
@@ -59,7 +52,7 @@ def _noticing_flush(session: Any, changes: object) -> Callable[..., Any]:
 
 def _pending_changes(session: Any) -> dict[int, list[int]]:
     """Compare by identity, which runs no code of the application."""
-    states = [*session._new, *session._deleted, *session.identity_map._modified]
+    states = sqlalchemy_private.pending_states(session)
     return {id(state): [id(state.dict.get(key)) for key in list(state.committed_state)] for state in states}
 
 
@@ -73,11 +66,11 @@ class InheritedSessions:
         self._stand_ins = stand_ins
         self._inherited: list[object] = []  # a connection that is garbage-collected would be rolled back
         self._held_by_test: weakref.WeakSet[Any] = weakref.WeakSet()
-        self._sessions = live_sessions()
+        self._sessions = sqlalchemy_private.live_sessions()
         self._restore_methods()
         for session in self._sessions:
             self._reset(session)
-        self._redirect_binds()
+        sqlalchemy_private.wrap_connection_for_bind(self._redirected)
 
     async def commit(self) -> None:
         for session in self._sessions:
@@ -88,11 +81,7 @@ class InheritedSessions:
         return self._asyncio.async_session(session) if self._asyncio else None
 
     def _reset(self, session: Any) -> None:
-        self._inherited.append(session._transaction)
-        session._transaction = session._nested_transaction = session._trans_context_manager = None
-        session._flushing = False
-        session._expunge_states(list(session._new))  # if the request has seen them, they are in the snapshot
-        session._deleted = {}
+        self._inherited.append(sqlalchemy_private.forget_transaction(session))
         session.expire_all()
         # This is where a fixture begins its next savepoint.
         listeners = session.dispatch.after_transaction_end.for_modify(session.dispatch)
@@ -108,22 +97,19 @@ class InheritedSessions:
         """
         if not execution.is_select or importlib.import_module("greenlet").getcurrent().parent is not None:
             return
-        state = execution.load_options._refresh_state or execution.lazy_loaded_from
+        state = sqlalchemy_private.refreshed_state(execution) or execution.lazy_loaded_from
         if state in self._held_by_test:
             execution.bind_arguments["bind"] = self._stand_ins.synchronous_reader()
             execution.update_execution_options(autoflush=False)
 
-    def _redirect_binds(self) -> None:
-        transactions = self._orm.SessionTransaction
-        connection_for_bind = transactions._connection_for_bind  # a flush does not call Session.connection
-
+    def _redirected(self, connection_for_bind: Callable[..., Any]) -> Callable[..., Any]:
         def connection_to_copy(transaction: Any, bind: Any, *arguments: Any, **options: Any) -> Any:
             bind = self._stand_ins.bind_for(bind)
             if bind is bind.engine:
                 bind = self._stand_ins.stand_in_for(bind)
             return connection_for_bind(transaction, bind, *arguments, **options)
 
-        transactions._connection_for_bind = connection_to_copy
+        return connection_to_copy
 
     def _restore_methods(self) -> None:
         _restore_commit(self._orm.Session, _commit)

@@ -9,10 +9,9 @@ from typing import Any
 
 from fencepost.storage.postgres.connection import literal
 from fencepost.web.instances import instances_of
+from fencepost.web.orms import sqlalchemy_private
 from fencepost.web.orms.alembic import alembic_caveats
 from fencepost.web.schemas.base import Declarations, Definition, Schema, SqliteSchema, TableName
-
-# ruff: noqa: SLF001 - nothing public tells the age of a table, or for which dialect a constraint is meant
 
 
 def declarations_for(schema: Schema) -> Declarations:
@@ -28,7 +27,7 @@ def _matching_tables(schema: SqliteSchema) -> Iterator[tuple[TableName, Any]]:
     table_class = importlib.import_module("sqlalchemy").Table
     by_name = defaultdict(list)
     for each in instances_of(table_class):
-        if not each._annotations and len(getattr(each, "columns", ())):
+        if not sqlalchemy_private.is_annotated(each) and len(getattr(each, "columns", ())):
             by_name[each.name].append(each)
     for name, columns in schema.columns.items():
         if candidates := by_name.get(name.name):
@@ -38,9 +37,9 @@ def _matching_tables(schema: SqliteSchema) -> Iterator[tuple[TableName, Any]]:
 def _fitness(name: TableName, columns: Collection[str], table: Any) -> tuple[int, ...]:
     """Migrations and reflection leave other tables of the same name, in smaller metadata and with poorer types."""
     own = {column.name for column in table.columns}
-    registries = importlib.import_module("sqlalchemy.orm.mapper")._all_registries()
+    registries = sqlalchemy_private.mapper_registries()
     is_declarative = any(registry.metadata is table.metadata for registry in registries)
-    age = max(column._creation_order for column in table.columns)  # fixtures may define a table anew
+    age = max(map(sqlalchemy_private.creation_order, table.columns))  # fixtures may define a table anew
     return own <= set(columns), is_declarative, len(own), table.schema == name.schema, len(table.metadata.tables), age
 
 
@@ -105,7 +104,7 @@ class _Compiler:
 
     def _is_special(self, constraint: Any) -> bool:
         """Return whether the constraint is different in PostgreSQL, or exists only there."""
-        dialects = getattr(getattr(constraint, "_ddl_if", None), "dialect", None)
+        dialects = sqlalchemy_private.dialects_of(constraint)
         if dialects:
             return "postgresql" in dialects
         options = ("postgresql_where", "postgresql_nulls_not_distinct")

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from fencepost.base.patching import patched
+from fencepost.web.orms import django_private
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import OrmName
 from fencepost.web.translation import Translator
@@ -26,7 +27,7 @@ def translating(orm: OrmName, translator: Translator) -> Iterator[None]:
 
 def _django_statements(translator: Translator) -> contextlib.AbstractContextManager[None]:
     cursors = django_module("db.backends.utils").CursorWrapper
-    execute = cursors._execute_with_wrappers  # noqa: SLF001 - `execute_wrapper` is per connection
+    execute = getattr(cursors, django_private.EXECUTE_WITH_WRAPPERS)
 
     def translated(cursor: Any, sql: Any, parameters: Any, many: bool, executor: Any) -> Any:  # noqa: FBT001 - Django's
         if many:
@@ -35,7 +36,7 @@ def _django_statements(translator: Translator) -> contextlib.AbstractContextMana
             parameters = translator.parameters(str(sql), parameters)
         return execute(cursor, sql, parameters, many, executor)
 
-    return patched(cursors, "_execute_with_wrappers", translated)
+    return patched(cursors, django_private.EXECUTE_WITH_WRAPPERS, translated)
 
 
 def _forced_user(translator: Translator) -> contextlib.AbstractContextManager[None]:

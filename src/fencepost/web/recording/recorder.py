@@ -8,13 +8,15 @@ from collections.abc import Hashable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
 from posix import getpid  # tests may replace that of `os`
+from types import ModuleType
 
+from fencepost.base.private import UnsupportedRelease
 from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
 from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import flask, starlette
 from fencepost.web.frameworks.base import IncomingRequest
-from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable
+from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
 from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
@@ -61,8 +63,16 @@ class Recorder:
             for framework in (django_requests, flask, starlette):
                 stack.enter_context(when_imported(framework.MODULE, functools.partial(framework.hook, self.record)))
             for orm in (django_orm, sqlalchemy):
-                stack.enter_context(when_imported(orm.MODULE, functools.partial(orm.hook, self.trace)))
+                stack.enter_context(when_imported(orm.MODULE, functools.partial(self._hook_orm, orm)))
             yield
+
+    def _hook_orm(self, orm: ModuleType, module: ModuleType) -> contextlib.ExitStack:
+        stack = contextlib.ExitStack()
+        try:
+            stack.enter_context(orm.hook(self.trace, module))
+        except UnsupportedRelease as error:  # the import must succeed, so that the tests keep their results
+            self.results.failures.append(str(error))
+        return stack
 
     def take_candidates(self) -> list[Candidate]:
         """Return those since the last call. The caller must close their checkpoints."""
@@ -90,7 +100,11 @@ class Recorder:
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
         try:
-            with noticing_set_up():
+            with contextlib.ExitStack() as stack:
+                try:
+                    stack.enter_context(noticing_set_up())
+                except UnsupportedRelease as error:  # the test must not see it
+                    trace.obstacle = UnsupportedStack.of(error)
                 yield
         finally:
             self._own_trace.set(None)

@@ -10,13 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from fencepost.base.pytest_private import copy_node_id
 from fencepost.races.values import error_text
 from fencepost.schedules.executions import Inconclusive
 
 MARKER = "fencepost_replay"
-
-_NODE_ID_ATTRIBUTES = ("_nodeid", "_id")
-"""In different versions of pytest. There is no public way to set a node id."""
 
 
 @dataclass(frozen=True)
@@ -61,12 +59,6 @@ def stand_in_for(test: pytest.Item, collected: Iterable[pytest.Item]) -> pytest.
     original.extra_keyword_matches.update(node.name for node in test.listchain())
     copy_node_id(test, original)
     return original
-
-
-def copy_node_id(source: pytest.Item, target: pytest.Item) -> None:
-    for name in _NODE_ID_ATTRIBUTES:
-        if hasattr(source, name):
-            setattr(target, name, getattr(source, name))
 
 
 def _is_file_or_directory(node: object) -> bool:

@@ -8,9 +8,10 @@ from functools import cached_property
 from pathlib import Path
 
 import pytest
-from _pytest.runner import runtestprotocol
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.private import UnsupportedRelease
+from fencepost.base.pytest_private import check_for_regression_tests, copy_node_id, run_test
 from fencepost.races.public import RaceFound
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.postgres.server import Databases, choose_server
@@ -21,7 +22,7 @@ from fencepost.web.examination.workspace import Workspace
 from fencepost.web.options import Options
 from fencepost.web.regression.failures import rewrite_failure
 from fencepost.web.regression.fixture import ReplayFixture
-from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, copy_node_id, stand_in_for
+from fencepost.web.regression.originals import MARKER, REGRESSION_TEST, Marked, stand_in_for
 from fencepost.web.regression.runs import OriginalRun, running
 from fencepost.web.settings import parse_settings
 
@@ -38,10 +39,13 @@ def prepare(config: pytest.Config, items: list[pytest.Item]) -> None:
     for index, item in enumerate(items):
         if item.get_closest_marker(MARKER):
             try:
+                check_for_regression_tests()
                 items[index] = stand_in_for(item, items)
                 _drop_automatic_fixtures(item)
             except Inconclusive as error:
                 item.stash[_ORIGINAL_RUN] = error
+            except UnsupportedRelease as error:
+                item.stash[_ORIGINAL_RUN] = Inconclusive(str(error))
 
 
 def _drop_automatic_fixtures(test: pytest.Item) -> None:
@@ -105,7 +109,7 @@ class RegressionTests:
         test.ihook.pytest_runtest_logstart(nodeid=test.nodeid, location=test.location)
         with running(item, test) as original:
             test.stash[_ORIGINAL_RUN] = original
-            runtestprotocol(test, nextitem=nextitem)
+            run_test(test, nextitem=nextitem)
         test.ihook.pytest_runtest_logfinish(nodeid=test.nodeid, location=test.location)
         return True
 

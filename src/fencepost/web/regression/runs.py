@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import pytest
-from _pytest.runner import runtestprotocol
 
+from fencepost.base.pytest_private import run_test
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.recording.recorder import Candidate, Recorder
 from fencepost.web.regression.originals import Marked
@@ -37,6 +37,8 @@ class OriginalRun:
             return candidate
         if self.failure:
             raise NotExamined(f"cannot be replayed, because {self.test} fails:\n\n{self.failure}")
+        if self.results.failures:
+            raise NotExamined(f"cannot be replayed: {self.results.failures[0]}")
         if obstacles := self.results.endpoint(endpoint).obstacles:
             raise obstacles[0]
         made = [f"{each.recording.endpoint} (ordinal={each.recording.ordinal})" for each in self.candidates]
@@ -53,7 +55,7 @@ def running(original: pytest.Item, test: pytest.Item) -> Iterator[OriginalRun]:
     candidates = []
     try:
         with recorder.installed():
-            reports = runtestprotocol(original, log=False, nextitem=test)
+            reports = run_test(original, log=False, nextitem=test)
         candidates = recorder.take_candidates()
         yield OriginalRun(
             test=recorder.test,

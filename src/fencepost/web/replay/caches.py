@@ -13,11 +13,10 @@ from collections.abc import Callable, Mapping
 from types import SimpleNamespace
 from typing import Any, NoReturn
 
+from fencepost.web.orms import django_private
 from fencepost.web.replay.link import Link
 from fencepost.web.replay.messages import CacheAccess, CacheChange, CacheEntry, CacheKey
 from fencepost.web.stacks import request_stack
-
-# ruff: noqa: SLF001 - LocMemCache has no public way to read or write an entry with its expiry
 
 # `get_or_set` and `decr` are made of these, as they are with a real server.
 _OPERATIONS = ("add", "get", "set", "touch", "incr", "has_key", "delete")
@@ -56,7 +55,7 @@ def _replace_backends(link: Link) -> None:
         return _stand_in_class(backend, link)(location, parameters | {"OPTIONS": {"MAX_ENTRIES": sys.maxsize}})
 
     for alias in caches:
-        existing = getattr(caches._connections, alias, None)
+        existing = django_private.existing_connection(caches, alias)
         if existing is not None and (replacement := stand_in(alias)):  # a module may have kept this object
             existing.__class__ = type(replacement)
             existing.__dict__ = vars(replacement)
@@ -78,7 +77,7 @@ def _shared(name: str, operation: Callable[..., Any], link: Link) -> Callable[..
         if _is_within_operation.get():
             return operation(cache, *arguments, **options)
         call = inspect.signature(operation).bind(cache, *arguments, **options)
-        location = next(key for key, entries in _backend("locmem")._caches.items() if entries is cache._cache)
+        location = django_private.cache_location(cache)
         access = CacheAccess(name, location, _keys(cache, call.arguments), request_stack())
         _store(cache, location, link.ask(access) or {})
         before = _entries(cache, location)
@@ -101,7 +100,8 @@ def _keys(cache: Any, arguments: dict[str, Any]) -> tuple[str, ...]:
 
 
 def _entries(cache: Any, location: str) -> dict[CacheKey, CacheEntry]:
-    return {CacheKey(location, key): CacheEntry(value, cache._expire_info[key]) for key, value in cache._cache.items()}
+    entries = django_private.cache_entries(cache)
+    return {CacheKey(location, key): CacheEntry(value, expires_at) for key, value, expires_at in entries}
 
 
 def _changes(before: Mapping[CacheKey, CacheEntry], after: Mapping[CacheKey, CacheEntry]) -> dict[CacheKey, CacheEntry]:
@@ -111,10 +111,5 @@ def _changes(before: Mapping[CacheKey, CacheEntry], after: Mapping[CacheKey, Cac
 
 def _store(cache: Any, location: str, entries: Mapping[CacheKey, CacheEntry]) -> None:
     for key, entry in entries.items():
-        if key.location != location:
-            continue
-        if entry.value is None:
-            cache._delete(key.name)
-        else:
-            cache._cache[key.name] = entry.value
-            cache._expire_info[key.name] = entry.expires_at
+        if key.location == location:
+            django_private.store_cache_entry(cache, key.name, entry.value, entry.expires_at)

@@ -17,10 +17,11 @@ from typing import NoReturn
 
 from fencepost.base.host import fork_safe_environment
 from fencepost.base.patching import like_builtin
+from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
 from fencepost.web.frameworks.base import IncomingRequest, Production, server_error
-from fencepost.web.obstacles import InternalFailure, NotExamined
+from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.orms.base import BeforeStatement, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
@@ -187,5 +188,7 @@ def _attempt(complaint: str, function: Callable[[ReplaySetup], object], setup: R
         return function(setup)
     except NotExamined as obstacle:
         return obstacle
+    except UnsupportedRelease as error:
+        return UnsupportedStack.of(error)
     except Exception as error:  # noqa: BLE001 - it runs the code of the project
         return NotExamined(f"{complaint} ({error_text(error)})")

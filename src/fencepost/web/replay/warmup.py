@@ -8,6 +8,7 @@ from enum import Enum, auto
 from itertools import islice
 from typing import Any, NamedTuple
 
+from fencepost.web.orms import django_private
 from fencepost.web.replay import hashes
 
 
@@ -65,8 +66,7 @@ def load_django_routes() -> None:
 def _caches() -> Iterator[tuple[LoadableKind, dict[str, Any]]]:
     yield LoadableKind.MODULE, sys.modules
     yield LoadableKind.PASSWORD_HASH, hashes.RESULTS
-    if templates := sys.modules.get("django.template"):
-        for backend in templates.engines._engines.values():  # noqa: SLF001 - `all` would create the missing ones
-            for loader in getattr(getattr(backend, "engine", None), "template_loaders", ()):
-                if hasattr(loader, "get_template_cache"):
-                    yield LoadableKind.DJANGO_TEMPLATE, loader.get_template_cache
+    for backend in django_private.template_backends():
+        for loader in getattr(getattr(backend, "engine", None), "template_loaders", ()):
+            if hasattr(loader, "get_template_cache"):
+                yield LoadableKind.DJANGO_TEMPLATE, loader.get_template_cache

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from fencepost.base.pytest_private import replaced_attributes
 from fencepost.web.instances import active_patchers
 
 _NAMED_TYPES = (type, types.FunctionType, types.MethodType, classmethod, staticmethod)
@@ -44,7 +45,7 @@ def find_replacements() -> list[Replacement]:
     found = []
     for patcher in active_patchers():
         if isinstance(patcher, pytest.MonkeyPatch):
-            found += [Replacement(*patch) for patch in patcher._setattr]  # noqa: SLF001 - there is no public list
+            found += [Replacement(*patch) for patch in replaced_attributes(patcher)]
         else:
             found.append(Replacement(patcher.target, patcher.attribute, patcher.temp_original))
     return found

@@ -1,0 +1,41 @@
+"""All uses of pytest's private attributes. See ``fencepost.base.private``."""
+
+from typing import Any
+
+import pytest
+
+from fencepost.base.private import Library
+
+PYTEST = Library("pytest", "pytest")
+
+_NODE_ID_ATTRIBUTES = ("_nodeid", "_id")
+"""In different versions of pytest."""
+
+
+def check_for_regression_tests() -> None:
+    """Call this during collection. Later, an error would end the whole session."""
+    PYTEST.require(PYTEST.module("_pytest.runner"), "runtestprotocol")
+
+
+def run_test(item: pytest.Item, *, nextitem: pytest.Item | None, log: bool = True) -> list[pytest.TestReport]:
+    """Run the setup, the call and the teardown. The public hook does not return the reports."""
+    run = PYTEST.module("_pytest.runner").runtestprotocol
+    return list(run(item, log=log, nextitem=nextitem))
+
+
+def copy_node_id(source: pytest.Item, target: pytest.Item) -> None:
+    for name in _NODE_ID_ATTRIBUTES:
+        if hasattr(source, name):
+            setattr(target, name, getattr(source, name))
+    if target.nodeid != source.nodeid:
+        raise PYTEST.lacks(" or ".join(f"Item.{name}" for name in _NODE_ID_ATTRIBUTES))
+
+
+def replaced_attributes(patcher: pytest.MonkeyPatch) -> list[tuple[Any, str, Any]]:
+    """Return the owner, the name and the original value of each."""
+    return list(PYTEST.get(patcher, "_setattr"))
+
+
+def suppress_interrupt_banner(reporter: Any) -> None:
+    """This is not checked: after a rename the banner is back, which is no reason to lose a verdict."""
+    reporter._report_keyboardinterrupt = lambda: None  # noqa: SLF001 - no option or hook turns it off
