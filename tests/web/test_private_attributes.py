@@ -4,14 +4,21 @@ import django
 import pytest
 import sqlalchemy
 
-RENAME_IN_INSTANCES = """
-import {module}
+RENAME_JSON_SERIALIZER = """
+from sqlalchemy.dialects.sqlite.base import SQLiteDialect
 
-def initialize(self, *arguments, original={module}.{owner}.__init__, **options):
-    original(self, *arguments, **options)
-    self.renamed = vars(self).pop("{name}")
+SQLiteDialect._json_serializer = property(fset=lambda self, value: setattr(self, "renamed", value))
+"""
+RENAME_SETATTR = """
+import inspect
+import _pytest.monkeypatch as module
 
-{module}.{owner}.__init__ = initialize
+namespace = dict(vars(module))
+source = inspect.getsource(module.MonkeyPatch).replace("._setattr", ".renamed")
+exec("from __future__ import annotations\\n" + source, namespace)
+for name in ("__init__", "setattr", "delattr", "undo"):
+    setattr(module.MonkeyPatch, name, vars(namespace["MonkeyPatch"])[name])
+patcher = module.MonkeyPatch()
 """
 RENAME_EXECUTEMANY = """
 from django.db.backends.utils import CursorWrapper
@@ -29,11 +36,7 @@ del CursorWrapper._executemany
         pytest.param(
             "flask_counter",
             "counting",
-            RENAME_IN_INSTANCES.format(
-                module="sqlalchemy.dialects.sqlite.base", owner="SQLiteDialect", name="_json_serializer"
-            )
-            + "sqlalchemy.engine.default.DefaultDialect._json_serializer = None\n"
-            + "del sqlalchemy.engine.default.DefaultDialect._json_serializer\n",
+            RENAME_JSON_SERIALIZER,
             f"SQLAlchemy {sqlalchemy.__version__} has no SQLiteDialect_pysqlite._json_serializer",
             id="sqlalchemy",
         ),
@@ -43,6 +46,13 @@ del CursorWrapper._executemany
             RENAME_EXECUTEMANY,
             f"Django {django.__version__} has no CursorWrapper._executemany",
             id="django",
+        ),
+        pytest.param(
+            "flask_counter",
+            "counting",
+            RENAME_SETATTR,
+            f"pytest {pytest.__version__} has no MonkeyPatch._setattr",
+            id="pytest",
         ),
     ],
 )

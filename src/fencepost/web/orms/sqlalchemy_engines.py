@@ -70,11 +70,9 @@ class StandIns:
             if options := _without_isolation_level(engine):
                 stand_in = stand_in.execution_options(**options)
             self._stand_ins[engine] = stand_in
-            for each in (
-                engine,
-                sqlalchemy_private.root_of(engine),
-            ):  # an application may ask for the dialect, as to choose an upsert
-                self._test_dialects.setdefault(sqlalchemy_private.root_of(engine), each.dialect)
+            root = sqlalchemy_private.root_of(engine)
+            for each in (engine, root):  # an application may ask for the dialect, as to choose an upsert
+                self._test_dialects.setdefault(root, each.dialect)
                 each.dialect = stand_in.dialect
         return self._stand_ins[engine]
 
