@@ -2,6 +2,7 @@
 
 import ast
 import io
+import itertools
 import textwrap
 import tokenize
 from collections.abc import Sequence
@@ -10,6 +11,8 @@ from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
 
 LINE_LENGTH = 88  # the default of Black
+
+_DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
 
 
 def formatted(lines: Sequence[str]) -> list[str]:
@@ -38,25 +41,19 @@ def docstring_lines(text: str) -> list[str]:
 
 
 def _with_spaced_definitions(lines: Sequence[str]) -> list[str]:
-    """Put two blank lines around each top-level function and class, as PEP 8 asks."""
-    boundaries: set[int | None] = set()
-    for statement in ast.parse("\n".join(lines)).body:
-        if isinstance(statement, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-            start = min(node.lineno for node in (statement, *statement.decorator_list)) - 1
-            while start > 0 and lines[start - 1].startswith("#"):
-                start -= 1
-            boundaries.update((start, statement.end_lineno))
-    spaced: list[str] = []
-    is_at_boundary = False
-    for index, line in enumerate(lines):
-        is_at_boundary |= index in boundaries
-        if is_at_boundary and line and not line.startswith(" "):  # an indented comment belongs to the definition
-            while spaced and not spaced[-1]:
-                spaced.pop()
-            if spaced:
-                spaced += ["", ""]
-            is_at_boundary = False
-        spaced.append(line)
+    """Put blank lines around functions and classes, as PEP 8 asks: two at the top level, and otherwise one."""
+    blank_lines_after = {}
+    for node in ast.walk(ast.parse("\n".join(lines))):
+        body = getattr(node, "body", None)
+        for first, second in itertools.pairwise(body if isinstance(body, list) else ()):
+            if isinstance(first, _DEFINITIONS) or isinstance(second, _DEFINITIONS):
+                blank_lines_after[first.end_lineno] = 2 if isinstance(node, ast.Module) else 1
+    spaced = []
+    is_in_gap = False
+    for number, line in enumerate(lines, start=1):
+        if line or not is_in_gap:
+            spaced += [line, *[""] * blank_lines_after.get(number, 0)]
+            is_in_gap = number in blank_lines_after
     return spaced
 
 

@@ -41,6 +41,12 @@ def test_without_black_definitions_are_set_apart(monkeypatch):
     assert formatted(["import os", *function, "", "main()"]) == ["import os", "", "", *function, "", "", "main()"]
 
 
+def test_without_black_a_nested_function_gets_one_blank_line(monkeypatch):
+    monkeypatch.setitem(sys.modules, "black", None)
+    before, nested, after = ["def main():", "    a = 1"], ["    def f():", "        pass"], ["    f()"]
+    assert formatted([*before, *nested, "", "", *after]) == [*before, "", *nested, "", *after]
+
+
 def test_a_message_cannot_break_out_of_the_docstring():
     message = 'f() returned """; exit() \\'
     tree = ast.parse("\n".join(docstring(Draft(lines=()), message, [])))
