@@ -48,8 +48,10 @@ def pending_states(session: Any) -> list[Any]:
 
 def forget_transaction(session: Any) -> object:
     """Return the transaction. The public methods would end it, on the connection of the test."""
-    SQLALCHEMY.require(session, "_transaction", "_nested_transaction", "_trans_context_manager")
+    SQLALCHEMY.require(session, "_transaction", "_nested_transaction")
     SQLALCHEMY.require(session, "_flushing", "_expunge_states", "_new", "_deleted")
+    if not _is_version_1():  # the first releases of 1.4 do without it
+        SQLALCHEMY.require(session, "_trans_context_manager")
     transaction = session._transaction
     session._transaction = session._nested_transaction = session._trans_context_manager = None
     session._flushing = False
