@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fencepost.base.errors import ConfigError
-from fencepost.web.examination.rivals.contests import NO_USER, PRESUMED_PRIVATE
+from fencepost.web.examination.rivals.contentions import NO_USER, PRESUMED_PRIVATE
 from fencepost.web.options import Declarations
 from fencepost.web.rules import Rank, Rule, markdown_table
 from tests.web.conftest import PROJECTS

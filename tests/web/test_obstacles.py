@@ -16,14 +16,15 @@ from fencepost.web.examination.workspace import Workspace
 from fencepost.web.jobs import Claim, Done, Job, Task
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
-from fencepost.web.records import OrmName, Recording, Snapshot
+from fencepost.web.records import OrmName, RecordedRequest, Snapshot
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
 
 
 def job_for(*endpoints, features=()):
     recordings = [
-        Recording(endpoint=name, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({})) for name in endpoints
+        RecordedRequest(endpoint=name, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({}))
+        for name in endpoints
     ]
     return Job(dict(enumerate(recordings)), [Task(tuple(range(len(endpoints))), frozenset(features))])
 

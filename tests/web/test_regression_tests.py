@@ -10,7 +10,7 @@ import pytest
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Symptom, Trigger
 from fencepost.web.options import Options
-from fencepost.web.records import OrmName, Recording, Snapshot
+from fencepost.web.records import OrmName, RecordedRequest, Snapshot
 from fencepost.web.regression.probes import Probe
 from fencepost.web.regression.source import Source
 from fencepost.web.regression.writer import Writer
@@ -66,7 +66,7 @@ def finding(endpoint="POST /buy", *, rule=Rule.HARM):
 @pytest.mark.parametrize("text", ['"""', "\\", "a'\nb", "{x}", "<int:pk>", "größe", "class", "2fa", "check", "x" * 200])
 def test_any_name_gives_a_valid_module(text):
     endpoint = f"POST /{text}"
-    recording = Recording(endpoint=endpoint, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({}))
+    recording = RecordedRequest(endpoint=endpoint, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({}))
     source = Source(finding(endpoint), {})
     names = [source.add_request(recording), source.add_request(recording), source.add_probe(Probe(text, text))]
     nodes = list(ast.walk(ast.parse(source.text())))

@@ -98,7 +98,7 @@ def test_a_twin_gets_what_is_personal_but_not_what_is_for_sale_or_exclusive():
         row("carts", 3, 3),
         row("lines", 2, 3, 1, 2),
     }
-    assert twin.contested_tables(SHOP, usage) == {"products"}
+    assert twin.contended_tables(SHOP, usage) == {"products"}
     assert make_twin(SHOP, usage, ADA, evidently_owns(SHOP, usage)).originals == {ADA, SESSION, TOKEN}
 
 
@@ -112,7 +112,7 @@ def test_a_twin_that_saves_a_shared_row_does_not_become_its_seller():
 
 
 @pytest.mark.parametrize(
-    ("query", "contested"),
+    ("query", "contended"),
     [
         ("SELECT count(*) FROM lines WHERE product_id = 1", {"lines"}),
         ("SELECT count(*) FROM lines WHERE product_id = 2", set()),
@@ -120,9 +120,9 @@ def test_a_twin_that_saves_a_shared_row_does_not_become_its_seller():
         (READ_PRODUCT, set()),
     ],
 )
-def test_a_new_row_is_contested_only_if_the_other_user_would_see_it(query, contested):
+def test_a_new_row_is_contended_only_if_the_other_user_would_see_it(query, contended):
     usage = usage_of(query, "INSERT INTO lines VALUES (2, 1, 1, 1)", inserted=[row("lines", 2, 1, 1, 1)])
-    assert make_twin(SHOP, usage, ADA, presumably_owns(usage)).contested_tables(SHOP, usage) == contested
+    assert make_twin(SHOP, usage, ADA, presumably_owns(usage)).contended_tables(SHOP, usage) == contended
 
 
 def test_a_lock_on_the_user_is_ambiguous_after_reading_a_shared_row_of_that_user():

@@ -5,9 +5,9 @@ from collections import Counter
 import pytest
 
 from fencepost.storage.sql.catalog import Column, Table
-from fencepost.web.examination.changes import Change, Verb, distance
+from fencepost.web.examination.changes import Change, ChangeType, distance
 from fencepost.web.examination.names import is_named_like_log, is_statistic
-from fencepost.web.records import Response
+from fencepost.web.records import HttpResponse
 
 
 def test_harm_is_told_from_noise(project):
@@ -61,12 +61,12 @@ def test_a_lost_update_is_explained_with_the_table_that_has_lost_it(project):
     ],
 )
 def test_the_outline_of_a_redirect_has_no_identifier(location, outline):
-    assert Response(302, location).outline == outline
+    assert HttpResponse(302, location).outline == outline
 
 
 def test_a_changed_reference_is_no_amount():
-    amount = Change(Verb.UPDATE, "order", "id=1", "next_id", "1", "2")
-    reference = Change(Verb.UPDATE, "order", "id=1", "owner", "1", "2", is_reference=True)
+    amount = Change(ChangeType.UPDATE, "order", "id=1", "next_id", "1", "2")
+    reference = Change(ChangeType.UPDATE, "order", "id=1", "owner", "1", "2", is_reference=True)
     assert amount.is_numeric
     assert not reference.is_numeric
     assert distance(Counter([amount]), Counter([reference])) == 2
@@ -99,4 +99,4 @@ def test_a_log_is_told_from_other_tables(name, column, expected):
     ],
 )
 def test_a_statistic_counts_requests(column, before, after, expected):
-    assert is_statistic(Change(Verb.UPDATE, "card", "id=1", column, before, after)) is expected
+    assert is_statistic(Change(ChangeType.UPDATE, "card", "id=1", column, before, after)) is expected

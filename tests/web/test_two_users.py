@@ -2,10 +2,10 @@
 
 import pytest
 
-from fencepost.web.examination.rivals.agenda import ALREADY_FOUND, NO_LIMIT, SAME_FOR_ALL
+from fencepost.web.examination.rivals.worklist import ALREADY_FOUND, NO_LIMIT, SAME_FOR_ALL
 
 
-def contests(outcome):
+def contentions(outcome):
     """Return what each finding and each note is about. A list would show one that is reported twice."""
     found = [
         (finding["endpoints"][0], finding["symptom"], finding["subject"], finding["contest"])
@@ -21,7 +21,7 @@ def scenarios(outcome, endpoint):
 @pytest.mark.slow
 def test_django_users_compete_whichever_way_they_log_in(project):
     outcome = project("django_market").run()
-    assert contests(outcome) == [
+    assert contentions(outcome) == [
         ("POST /wrong/book", "accepted-twice", "market_booking", "two users with market_event.capacity set to 1"),
         ("POST /wrong/checkout", "accepted-twice", "market_product", "two users with market_product.stock set to 2"),
         ("POST /wrong/join", "accepted-twice", "market_invitation", "two users"),
@@ -55,7 +55,7 @@ def test_django_users_compete_whichever_way_they_log_in(project):
 @pytest.mark.slow
 def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
     outcome = project("sqlalchemy_tickets").run()
-    assert contests(outcome) == [
+    assert contentions(outcome) == [
         ("POST /wrong/book", "accepted-twice", "tickets", "two users with shows.capacity set to 3"),
         ("POST /wrong/buy", "accepted-twice", "shows", "two users with shows.capacity set to 1"),
         ("POST /wrong/rush", "lost-update", "shows", None),

@@ -26,7 +26,7 @@ from fencepost.gate.techniques.locks.untried import Untried
 from fencepost.gate.techniques.power_cut import PowerLoss
 from fencepost.gate.techniques.programs import Programs
 from fencepost.gate.techniques.replay import Replay
-from fencepost.gate.techniques.server import Server
+from fencepost.gate.techniques.server import ServerFaults
 from fencepost.gate.techniques.syscalls import Syscalls
 from fencepost.gate.techniques.threads import Threads
 from fencepost.gate.techniques.versions import Versions
@@ -54,7 +54,7 @@ def techniques_for(target: Target) -> list[Technique]:
         Forks(),
         WithCancellation(Kill()),
         WithCancellation(PowerLoss()),
-        WithCancellation(Server()),
+        WithCancellation(ServerFaults()),
         WithCancellation(Syscalls()),
     ]
     if isinstance(target.model, LockModel):

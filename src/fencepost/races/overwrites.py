@@ -13,11 +13,11 @@ from fencepost.races.statements import Statement, statements_of
 from fencepost.races.volatility import Place
 from fencepost.storage.sql.catalog import Catalog
 from fencepost.storage.sql.effects import Regions
-from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
+from fencepost.storage.sql.tokens import NotUnderstood, Token, TokenKind, split_statements
 
-_STAR = Token(Kind.SYMBOL, "*")
-_OPENING = Token(Kind.SYMBOL, "(")
-_CLOSING = Token(Kind.SYMBOL, ")")
+_STAR = Token(TokenKind.SYMBOL, "*")
+_OPENING = Token(TokenKind.SYMBOL, "(")
+_CLOSING = Token(TokenKind.SYMBOL, ")")
 
 
 class Overwrite(NamedTuple):
@@ -71,9 +71,9 @@ def _replaced_columns(write: Statement, table: str, catalog: Catalog) -> set[str
 def _assignment_names(write: Statement, catalog: Catalog) -> list[str]:
     """Return the names in the SET clause, or in all of a REPLACE. ``excluded.name`` is no column of the table."""
     tokens = _tokens(write, catalog)
-    if Token(Kind.WORD, "set") in tokens:
+    if Token(TokenKind.WORD, "set") in tokens:
         tokens = _clause(tokens, "set", ends=("from", "where", "returning"))
-    elif Token(Kind.WORD, "replace") not in tokens:
+    elif Token(TokenKind.WORD, "replace") not in tokens:
         return []
     texts = [token.text for token in tokens]
     return [
@@ -94,12 +94,12 @@ def _selects(read: Statement, column: str, catalog: Catalog) -> bool:
 
 def _clause(tokens: list[Token], keyword: str, ends: tuple[str, ...]) -> list[Token]:
     """Return what follows the keyword, up to one of the ``ends`` outside of parentheses."""
-    start = Token(Kind.WORD, keyword)
+    start = Token(TokenKind.WORD, keyword)
     clause = []
     depth = 0
     for token in tokens[tokens.index(start) + 1 :] if start in tokens else ():
         depth += (token == _OPENING) - (token == _CLOSING)
-        if depth <= 0 and token.kind is Kind.WORD and token.text in ends:
+        if depth <= 0 and token.kind is TokenKind.WORD and token.text in ends:
             break
         clause.append(token)
     return clause

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from fencepost.schedules.executions import Execution, Request, Response
 from fencepost.storage.postgres.backend import CLOSED_IN_TRANSACTION, LEFT_OPEN
-from fencepost.storage.sql.effects import Effects, StatementDetails, Verb
+from fencepost.storage.sql.effects import ControlVerb, Effects, StatementDetails
 
 
 @dataclass(eq=False)
@@ -75,8 +75,8 @@ def _snapshot(details: StatementDetails, transaction: list[Statement], began: in
 
 def _continue(transaction: list[Statement], statement: Statement, details: StatementDetails) -> list[Statement]:
     """Return the statements of the open transaction whose writes may still be committed."""
-    if statement.effects.has(Verb.ROLLBACK_TO):
-        savepoints = [index for index, each in enumerate(transaction) if each.effects.has(Verb.SAVEPOINT)]
+    if statement.effects.has(ControlVerb.ROLLBACK_TO):
+        savepoints = [index for index, each in enumerate(transaction) if each.effects.has(ControlVerb.SAVEPOINT)]
         transaction = transaction[: savepoints[-1] + 1] if savepoints else transaction
     elif statement.response.error is None:
         transaction = [*transaction, statement]

@@ -33,7 +33,7 @@ class NothingToLock(LockUnavailable):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Dialect:
+class ReproducerTools:
     """What a reproducer needs to know about a storage."""
 
     tools: ModuleType
@@ -91,7 +91,7 @@ class Storage(Protocol[SnapshotT]):
     def address(self, directory: Path) -> str:
         """Return the path or URL that the code under test opens. It may be valid only after the first ``restore``."""
 
-    def dialect(self) -> Dialect:
+    def dialect(self) -> ReproducerTools:
         """Return how reproducers address this storage, as it is currently randomized."""
 
     # State

@@ -4,7 +4,7 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
-from fencepost.web.records import Recording
+from fencepost.web.records import RecordedRequest
 from fencepost.web.results import Results
 
 
@@ -28,7 +28,7 @@ class Task:
 class Job:
     """What there is to examine in one test. The channel to the checkpoint of each recording is attached."""
 
-    recordings: Mapping[int, Recording]
+    recordings: Mapping[int, RecordedRequest]
     tasks: Sequence[Task]
 
 

@@ -40,7 +40,7 @@ class Snapshot:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Recording:
+class RecordedRequest:
     """A request that a test has made, and that has written to the database."""
 
     endpoint: str
@@ -65,7 +65,7 @@ class Recording:
 
 
 @dataclass(frozen=True)
-class Response:
+class HttpResponse:
     status: int
     location: str = ""
     body: str = field(default="", repr=False)

@@ -39,7 +39,7 @@ class Finding:
     diagnostic: Diagnostic
     """Its location is the request's first write of the subject, so it does not depend on the schedule."""
     schedule: Schedule
-    contest: str = ""
+    contention: str = ""
     """If the rows of the test were changed so that the requests compete, how: ``two users with t.stock set to 1``."""
     regression_test: str = ""
     """The source of a module with a test that fails until this is fixed, if there is one."""

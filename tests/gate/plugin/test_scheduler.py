@@ -5,7 +5,7 @@ from types import SimpleNamespace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from fencepost.gate.plugin.scheduler import Scheduler
+from fencepost.gate.plugin.scheduler import CheckScheduler
 from tests.cli.helpers import BROKEN_INBOX_SOURCE, INBOX, gate, written
 
 
@@ -19,14 +19,14 @@ def execute(scheduler, count):
 
 
 def test_files_take_turns_after_the_previous_failures():
-    scheduler = Scheduler(items("a1 a2 a3 a4 b1 b2 b3 c1"), previous_failures=["b2", "b3"])
+    scheduler = CheckScheduler(items("a1 a2 a3 a4 b1 b2 b3 c1"), previous_failures=["b2", "b3"])
     assert execute(scheduler, 8) == ["b2", "b3", "a1", "c1", "a2", "b1", "a3", "a4"]
 
 
 def test_a_busy_file_gets_another_check_only_if_no_other_file_has_any():
     during_a1 = []
     slow = items("a1", execute=lambda: during_a1.extend(execute(scheduler, 4)))
-    scheduler = Scheduler([*slow, *items("a2 b1 b2 b3")], previous_failures=[])
+    scheduler = CheckScheduler([*slow, *items("a2 b1 b2 b3")], previous_failures=[])
     scheduler.execute_next()
     assert during_a1 == ["b1", "b2", "b3", "a2"]
 
@@ -36,7 +36,7 @@ def test_each_check_runs_once_with_failures_first_and_otherwise_in_the_order_of_
     has_failed = {f"{file}{number}": failed for number, (file, failed) in enumerate(checks)}
     failures = [name for name in has_failed if has_failed[name]]
     others = [name for name in has_failed if not has_failed[name]]
-    order = execute(Scheduler(items(" ".join(has_failed)), failures), len(checks))
+    order = execute(CheckScheduler(items(" ".join(has_failed)), failures), len(checks))
     assert set(order[: len(failures)]) == set(failures)
     for file in "abc":
         expected = [name for name in failures + others if name.startswith(file)]

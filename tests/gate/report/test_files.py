@@ -12,7 +12,7 @@ from fencepost.gate.report import summary, terminal, verdict_json
 from fencepost.gate.report.files import write_results
 from fencepost.gate.report.presentation import group_notes
 from fencepost.gate.results import Result, Status
-from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 from tests.gate.report.samples import LOST_UPDATE, PARTIAL_WRITE, READ, found, outcome_of, run_of
 
 pytestmark = pytest.mark.unit
@@ -118,7 +118,7 @@ def test_an_error_has_the_same_keys_as_a_finding():
     assert (error["kind"], error["severity"], error["location"]) == (None, None, None)
 
 
-@pytest.mark.parametrize("technique", [*Event, TOGETHER])
+@pytest.mark.parametrize("technique", [*WorkerEvent, TOGETHER])
 def test_the_findings_about_workers_keep_their_ranks(technique):
     ranks = {
         Kind.JOB_LOST: 0,

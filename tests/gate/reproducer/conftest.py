@@ -22,9 +22,9 @@ from fencepost.gate.violations.timeline import TimelineStep, operations_in
 from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Model
 from fencepost.program import sqlite
-from fencepost.storage.base import Dialect
+from fencepost.storage.base import ReproducerTools
 
-FILES = Dialect(tools=sqlite)
+FILES = ReproducerTools(tools=sqlite)
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Draf
         steps: Sequence[TimelineStep],
         problem: Problem | None = None,
         *,
-        dialect: Dialect = FILES,
+        dialect: ReproducerTools = FILES,
         close_style: CloseStyle = CloseStyle.NONE,
         **evidence: Any,
     ) -> Draft:

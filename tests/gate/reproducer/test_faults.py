@@ -12,7 +12,7 @@ from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import Call, Ticket
 from fencepost.model.history import Operation
 from fencepost.program import network
-from fencepost.storage.base import Dialect
+from fencepost.storage.base import ReproducerTools
 
 pytestmark = pytest.mark.unit
 
@@ -32,7 +32,7 @@ def ack(shop, t):
     return both
 """
 
-REDIS = Dialect(tools=network, url="redis://127.0.0.1:1/0")
+REDIS = ReproducerTools(tools=network, url="redis://127.0.0.1:1/0")
 SIZE = Operation(Call("size"), 2)
 THIRD_EXECUTE = faults.FunctionReturn("execute", 3)
 

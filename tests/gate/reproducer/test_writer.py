@@ -22,7 +22,7 @@ from fencepost.gate.violations.violation import FirstOpens, Listing, OpenOnly
 from fencepost.model.base import Call, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program import network
-from fencepost.storage.base import Dialect
+from fencepost.storage.base import ReproducerTools
 
 CHECK_FILE = '''
 import shelve
@@ -305,7 +305,7 @@ def test_the_environment_is_redirected_before_and_after_the_imports(write, outpu
     (tmp_path / "shop_config.py").write_text(config)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setenv("REDIS_URL", "the real one")
-    dialect = Dialect(tools=network, url="a safe one", environment_lines=("os.environ['REDIS_URL'] = {url}",))
+    dialect = ReproducerTools(tools=network, url="a safe one", environment_lines=("os.environ['REDIS_URL'] = {url}",))
     source = f"import os, shop_config\n{LIST}def size(shop): return {{shop_config.URL, os.environ['REDIS_URL']}}\n"
     assert output_of(write(source, [SIZE], dialect=dialect).lines)[-1] == "actual: {'a safe one'}"
 

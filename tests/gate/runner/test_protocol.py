@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from fencepost.gate.results import Check, Citation, Finding, Reproduction, Result, StateRow, Status
-from fencepost.gate.runner.protocol import Ready, Refusal, TechniqueInfo, decode, encode
+from fencepost.gate.runner.protocol import LoadFailure, Ready, TechniqueInfo, decode, encode
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import SCENARIOS, Stat, Stats
 from tests.gate.report.samples import LOST_UPDATE
@@ -29,7 +29,7 @@ FINDING = Finding(
         Check("replay", "1-of-1", seed=3, variants=("LeaseQueue(jobs=1)",)),
         Result(Status.PASSED),
         Result(Status.FAILED, LOST_UPDATE.message, ["put(2)", "get()"], FINDING),
-        Refusal("two\nlines", ["# why"]),
+        LoadFailure("two\nlines", ["# why"]),
     ],
 )
 def test_a_message_is_one_line_that_decodes_to_an_equal_message(message):

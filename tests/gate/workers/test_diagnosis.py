@@ -8,7 +8,7 @@ from fencepost.findings.diagnostics import Role
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.workers.config import Guarantee
 from fencepost.gate.workers.diagnosis import diagnose
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import (
     JobDuplicated,
@@ -20,7 +20,7 @@ from fencepost.gate.workers.findings import (
 )
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
-from fencepost.gate.workers.records import Disconnected, Exited, Raised, Signaled, Started, Step
+from fencepost.gate.workers.records import Disconnected, Exited, Signaled, Started, Step, UncaughtError
 from fencepost.program.call_sites import CallSite
 from fencepost.program.deployment import ReachedFailpoint
 from fencepost.program.worker_protocol import FailpointReport, WorkerFailpointKind
@@ -80,7 +80,7 @@ def test_a_lost_job():
     startup = [statement(FIRST, f"PRAGMA option_{number}") for number in range(5)]
     records = [*startup, CLAIM, *KILL, statement(SECOND, "SELECT 1"), *job_run(SECOND, "b")]
     pending = [StoredWord("taken", "jobs")]
-    diagnostic = diagnostic_of(JobLost("a"), fault_at(CLAIM, Event.KILLED), records, pending=pending)
+    diagnostic = diagnostic_of(JobLost("a"), fault_at(CLAIM, WorkerEvent.KILLED), records, pending=pending)
 
     assert (diagnostic.kind, diagnostic.trigger) == (Kind.JOB_LOST, Trigger.KILL)
     assert diagnostic.message == "job 'a' is lost if the worker is killed just after executing UPDATE"
@@ -101,7 +101,7 @@ def test_a_lost_job():
 
 def test_the_location_is_that_of_the_paused_thread():
     heartbeat = statement(FIRST, "UPDATE workers SET seen = 1", line=99, thread=77)
-    diagnostic = diagnostic_of(JobLost("a"), fault_at(CLAIM, Event.KILLED), [CLAIM, heartbeat, *KILL])
+    diagnostic = diagnostic_of(JobLost("a"), fault_at(CLAIM, WorkerEvent.KILLED), [CLAIM, heartbeat, *KILL])
     assert diagnostic.location.line == 12
     assert rows(diagnostic)[2:4] == [("worker 1", "1 statement omitted"), ("worker 1", "killed by SIGKILL")]
 
@@ -110,20 +110,20 @@ def test_a_statement_is_located_in_the_library_rather_than_in_the_code_that_star
     starter = (CallSite("/app/manage.py", 5, "main"), CallSite("/venv/bin/worker", 8, "<module>"))
     claim = statement(FIRST, "BLPOP jobs", stack=(CallSite("/venv/site-packages/lib.py", 7, "pop"), *starter))
     other_job = job_run(SECOND, "b", stack=(CallSite("/app/jobs.py", 20, "send"), starter[0]))
-    diagnostic = diagnostic_of(JobLost("a"), fault_at(claim, Event.KILLED), [claim, *KILL, *other_job])
+    diagnostic = diagnostic_of(JobLost("a"), fault_at(claim, WorkerEvent.KILLED), [claim, *KILL, *other_job])
     assert diagnostic.location.function == "pop"
 
 
 def test_a_fault_in_another_job_is_not_attributed_to_the_lost_one():
     step = start(FIRST, "b")
-    diagnostic = diagnostic_of(JobLost("a"), fault_at(step, Event.KILLED), [step, *KILL])
+    diagnostic = diagnostic_of(JobLost("a"), fault_at(step, WorkerEvent.KILLED), [step, *KILL])
     assert diagnostic.message == "job 'a' is lost if the worker is killed while running job 'b'"
 
 
 def test_polling_after_the_fault_is_shown_once():
     polls = [statement(FIRST, "SELECT name FROM jobs")] * 50
     records = [CLAIM, Signaled(FIRST, signal.SIGTERM), *polls, Signaled(FIRST, signal.SIGKILL), Started(SECOND, 0)]
-    diagnostic = diagnostic_of(SlowShutdown(10), fault_at(CLAIM, Event.STOPPED), records)
+    diagnostic = diagnostic_of(SlowShutdown(10), fault_at(CLAIM, WorkerEvent.STOPPED), records)
     assert [text for _, text in rows(diagnostic)[2:]] == [
         "receives SIGTERM",
         "SELECT name FROM jobs",
@@ -139,7 +139,7 @@ def test_polling_after_the_fault_is_shown_once():
 )
 def test_the_help_for_a_stop_depends_on_whether_the_signal_was_handled(status, help_start):
     records = [CLAIM, Signaled(FIRST, signal.SIGTERM), Exited(FIRST, status), Started(SECOND, 0)]
-    diagnostic = diagnostic_of(JobNotReleased("a"), fault_at(CLAIM, Event.STOPPED), records)
+    diagnostic = diagnostic_of(JobNotReleased("a"), fault_at(CLAIM, WorkerEvent.STOPPED), records)
     assert (diagnostic.kind, diagnostic.trigger) == (Kind.JOB_DELAYED, Trigger.SIGNAL)
     assert diagnostic.help.startswith(help_start)
 
@@ -147,7 +147,7 @@ def test_the_help_for_a_stop_depends_on_whether_the_signal_was_handled(status, h
 def test_a_lost_response_in_redis():
     pop = statement(FIRST, "BLPOP jobs 1")
     records = [pop, Disconnected(FIRST), Started(SECOND, 60)]
-    diagnostic = diagnostic_of(JobLost("a"), fault_at(pop, Event.UNANSWERED), records, server=ServerKind.REDIS)
+    diagnostic = diagnostic_of(JobLost("a"), fault_at(pop, WorkerEvent.UNANSWERED), records, server=ServerKind.REDIS)
     assert diagnostic.trigger is Trigger.CONNECTION_LOSS
     assert ("worker 1", "the response is lost") in rows(diagnostic)
     assert "BLMOVE" in diagnostic.help
@@ -156,7 +156,7 @@ def test_a_lost_response_in_redis():
 def test_a_leftover_in_redis_is_a_key():
     done = job_run(FIRST, "a")
     problem = Leftover(StoredWord("data", "processing"))
-    diagnostic = diagnostic_of(problem, fault_at(done[1], Event.KILLED), [*done, *KILL], server=ServerKind.REDIS)
+    diagnostic = diagnostic_of(problem, fault_at(done[1], WorkerEvent.KILLED), [*done, *KILL], server=ServerKind.REDIS)
     assert diagnostic.kind is Kind.LEFTOVER_DATA
     assert diagnostic.difference.actual == "key processing"
 
@@ -198,7 +198,7 @@ def test_a_statement_before_a_gap_in_the_history_is_not_blamed():
 
 
 def test_a_crash_points_to_the_line_that_raised():
-    records = [Started(SECOND, 0), Raised(SECOND, (CallSite("/app/jobs.py", 3, "lock"),)), Exited(SECOND, 1)]
+    records = [Started(SECOND, 0), UncaughtError(SECOND, (CallSite("/app/jobs.py", 3, "lock"),)), Exited(SECOND, 1)]
     diagnostic = diagnostic_of(WorkerCrashed(SECOND, 1, "FileExistsError: pid"), None, records)
     assert (diagnostic.kind, diagnostic.location.line) == (Kind.PROCESS_EXIT, 3)
     assert str(diagnostic.difference) == "worker 2 exits with status 1; expected it to keep running"
@@ -208,5 +208,5 @@ def test_a_crash_points_to_the_line_that_raised():
 def test_a_long_column_list_gives_way_to_the_condition():
     columns = ", ".join(f"jobs.column_{number}" for number in range(20))
     query = statement(FIRST, f"SELECT {columns} FROM jobs WHERE status = 'new'")
-    diagnostic = diagnostic_of(JobLost("a"), fault_at(query, Event.KILLED), [query, *KILL])
+    diagnostic = diagnostic_of(JobLost("a"), fault_at(query, WorkerEvent.KILLED), [query, *KILL])
     assert ("worker 1", "SELECT ... FROM jobs WHERE status = 'new'") in rows(diagnostic)

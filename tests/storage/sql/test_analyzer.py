@@ -8,7 +8,7 @@ import pytest
 from fencepost.storage.sql.analyzer import Analyzer
 from fencepost.storage.sql.catalog import Catalog, Column, Table, UniqueKey
 from fencepost.storage.sql.dialects import SQLITE
-from fencepost.storage.sql.effects import Verb
+from fencepost.storage.sql.effects import ControlVerb
 from tests.storage.sql.shop import CATALOG, integer, shop_analyzer, show, text
 
 pytestmark = pytest.mark.unit
@@ -438,7 +438,7 @@ def test_opaque_in_sqlite(sql):
 
 
 def test_sqlite_takes_the_write_lock_at_begin_immediate():
-    assert understood("begin IMMEDIATE transaction", Analyzer(Catalog(SQLITE, {}))).has(Verb.BEGIN_IMMEDIATE)
+    assert understood("begin IMMEDIATE transaction", Analyzer(Catalog(SQLITE, {}))).has(ControlVerb.BEGIN_IMMEDIATE)
 
 
 def test_sqlglot_is_not_imported_before_the_first_query():

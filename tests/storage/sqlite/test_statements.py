@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from fencepost.storage.sqlite.statements import Kind, classify, with_literals
+from fencepost.storage.sqlite.statements import StatementKind, classify, with_literals
 
 pytestmark = pytest.mark.unit
 
@@ -12,22 +12,22 @@ pytestmark = pytest.mark.unit
 @pytest.mark.parametrize(
     ("sql", "kind"),
     [
-        ("/* COMMIT */ -- DELETE\n select * from t", Kind.READ),
-        ("SELECT 'FROM', last_insert_rowid()", Kind.LOCAL),
-        ("SELECT 1 IN t", Kind.READ),
-        ("WITH a AS (SELECT 1) SELECT * FROM a", Kind.READ),
-        ("WITH a AS (SELECT 1) DELETE FROM t", Kind.MAY_WRITE),
-        ("replace into t values (1)", Kind.WRITE),
-        ("BEGIN DEFERRED TRANSACTION", Kind.LOCAL),
-        ("begin immediate;", Kind.BEGIN_IMMEDIATE),
-        ("END TRANSACTION", Kind.COMMIT),
-        ("ROLLBACK TRANSACTION TO SAVEPOINT a", Kind.LOCAL),
-        ("PRAGMA main.user_version", Kind.READ),
-        ("PRAGMA \"user_version\"('3')", Kind.MAY_WRITE),
-        ("PRAGMA user_version = -1", Kind.MAY_WRITE),
-        ("PRAGMA table_info(t)", Kind.READ),
-        ("PRAGMA", Kind.LOCAL),
-        ("VACUUM", Kind.OPAQUE),
+        ("/* COMMIT */ -- DELETE\n select * from t", StatementKind.READ),
+        ("SELECT 'FROM', last_insert_rowid()", StatementKind.LOCAL),
+        ("SELECT 1 IN t", StatementKind.READ),
+        ("WITH a AS (SELECT 1) SELECT * FROM a", StatementKind.READ),
+        ("WITH a AS (SELECT 1) DELETE FROM t", StatementKind.MAY_WRITE),
+        ("replace into t values (1)", StatementKind.WRITE),
+        ("BEGIN DEFERRED TRANSACTION", StatementKind.LOCAL),
+        ("begin immediate;", StatementKind.BEGIN_IMMEDIATE),
+        ("END TRANSACTION", StatementKind.COMMIT),
+        ("ROLLBACK TRANSACTION TO SAVEPOINT a", StatementKind.LOCAL),
+        ("PRAGMA main.user_version", StatementKind.READ),
+        ("PRAGMA \"user_version\"('3')", StatementKind.MAY_WRITE),
+        ("PRAGMA user_version = -1", StatementKind.MAY_WRITE),
+        ("PRAGMA table_info(t)", StatementKind.READ),
+        ("PRAGMA", StatementKind.LOCAL),
+        ("VACUUM", StatementKind.OPAQUE),
     ],
 )
 def test_the_kind_of_a_statement(sql, kind):

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
 from fencepost.gate.diagnosis.changed_results import ChangedResults
-from fencepost.gate.diagnosis.traced_calls import Step, TracedCall
+from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.engine.observer import PROBING_CLIENT
 from fencepost.gate.reproducer import faults
 from fencepost.gate.violations.problems import AfterClockChange, AfterPowerLoss, NotLinearizable, Problem, WrongResult
@@ -57,7 +57,7 @@ class Conclusion:
     """The line to look at first, and its callers."""
     calls: Sequence[TracedCall] = ()
     """The calls that the timeline must show in detail."""
-    steps: Sequence[Step] = ()
+    steps: Sequence[TracedStep] = ()
     """The steps that the timeline must not leave out. The last one decides to which storage the remedy applies."""
     anomaly: Anomaly | None = None
     """The pattern of a race in SQL, if it calls for a remedy of its own."""

@@ -9,7 +9,7 @@ from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import condition, subject
-from fencepost.gate.diagnosis.traced_calls import Commit, Step, TracedCall
+from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
 from fencepost.gate.violations.problems import OpenFailed, StateProblem, WrongResult
 from fencepost.model.base import LOCKED, Raised
 from fencepost.model.history import INDETERMINATE
@@ -46,7 +46,7 @@ def explain_lock(evidence: Evidence) -> Conclusion | None:
     return None
 
 
-def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: Step) -> Conclusion:
+def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: TracedStep) -> Conclusion:
     """If the holder had no fault and did not raise, whatever else happened in the trial is not needed for the bug."""
     conclusion = conclude(evidence, Kind.LOCK_NOT_RELEASED, holder, predicate, step)
     if holder.faults or not holder.has_succeeded:
@@ -55,7 +55,7 @@ def _unreleased(evidence: Evidence, holder: TracedCall, predicate: str, step: St
     return replace(conclusion, trigger=Trigger.NONE, message=message)
 
 
-def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | None) -> Step | None:
+def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | None) -> TracedStep | None:
     """Return the step at which the holder claimed what the victim tried last, before it raised or hung."""
     if victim is None or victim.has_succeeded or not victim.steps:
         return None
@@ -71,13 +71,13 @@ def _awaited_lock(evidence: Evidence, holder: TracedCall, victim: TracedCall | N
     return None
 
 
-def _was_locked_again(evidence: Evidence, lock: Step) -> bool:
+def _was_locked_again(evidence: Evidence, lock: TracedStep) -> bool:
     """Closing a file releases its lock without a trace, but then a later call can take the lock."""
     later = (step for call in evidence.calls for step in call.steps if step.time_ns > lock.time_ns)
     return lock.is_flock and any(step.impact.acquires == lock.impact.acquires for step in later)
 
 
-def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[TracedCall]) -> Step | None:
+def _lingering_transaction(evidence: Evidence, call: TracedCall, later: list[TracedCall]) -> TracedStep | None:
     """Return the BEGIN of an unfinished transaction, if a later call shows that it is really still open.
 
     The trace alone cannot tell, because closing a connection ends its transaction without any statement.
@@ -157,7 +157,7 @@ def _keeps_its_connection(call: TracedCall) -> bool:
     return not any(fault.trigger in _CLOSES_CONNECTION for _, fault in call.faults)
 
 
-def _retried_writes(call: TracedCall) -> list[Step]:
+def _retried_writes(call: TracedCall) -> list[TracedStep]:
     """Return the writes after the fault that repeat an earlier one: same line, and same table, key or file."""
     fault_ns = call.faults[0][0].time_ns
     retries = []
@@ -177,7 +177,7 @@ def _was_killed_after_return(call: TracedCall) -> bool:
     return fault.trigger is Trigger.KILL and event.time_ns > call.ended_ns and not has_raised and not is_cancelled
 
 
-def conclude(evidence: Evidence, kind: Kind, call: TracedCall, predicate: str, step: Step | None) -> Conclusion:
+def conclude(evidence: Evidence, kind: Kind, call: TracedCall, predicate: str, step: TracedStep | None) -> Conclusion:
     """Return the conclusion that a call does something under the circumstances of the trial, at this step."""
     fault_stack = call.faults[0][0].stack if call.faults else call.error_stack
     return Conclusion(

@@ -12,7 +12,7 @@ from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.traces import Access, Command, FileAction, FileOperation, Statement
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE, Dialect
 from fencepost.storage.sql.summary import Verb, summarize_statements
-from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
+from fencepost.storage.sql.tokens import NotUnderstood, Token, TokenKind, split_statements
 
 SCHEMA = "the schema"
 """Stands for the definitions of all tables."""
@@ -94,7 +94,7 @@ def _impact_of_sql(sql: str, dialect: Dialect) -> Impact:
 
 
 def _impact_of_statement(tokens: list[Token], dialect: Dialect) -> Impact:
-    words = [token.text.upper() if token.kind is not Kind.STRING else "" for token in tokens]
+    words = [token.text.upper() if token.kind is not TokenKind.STRING else "" for token in tokens]
     verb = words[0]
     if verb in _BOUNDARIES:
         is_to_savepoint = "TO" in words
@@ -121,7 +121,7 @@ def _impact_of_query(tokens: list[Token], dialect: Dialect) -> Impact:
     verbs = {access.verb for access in summary.accesses}
     if not verbs or Verb.UNKNOWN in verbs:  # without a table, it may be calling a function
         return Impact(is_unknown=True)
-    is_about_schema = Token(Kind.WORD, "information_schema") in tokens
+    is_about_schema = Token(TokenKind.WORD, "information_schema") in tokens
 
     def tables(*wanted: Verb) -> frozenset[str]:
         names = {access.name.lower() for access in summary.accesses if access.verb in wanted}

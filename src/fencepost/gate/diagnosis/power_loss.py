@@ -9,7 +9,7 @@ from fencepost.findings.kinds import Kind
 from fencepost.findings.traces import Statement
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.faults import conclude
-from fencepost.gate.diagnosis.traced_calls import Step, TracedCall
+from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import AfterPowerLoss
 
@@ -86,14 +86,14 @@ def _last_writer(evidence: Evidence) -> TracedCall:
     return writers[-1] if writers else last
 
 
-def _pragma(evidence: Evidence, pattern: re.Pattern[str]) -> Step | None:
+def _pragma(evidence: Evidence, pattern: re.Pattern[str]) -> TracedStep | None:
     for step in evidence.opening.steps:
         if isinstance(step.access, Statement) and pattern.search(step.access.sql):
             return step
     return None
 
 
-def _exposing_commit(call: TracedCall) -> Step | None:
+def _exposing_commit(call: TracedCall) -> TracedStep | None:
     """Return the last step that replaces a file, since that destroys its old content, or else the first commit."""
     if not call.commits:
         return None

@@ -10,7 +10,7 @@ from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.impacts import SCHEMA, Boundary
 from fencepost.gate.diagnosis.phrases import joined
-from fencepost.gate.diagnosis.traced_calls import Commit, Step, TracedCall
+from fencepost.gate.diagnosis.traced_calls import Commit, TracedCall, TracedStep
 from fencepost.model.base import LOCKED
 from fencepost.program.call_sites import CallStack
 
@@ -20,10 +20,10 @@ class _StaleRead:
     """A call reads something that another call then changes, and continues without reading it again."""
 
     reader: TracedCall
-    read: Step
+    read: TracedStep
     writer: TracedCall
     commit: Commit
-    later_steps: list[Step]
+    later_steps: list[TracedStep]
 
     @property
     def objects(self) -> frozenset[str]:
@@ -158,7 +158,7 @@ class _Rules:
                 for read in sorted(reads, key=lambda step: (step.is_stat, -step.time_ns)):
                     yield _StaleRead(reader, read, writer, commit, reader.steps[len(earlier) :])
 
-    def _stale_writes(self) -> Iterator[tuple[_StaleRead, Step]]:
+    def _stale_writes(self) -> Iterator[tuple[_StaleRead, TracedStep]]:
         """Yield each stale read with each write that follows it, until the call reads the same thing again."""
         for stale in self._stale_reads():
             if not stale.reader.trace.is_complete:
@@ -170,7 +170,7 @@ class _Rules:
                 elif step.impact.reads & stale.objects:
                     break
 
-    def _uncommitted_writes(self) -> Iterator[tuple[_StaleRead, Step]]:
+    def _uncommitted_writes(self) -> Iterator[tuple[_StaleRead, TracedStep]]:
         """Yield each write that comes before the other call's commit, and is committed after it, as in write skew."""
         for stale in self._stale_reads():
             commits = [each for each in stale.reader.commits if each.time_ns > stale.read.time_ns]
@@ -189,7 +189,7 @@ class _Rules:
         subsets = (subset for size in range(len(others) + 1) for subset in combinations(others, size))
         return any(self._counterfactuals.explained_without([lost, *subset]) for subset in subsets)
 
-    def _conclusion(self, kind: Kind, message: str, steps: Sequence[Step], stack: CallStack = ()) -> Conclusion:
+    def _conclusion(self, kind: Kind, message: str, steps: Sequence[TracedStep], stack: CallStack = ()) -> Conclusion:
         """By default, point to the last step, in the function that also runs the first."""
         return Conclusion(
             kind=kind,
@@ -201,14 +201,14 @@ class _Rules:
         )
 
 
-def _anomaly_of(stale: _StaleRead, write: Step) -> Anomaly | None:
+def _anomaly_of(stale: _StaleRead, write: TracedStep) -> Anomaly | None:
     """A row that does not exist yet cannot be locked, so a check before an insert needs another fix."""
     if not (write.impact.inserts and write.impact.writes & stale.objects):
         return None
     return Anomaly.UNHANDLED_REFUSAL if write is stale.reader.failed_step else Anomaly.PREDICATE_WRITE_SKEW
 
 
-def _is_abandoned(stale: _StaleRead, write: Step) -> bool:
+def _is_abandoned(stale: _StaleRead, write: TracedStep) -> bool:
     """Return whether the call took a write back, or started over, as after a failed WATCH or compare-and-set."""
     if write is stale.reader.failed_step:
         return False
@@ -220,12 +220,12 @@ def _is_abandoned(stale: _StaleRead, write: Step) -> bool:
     return is_retried or boundaries[:1] == [Boundary.ROLLBACK]
 
 
-def _object_text(step: Step, name: str) -> str:
+def _object_text(step: TracedStep, name: str) -> str:
     noun = {Statement: "table", Command: "key", FileOperation: "file"}[type(step.access)]
     return name if name == SCHEMA else f"the {noun} {name!r}"
 
 
-def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, ...]:
+def _most_direct_first(candidate: tuple[_StaleRead, TracedStep]) -> tuple[bool, ...]:
     """Prefer a write that raised, and then a write to the very thing that was read.
 
     Among those, the likeliest cause is an ``open`` that replaces what an operation has written.
@@ -235,7 +235,7 @@ def _most_direct_first(candidate: tuple[_StaleRead, Step]) -> tuple[bool, ...]:
     return write is not stale.reader.failed_step, not write.impact.writes & stale.objects, not starts_over
 
 
-def _within_common_function(step: Step, other: Step) -> CallStack:
+def _within_common_function(step: TracedStep, other: TracedStep) -> CallStack:
     """Return the stack of a step without the helpers that the other step does not run in, such as ``_save``.
 
     A race between two steps is a bug of the function that runs both.
@@ -249,7 +249,7 @@ def _within_common_function(step: Step, other: Step) -> CallStack:
     return stack[depth:]
 
 
-def _is_unfinished(writer: TracedCall, commit: Commit, read: Step) -> bool:
+def _is_unfinished(writer: TracedCall, commit: Commit, read: TracedStep) -> bool:
     """Return whether the writer had more to write, after this commit, when the read took place."""
     if commit.step.writes_in_place and read.time_ns < writer.ended_ns:
         return True

@@ -7,7 +7,7 @@ from fencepost.findings.kinds import Kind, Trigger
 from fencepost.findings.remedies import remedy_for
 from fencepost.findings.traces import Command, FileAction, FileOperation, Statement
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
-from fencepost.gate.diagnosis.traced_calls import Step
+from fencepost.gate.diagnosis.traced_calls import TracedStep
 from fencepost.gate.target.target import Target
 from fencepost.gate.violations.problems import CorruptDatabase, ForkBlocked, WrongEffects
 
@@ -95,7 +95,7 @@ def _blames(conclusion: Conclusion, action: FileAction) -> bool:
     return any(isinstance(access, FileOperation) and access.action is action for access in accesses)
 
 
-def _layer_of(steps: Sequence[Step]) -> DataLayer | None:
+def _layer_of(steps: Sequence[TracedStep]) -> DataLayer | None:
     """One target can use several, such as SQLite and plain files, so the last step decides."""
     match steps[-1].access if steps else None:
         case FileOperation():

@@ -6,7 +6,7 @@ from dataclasses import replace
 from fencepost.findings.kinds import Kind, Trigger
 from fencepost.gate.diagnosis.evidence import Conclusion, Evidence
 from fencepost.gate.diagnosis.phrases import condition, joined, subject
-from fencepost.gate.diagnosis.traced_calls import Step, TracedCall
+from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.gate.diagnosis.wrong_effects import explain_effects
 from fencepost.gate.reproducer.faults import ENDINGS
 from fencepost.gate.violations.problems import (
@@ -202,7 +202,7 @@ def _race_stack(evidence: Evidence) -> CallStack:
     return _last_stack(writers[0]) if writers else ()
 
 
-def _after_being_overtaken(call: TracedCall, race: list[TracedCall]) -> list[Step]:
+def _after_being_overtaken(call: TracedCall, race: list[TracedCall]) -> list[TracedStep]:
     """Return the steps that a call made after another actor had used the storage in the middle of it."""
     others_ns = [step.time_ns for other in race if other.actor != call.actor for step in other.own_steps]
     overtaken_ns = min((time_ns for time_ns in others_ns if time_ns > call.trace.started_ns), default=math.inf)
@@ -211,7 +211,7 @@ def _after_being_overtaken(call: TracedCall, race: list[TracedCall]) -> list[Ste
 
 def _last_stack(call: TracedCall | None) -> CallStack:
     """Return the stack of a call's last write, or else of its last read, or else of any last step."""
-    steps: list[Step] = call.own_steps if call else []
+    steps: list[TracedStep] = call.own_steps if call else []
     candidates = (
         [step for step in steps if step.impact.writes] or [step for step in steps if step.impact.reads] or steps
     )

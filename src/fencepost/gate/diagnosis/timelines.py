@@ -17,7 +17,7 @@ from fencepost.gate.diagnosis.counterfactuals import Counterfactuals
 from fencepost.gate.diagnosis.evidence import Conclusion, Episode, Evidence
 from fencepost.gate.diagnosis.impacts import Boundary
 from fencepost.gate.diagnosis.phrases import outcome, without_scratch_path
-from fencepost.gate.diagnosis.traced_calls import Step, TracedCall
+from fencepost.gate.diagnosis.traced_calls import TracedCall, TracedStep
 from fencepost.model.base import WAIT, Raised, Ticket
 from fencepost.model.history import INDETERMINATE, Operation
 
@@ -199,13 +199,13 @@ class _Builder:
                 timed.append((run[0].time_ns, Entry(Role.NOTE, f"{len(run)} more steps", call.actor)))
         return timed
 
-    def _access_entry(self, call: TracedCall, step: Step) -> Entry:
+    def _access_entry(self, call: TracedCall, step: TracedStep) -> Entry:
         text = access_text(step.access)
         if _is_polling(step):
             text += " (repeatedly)"
         return Entry(Role.ACCESS, text, call.actor, self._locator.locate(step.event.stack))
 
-    def _informative_steps(self, call: TracedCall) -> list[Step]:
+    def _informative_steps(self, call: TracedCall) -> list[TracedStep]:
         """Leave out ``open`` unless it matters, and a ``stat`` that only precedes the opening of the same file."""
         open_matters = self._opens_race or any(step.in_open and step in self._key_steps for step in call.steps)
         steps = call.steps if open_matters else call.own_steps
@@ -216,7 +216,7 @@ class _Builder:
                 informative.append(step)
         return informative
 
-    def _choose_steps(self, call: TracedCall, steps: Sequence[Step]) -> set[Step]:
+    def _choose_steps(self, call: TracedCall, steps: Sequence[TracedStep]) -> set[TracedStep]:
         """Choose the steps that are evidence, and then those closest to them, to a fault, or to the call's end."""
         anchors = [index for index, step in enumerate(steps) if step in self._key_steps]
         anchors += [index for index, step in enumerate(steps) if step.event.stack == self._stack][:1]
@@ -252,6 +252,6 @@ def _next_request_ns(call: TracedCall, event: Event) -> int:
     return request[-1].time_ns if request else event.time_ns
 
 
-def _is_polling(step: Step) -> bool:
+def _is_polling(step: TracedStep) -> bool:
     # A few repetitions of a statement say nothing, because SQLite reports it again for each of its triggers.
     return step.event.repeats >= (MIN_REPEATS_OF_POLLING if isinstance(step.access, Statement) else 1)

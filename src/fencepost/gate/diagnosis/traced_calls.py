@@ -24,7 +24,7 @@ _WRITES_IN_PLACE = (FileAction.OVERWRITE, FileAction.UPDATE, FileAction.APPEND)
 
 
 @dataclass(frozen=True, eq=False)
-class Step:
+class TracedStep:
     """An access of a call."""
 
     event: Event
@@ -55,7 +55,7 @@ class Step:
 class Commit:
     """The step at which writes became visible to other clients: a COMMIT, or a write outside of any transaction."""
 
-    step: Step
+    step: TracedStep
     writes: frozenset[str]
 
     @property
@@ -79,7 +79,7 @@ class TracedCall:
     def name(self) -> str:
         return f"{self.operation.call.function}()"
 
-    def name_at(self, step: Step) -> str:
+    def name_at(self, step: TracedStep) -> str:
         """Name the function that executes one of the steps."""
         return "open()" if step.in_open else self.name
 
@@ -94,7 +94,7 @@ class TracedCall:
         return math.inf if self.trace.ended_ns is None else self.trace.ended_ns
 
     @cached_property
-    def steps(self) -> list[Step]:
+    def steps(self) -> list[TracedStep]:
         steps = []
         in_transaction = False
         outermost_savepoint = None  # the savepoint that stands in for BEGIN, if one does
@@ -110,11 +110,11 @@ class TracedCall:
                 impact = replace(impact, boundary=Boundary.COMMIT)
             if impact.boundary:
                 in_transaction = impact.boundary is Boundary.BEGIN
-            steps.append(Step(event, event.what, impact, self.is_in_open(event)))
+            steps.append(TracedStep(event, event.what, impact, self.is_in_open(event)))
         return steps
 
     @cached_property
-    def own_steps(self) -> list[Step]:
+    def own_steps(self) -> list[TracedStep]:
         """The steps of the operation itself, or those of ``open`` if the call got no further."""
         return self.steps if self.stopped_in_open else [step for step in self.steps if not step.in_open]
 
@@ -160,7 +160,7 @@ class TracedCall:
         return self._event_of(Milestone.PREEMPTED)
 
     @cached_property
-    def failed_step(self) -> Step | None:
+    def failed_step(self) -> TracedStep | None:
         """The last step on the line that raised the call's error."""
         if not isinstance(self.operation.result, Raised) or not self.error_stack:
             return None
@@ -203,7 +203,7 @@ class TracedCall:
         return commits
 
     @property
-    def open_transaction(self) -> Step | None:
+    def open_transaction(self) -> TracedStep | None:
         """The BEGIN of a transaction that the call has not ended."""
         boundaries = [step for step in self._successful_steps if step.impact.boundary]
         if self.trace.is_complete and boundaries and boundaries[-1].impact.boundary is Boundary.BEGIN:
@@ -211,7 +211,7 @@ class TracedCall:
         return None
 
     @property
-    def held_locks(self) -> dict[str, Step]:
+    def held_locks(self) -> dict[str, TracedStep]:
         """The step that claimed each file or key that the call is not known to have released."""
         held = {}
         for step in self._successful_steps:
@@ -222,7 +222,7 @@ class TracedCall:
         return held if self.trace.is_complete else {}
 
     @property
-    def _successful_steps(self) -> list[Step]:
+    def _successful_steps(self) -> list[TracedStep]:
         # The line of a ``with open(...)`` also raises if the file was opened, and only the flush at its end fails.
         return [step for step in self.steps if step is not self.failed_step or step.writes_in_place]
 

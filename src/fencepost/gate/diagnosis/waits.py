@@ -4,7 +4,7 @@ from fencepost.findings.traces import Command, Statement
 from fencepost.gate.diagnosis.evidence import Evidence
 from fencepost.gate.diagnosis.phrases import subject, without_scratch_path
 from fencepost.gate.diagnosis.timelines import access_text
-from fencepost.gate.diagnosis.traced_calls import Step
+from fencepost.gate.diagnosis.traced_calls import TracedStep
 from fencepost.gate.violations.problems import CallHangs
 
 LOOP_STEPS = 8  # a loop that polls is no longer than this
@@ -25,11 +25,11 @@ def notes_on_wait(evidence: Evidence) -> list[str]:
     return [f"{subject(stuck)} {_wait_text(attempts[0])}"]
 
 
-def _rounds(step: Step, steps: list[Step]) -> int:
+def _rounds(step: TracedStep, steps: list[TracedStep]) -> int:
     return sum(1 + other.event.repeats for other in steps if other.event.stack == step.event.stack)
 
 
-def _wait_text(step: Step) -> str:
+def _wait_text(step: TracedStep) -> str:
     lock = step.impact.awaits or step.impact.acquires
     if lock is None or isinstance(step.access, Statement):
         return f"keeps repeating: {access_text(step.access)}"

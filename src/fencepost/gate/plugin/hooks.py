@@ -16,7 +16,7 @@ from fencepost.base.pytest_private import suppress_interrupt_banner
 from fencepost.findings.display import Display, Progress
 from fencepost.gate.plugin import known
 from fencepost.gate.plugin.collection import CheckItem, TargetFile, let_keywords_match_paths, target_files
-from fencepost.gate.plugin.scheduler import Scheduler
+from fencepost.gate.plugin.scheduler import CheckScheduler
 from fencepost.gate.plugin.settings import GateSettings
 from fencepost.gate.report import messages, terminal
 from fencepost.gate.report.issue import issue_lines
@@ -97,7 +97,7 @@ class GatePlugin:
         if session.config.option.collectonly:
             return None  # leave that to pytest's own loop
 
-        scheduler = Scheduler(items, self._settings.previous_failures)
+        scheduler = CheckScheduler(items, self._settings.previous_failures)
         for item in self._run_in_pool([scheduler.execute_next] * len(items), self._progress):
             self._record(item)
             if session.shouldfail:  # -x or --maxfail

@@ -20,7 +20,7 @@ class Schedulable(Protocol):
 ItemT = TypeVar("ItemT", bound=Schedulable)
 
 
-class Scheduler(Generic[ItemT]):
+class CheckScheduler(Generic[ItemT]):
     """Hands out checks so that a failure shows up early.
 
     The checks that failed in the previous run come first. After that, the files take turns, so that a bug in the last

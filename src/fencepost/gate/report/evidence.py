@@ -10,7 +10,7 @@ from fencepost.gate.report.grouping import Group
 
 
 @dataclass(frozen=True)
-class Evidence:
+class EvidenceFiles:
     directory: Path
     technique: str
     """The technique that left the files in this state."""
@@ -25,7 +25,7 @@ class Evidence:
             path.write_bytes(content)
 
 
-def collect_evidence(groups: Iterable[Group], results: Path) -> dict[Group, Evidence]:
+def collect_evidence(groups: Iterable[Group], results: Path) -> dict[Group, EvidenceFiles]:
     """Return the files of each bug that has any, each in a directory of its own within ``results``."""
     evidence = {}
     uses: Counter[str] = Counter()
@@ -37,6 +37,6 @@ def collect_evidence(groups: Iterable[Group], results: Path) -> dict[Group, Evid
                 name = f"disk-{file}-{outcome.check.technique}"
                 uses[name] += 1
                 suffix = f"-{uses[name]}" if uses[name] > 1 else ""
-                evidence[group] = Evidence(results / f"{name}{suffix}", outcome.check.technique, finding.files)
+                evidence[group] = EvidenceFiles(results / f"{name}{suffix}", outcome.check.technique, finding.files)
                 break
     return evidence

@@ -6,7 +6,7 @@ from functools import cached_property
 from pathlib import Path
 
 from fencepost.findings.reproducer_files import ReproducerFile
-from fencepost.gate.report.evidence import Evidence, collect_evidence
+from fencepost.gate.report.evidence import EvidenceFiles, collect_evidence
 from fencepost.gate.report.grouping import Group, group_problems
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.reproducers import reproducer_files
@@ -50,5 +50,5 @@ class Run:
         return reproducer_files(self.groups, self.directory)
 
     @cached_property
-    def evidence(self) -> dict[Group, Evidence]:
+    def evidence(self) -> dict[Group, EvidenceFiles]:
         return collect_evidence(self.groups, self.directory)

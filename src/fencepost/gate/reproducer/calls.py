@@ -20,7 +20,7 @@ from fencepost.model.base import CLOSE, EXIT, LOCKED, WAIT, Call, Raised, Ticket
 from fencepost.model.generated import Places, masked
 from fencepost.model.history import INDETERMINATE, Operation
 from fencepost.program.django_connections import django_connection_of
-from fencepost.storage.base import Dialect
+from fencepost.storage.base import ReproducerTools
 
 ANYIO_SCOPE_OPTION = "scope=anyio.CancelScope"
 """The argument that makes the tool ``cancelled`` use a cancel scope of AnyIO instead of ``Task.cancel``."""
@@ -33,7 +33,7 @@ MAX_PRINTED_EXPRESSION = 40  # a longer one gets a statement of its own, or the 
 
 
 @dataclass(frozen=True, kw_only=True)
-class Display:
+class OutcomeDisplay:
     """How a program shows the outcome of a call."""
 
     prints: bool = False
@@ -68,7 +68,7 @@ class CallWriter:
         self,
         check_file: CheckFile,
         names: Names,
-        dialect: Dialect,
+        dialect: ReproducerTools,
         *,
         is_inferred: bool,
         close_style: CloseStyle,
@@ -138,7 +138,7 @@ class CallWriter:
         self.outcomes.append(Thrown(UNCAUGHT, (error.error,)))
         return [with_comment(line, self._describe(error))]
 
-    def call(self, call: Call, result: object, client: int, display: Display) -> list[str]:
+    def call(self, call: Call, result: object, client: int, display: OutcomeDisplay) -> list[str]:
         """Run a call, or one of the special ones: a cancelled call, ``CLOSE``, ``EXIT`` or ``WAIT``."""
         if isinstance(call, CancelledCall) and result is INDETERMINATE:
             return self._cancelled_call(call, client)
@@ -194,7 +194,7 @@ class CallWriter:
         result = self.names.variable("result")
         return [f"{result}, {ticket_name} = {expression}"], result
 
-    def _raising(self, line: str, error: Raised, label: str, display: Display) -> list[str]:
+    def _raising(self, line: str, error: Raised, label: str, display: OutcomeDisplay) -> list[str]:
         if display.propagates:
             return self.fail(line, error)
         self.outcomes.append(Thrown(label, () if display.any_error else (error.error,)))
@@ -211,7 +211,7 @@ class CallWriter:
 
     def _cancelled_call(self, call: CancelledCall, client: int) -> list[str]:
         name = self.names.variable(f"cancelled_{call.function}")
-        task = define_function(name, suppressing_errors(self.call(call.plain, INDETERMINATE, client, Display())))
+        task = define_function(name, suppressing_errors(self.call(call.plain, INDETERMINATE, client, OutcomeDisplay())))
         arguments = [name, *map(str, call.cancellation.moments)]
         if uses_anyio():
             arguments.append(ANYIO_SCOPE_OPTION)

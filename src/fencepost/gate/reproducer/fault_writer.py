@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from string import ascii_lowercase, ascii_uppercase
 
-from fencepost.gate.reproducer.calls import CallWriter, Display
-from fencepost.gate.reproducer.handles import Handles
+from fencepost.gate.reproducer.calls import CallWriter, OutcomeDisplay
+from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.lines import awaits, define_function, finally_running
 from fencepost.gate.violations.timeline import FaultEvent
 from fencepost.model.base import WAIT, Call, Ticket
@@ -39,7 +39,7 @@ class FaultWriter:
     def __init__(
         self,
         calls: CallWriter,
-        handles: Handles,
+        handles: HandleWriter,
         event: FaultEvent,
         sequel: Sequel,
         *,
@@ -63,10 +63,10 @@ class FaultWriter:
         self._calls_by_client: dict[int, list[list[str]]] = {event.operation.client: []}
         for rival in event.rivals:
             letter = ascii_uppercase[max(rival.client, 1)]  # a thread or a task shares the client of the call
-            lines = self._call(rival, Display(prints=True, actor=letter))
+            lines = self._call(rival, OutcomeDisplay(prints=True, actor=letter))
             self.rival_lines += lines
             self._calls_by_client.setdefault(rival.client, []).append(lines)
-        display = Display(
+        display = OutcomeDisplay(
             prints=True, actor="A" if event.rivals else "", is_wrong=is_wrong, any_error=not (is_wrong or event.rivals)
         )
         self.call_lines = self._call(event.operation, display)
@@ -85,7 +85,7 @@ class FaultWriter:
         self._event = event
         self._remarks = remarks
 
-    def _call(self, operation: Operation, display: Display) -> list[str]:
+    def _call(self, operation: Operation, display: OutcomeDisplay) -> list[str]:
         """Return the lines for a call, which pass its ticket on if a later step needs it."""
         call = operation.call
         if call.ticket is None or call.ticket not in self._sequel.tickets:
@@ -191,7 +191,7 @@ class FaultWriter:
         """Call ``forked``, if the check file defines it, as a child process must before it uses a handle."""
         if not self.calls.check_file.defines("forked"):
             return []
-        return self.calls.call(Call("forked"), INDETERMINATE, 0, Display())
+        return self.calls.call(Call("forked"), INDETERMINATE, 0, OutcomeDisplay())
 
 
 def with_own_handle(calls: CallWriter, lines: Sequence[str], client: int) -> list[str]:

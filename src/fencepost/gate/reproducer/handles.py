@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from fencepost.gate.reproducer.calls import CallWriter
 
 
-class Handles:
+class HandleWriter:
     """Opens and closes handles where the check did. The methods return lines, and note their effect.
 
     A trial starts on a storage that was opened once before, unless ``is_new_storage``.

@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from fencepost.gate.reproducer.calls import CallWriter, Display
+from fencepost.gate.reproducer.calls import CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool, in_own_loop_if_needed
 from fencepost.gate.reproducer.faults import Scheduled
-from fencepost.gate.reproducer.handles import Handles
+from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.in_turns import EXPLANATION, call_of_in_turns, turn_argument, watchers_for
 from fencepost.gate.reproducer.lines import define_function, paragraphs
 from fencepost.gate.reproducer.names import letter_of
@@ -43,7 +43,7 @@ class _Process:
     has_handle: bool = False
 
 
-class _OpenHandle(Handles):
+class _OpenHandle(HandleWriter):
     """The handle of the process in which a fault is written. It must stay open, since it may hold the lock."""
 
     def open(self, clients: object) -> list[str]:  # noqa: ARG002 - there is only one
@@ -87,7 +87,9 @@ class HolderWriter:
             self._add_turn(self._processes[operation.client], SIGKILL)
             return
         process = self._process_of(operation.client) if function == WAIT else self._opened(operation.client)
-        display = Display(prints=True, actor=process.letter, is_wrong=is_last and isinstance(self._symptom, WrongCall))
+        display = OutcomeDisplay(
+            prints=True, actor=process.letter, is_wrong=is_last and isinstance(self._symptom, WrongCall)
+        )
         self._add_call(process, [*self._expectation(is_last=is_last), *self._call_lines(operation, display)])
         self._finish_call(
             process, f"{operation.call.arguments[0]:g} s pass" if function == WAIT else str(operation.call)
@@ -121,7 +123,7 @@ class HolderWriter:
         for operation in operations:
             process = self._processes[operation.client]
             expectation = self._expectation(is_last=is_last and operation is event.operation)
-            lines = self._call_lines(operation, Display(prints=True, actor=process.letter))
+            lines = self._call_lines(operation, OutcomeDisplay(prints=True, actor=process.letter))
             self._add_call(process, [*expectation, *lines])
         for turn in turns:
             process = self._processes[turn.actor]
@@ -133,7 +135,7 @@ class HolderWriter:
             else:  # only the last call of an actor uses the storage
                 self._pause_in_call(process, turn.point, f"up to {turn.request}")
 
-    def _call_lines(self, operation: Operation, display: Display) -> list[str]:
+    def _call_lines(self, operation: Operation, display: OutcomeDisplay) -> list[str]:
         return self._calls.call(operation.call, operation.result, operation.client, display)
 
     def _expectation(self, *, is_last: bool) -> list[str]:

@@ -8,7 +8,7 @@ from fencepost.gate.reproducer.lines import indented
 from fencepost.program.file_calls import FileVerb
 from fencepost.program.file_patch import file_operations
 from fencepost.program.turns import COMMIT, STATEMENT, in_turns
-from fencepost.storage.base import Dialect
+from fencepost.storage.base import ReproducerTools
 
 EXPLANATION = "Let the processes take turns. Each runs up to, but not including, the point that is named."
 COMMENT_WIDTH = 60
@@ -30,7 +30,7 @@ def turn_argument(function: str, point: str, comment: str) -> str:
     return f"{line}  # {shorten(one_line(comment), COMMENT_WIDTH)}" if comment else line
 
 
-def watchers_for(point_names: set[str], dialect: Dialect) -> list[Tool]:
+def watchers_for(point_names: set[str], dialect: ReproducerTools) -> list[Tool]:
     """Return the tools with which ``in_turns`` sees the points of these names."""
     watchers = [dialect.tools.statements] if STATEMENT in point_names else []
     if COMMIT in point_names:

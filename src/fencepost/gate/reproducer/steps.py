@@ -4,11 +4,11 @@ from collections.abc import Sequence
 from itertools import takewhile
 
 from fencepost.base.text import counted, shorten
-from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, Display
+from fencepost.gate.reproducer.calls import MAX_COMMENT_WIDTH, CallWriter, OutcomeDisplay
 from fencepost.gate.reproducer.expectation import ACTUAL, Ending
 from fencepost.gate.reproducer.fault_writer import FaultWriter, Sequel, Tool
 from fencepost.gate.reproducer.faults import IN_CHILD_PROCESSES, TaskCancelled
-from fencepost.gate.reproducer.handles import Handles
+from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.inliner import Expression, synchronous_call
 from fencepost.gate.reproducer.lines import awaits, finally_running
 from fencepost.gate.reproducer.symptoms import (
@@ -88,7 +88,7 @@ class StepWriter:
     """Writes the body of one program. ``file_name`` is what the program calls the file that ``open`` receives."""
 
     def __init__(
-        self, calls: CallWriter, handles: Handles, symptom: Symptom, file_name: str, *, is_past_fault: bool = False
+        self, calls: CallWriter, handles: HandleWriter, symptom: Symptom, file_name: str, *, is_past_fault: bool = False
     ) -> None:
         self.tools: list[Tool] = []
         self.may_block = False
@@ -128,7 +128,7 @@ class StepWriter:
     def operation(self, operation: Operation, *, is_last: bool = False) -> list[str]:
         """Return the lines for a call without a fault, on a handle that is open."""
         is_wrong = is_last and isinstance(self._symptom, WrongCall)
-        display = Display(prints=self._is_past_fault or is_last, is_wrong=is_wrong, propagates=is_wrong)
+        display = OutcomeDisplay(prints=self._is_past_fault or is_last, is_wrong=is_wrong, propagates=is_wrong)
         lines = self._calls.call(operation.call, operation.result, operation.client, display)
         lines = self._calls.as_client(operation.client, lines)
         return [*self._expectation(), *lines] if is_last else lines

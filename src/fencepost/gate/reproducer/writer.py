@@ -7,12 +7,12 @@ from pathlib import Path
 from fencepost.base.notices import post_internal_error
 from fencepost.base.text import one_line
 from fencepost.findings.formatting import escaped_for_triple_quotes
-from fencepost.gate.reproducer.calls import Display
+from fencepost.gate.reproducer.calls import OutcomeDisplay
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import ACTUAL, UNCAUGHT, Thrown
 from fencepost.gate.reproducer.fault_writer import in_own_loop_if_needed, with_own_handle
 from fencepost.gate.reproducer.frame import Frame, import_roots
-from fencepost.gate.reproducer.handles import Handles
+from fencepost.gate.reproducer.handles import HandleWriter
 from fencepost.gate.reproducer.holders import HolderWriter
 from fencepost.gate.reproducer.imports import sorted_imports
 from fencepost.gate.reproducer.lines import (
@@ -84,7 +84,7 @@ def _write(violation: Violation, target: Target, *, is_new_storage: bool) -> Dra
 
 def _in_one_process(frame: Frame, steps: Sequence[Step], *, is_new_storage: bool) -> Draft:
     """Run all calls in this process, or in its forks."""
-    handles = Handles(frame.calls, is_new_storage=is_new_storage)
+    handles = HandleWriter(frame.calls, is_new_storage=is_new_storage)
     writer = StepWriter(frame.calls, handles, frame.symptom, frame.file_name)
     body = []
     if frame.dialect.after_open:
@@ -108,7 +108,7 @@ def _after_power_loss(
     preparation = ["", *restoring_lines(operations_in(earlier), restored)]
     probes = operations_in(later)
     preparation += frame.calls.assign_tickets(restored.tickets, used_by=probes)
-    handles = Handles(frame.calls, is_new_storage=True)
+    handles = HandleWriter(frame.calls, is_new_storage=True)
     writer = StepWriter(frame.calls, handles, frame.symptom, frame.file_name, is_past_fault=True)
     match frame.symptom:
         case FailedOpen(error):
@@ -148,7 +148,7 @@ def _racing_first_opens(frame: Frame, first: Operation, second: Operation) -> Dr
     names = [frame.names.variable("process_a"), frame.names.variable("process_b")]
     body = []
     for client, operation in enumerate((first, second)):
-        call = frame.calls.call(operation.call, INDETERMINATE, client, Display())
+        call = frame.calls.call(operation.call, INDETERMINATE, client, OutcomeDisplay())
         body += in_own_loop_if_needed(define_function(names[client], with_own_handle(frame.calls, call, client)))
     body += [
         *frame.calls.expect("no exception"),
@@ -162,7 +162,7 @@ def _racing_first_opens(frame: Frame, first: Operation, second: Operation) -> Dr
 
 def _across_versions(frame: Frame, steps: Sequence[Step], versions: Sequence[str]) -> Draft:
     """Let each client be a separate interpreter, with the packages in its directory of ``versions``."""
-    writer = StepWriter(frame.calls, Handles(frame.calls, is_new_storage=False), frame.symptom, frame.file_name)
+    writer = StepWriter(frame.calls, HandleWriter(frame.calls, is_new_storage=False), frame.symptom, frame.file_name)
     operations = [step for step in steps if isinstance(step, Operation)]
     interpreters = [frame.names.variable(name) for name in VERSION_NAMES]
     calls = []

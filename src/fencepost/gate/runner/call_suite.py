@@ -21,7 +21,7 @@ from fencepost.gate.inference.unobserved import unobserved_data_warnings
 from fencepost.gate.registry import checks_in_order, techniques_for
 from fencepost.gate.report import endings
 from fencepost.gate.results import Check, Result, Status, Variants
-from fencepost.gate.runner.check_job import CheckJob, Report
+from fencepost.gate.runner.check_job import CheckJob, CheckReport
 from fencepost.gate.runner.child import Hang
 from fencepost.gate.runner.confirmation import Confirmer
 from fencepost.gate.runner.protocol import Ready, TechniqueInfo
@@ -158,17 +158,17 @@ class CallSuite(Suite):
 
     # One check
 
-    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> Report:
+    def _run(self, function: CheckFunction, profile: Profile, check: Check) -> CheckReport:
         exploration = self._exploration(check.variants)
         if isinstance(self._target.model, InferredModel | LockModel):
             self._target.model.baseline.restart_if_dead()
         try:
             _prepare_for_fork(exploration, profile, check)
         except ConfigError as error:
-            return Report(Result.from_config_error(error))
+            return CheckReport(Result.from_config_error(error))
         except Exception as error:  # noqa: BLE001 - the user's model can raise anything
             post_internal_error(error, f"while exploring {self._target.name}")
-            return Report(endings.exploration_failed(error, self._target))
+            return CheckReport(endings.exploration_failed(error, self._target))
 
         started = time.monotonic()
         ending = self._supervise(function, profile, check, exploration)
@@ -194,7 +194,7 @@ class CallSuite(Suite):
 
     def _supervise(
         self, function: CheckFunction, profile: Profile, check: Check, exploration: Exploration
-    ) -> Report | Hang | Exit | Killed:
+    ) -> CheckReport | Hang | Exit | Killed:
         def run_on_solution(context: CheckContext) -> None:
             if check.solution and isinstance(context.target, Exercise):
                 context.target.solution = Path(check.solution)  # this runs in the child, so later checks are unaffected
@@ -213,19 +213,19 @@ class CallSuite(Suite):
         try:
             return self._supervisor.run(job, limits)
         except Exception as error:  # noqa: BLE001 - a bug in Fencepost must not crash the runner
-            return Report(reporting_failed(error, check, self._target.name))
+            return CheckReport(reporting_failed(error, check, self._target.name))
 
-    def _report_of(self, ending: Report | Hang | Exit | Killed, check: Check) -> Report:
+    def _report_of(self, ending: CheckReport | Hang | Exit | Killed, check: Check) -> CheckReport:
         match ending:
-            case Report():
+            case CheckReport():
                 return ending
             case Hang(activity, draft, stats, diagnostic):
                 diagnostic = diagnostic or endings.unexplained_hang(activity.call, check)
-                return Report(replace(endings.fatal_call(diagnostic, self._target, check), stats=stats), draft)
+                return CheckReport(replace(endings.fatal_call(diagnostic, self._target, check), stats=stats), draft)
             case Exit(activity):
-                return Report(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
+                return CheckReport(endings.fatal_call(endings.unexplained_exit(activity.call), self._target, check))
             case Killed(seconds):
-                return Report(endings.killed_at_limit(seconds))
+                return CheckReport(endings.killed_at_limit(seconds))
 
 
 def _open_and_close(context: CheckContext) -> None:

@@ -1,4 +1,4 @@
-"""Runs a technique in the process of a check, and turns its return or its exception into a ``Report``."""
+"""Runs a technique in the process of a check, and turns its return or its exception into a ``CheckReport``."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
@@ -32,7 +32,7 @@ from fencepost.storage.interception.tracing import record_hang
 
 
 @dataclass(frozen=True)
-class Report:
+class CheckReport:
     """The result of a check. If it has a reproducer, that is still a draft, which the runner completes."""
 
     result: Result
@@ -40,7 +40,7 @@ class Report:
 
 
 @dataclass(kw_only=True)
-class CheckJob(Job[Report]):
+class CheckJob(Job[CheckReport]):
     """Runs one check by calling ``function``. The check can pass only if the function returns."""
 
     function: Callable[[CheckContext], None]
@@ -57,7 +57,7 @@ class CheckJob(Job[Report]):
     _technique_stats: Stats = field(default_factory=Stats, init=False)
     """The stats of the first context, which are the ones to report even after that switch."""
 
-    def run(self, workspace: Workspace) -> Report:
+    def run(self, workspace: Workspace) -> CheckReport:
         check = self.check
         context = CheckContext(
             exploration=self.exploration,
@@ -82,7 +82,7 @@ class CheckJob(Job[Report]):
         workspace.exit_if_stray_fork()
         _count_uncompared_effects(context)
 
-        report = Report(_result_of_return(context)) if error is None else self._report_error(context, error)
+        report = CheckReport(_result_of_return(context)) if error is None else self._report_error(context, error)
         coverage = context.coverage
         result = replace(
             report.result, stats=coverage.stats, disturbed=sorted(coverage.disturbed), explored=coverage.explored
@@ -107,28 +107,28 @@ class CheckJob(Job[Report]):
         violation = Violation(problem, steps=steps, layout=session.layout)
         return diagnose(violation, target), self._draft(violation) if call_log.is_reproducible else None
 
-    def _report_error(self, context: CheckContext, error: BaseException) -> Report:
+    def _report_error(self, context: CheckContext, error: BaseException) -> CheckReport:
         check = self.check
         if isinstance(error, Unsupported):
-            return Report(endings.skipped(error))
+            return CheckReport(endings.skipped(error))
         if isinstance(error, ConfigError):
-            return Report(Result.from_config_error(error))
+            return CheckReport(Result.from_config_error(error))
         if not isinstance(error, Exception | DeadlineExceeded):  # such as SystemExit
             diagnostic, draft = self._explain_unfinished(ProcessExited(type(error).__name__, raising_stack(error)))
-            return Report(endings.fatal_call(diagnostic, context.target, check), draft)
+            return CheckReport(endings.fatal_call(diagnostic, context.target, check), draft)
         if _is_genuine_violation(error, context.deadline):
             report = self._report_violation(error)
             return self._simpler_report(context, error) or report
 
         # ``DeadlineExceeded`` can interrupt any line, so an exception that follows it also counts as a timeout.
         if isinstance(error, DeadlineExceeded) or context.deadline.was_raised:
-            return self._report_masked_violation(context, error) or Report(endings.timed_out(context.coverage))
+            return self._report_masked_violation(context, error) or CheckReport(endings.timed_out(context.coverage))
 
         post_internal_error(error, f"in {check.name} of {context.target.name}, seed {check.seed}")
-        fallback = Report(Result(Status.ERROR, endings.describe_error(error)))
+        fallback = CheckReport(Result(Status.ERROR, endings.describe_error(error)))
         return self._report_masked_violation(context, error) or fallback
 
-    def _report_masked_violation(self, context: CheckContext, error: BaseException) -> Report | None:
+    def _report_masked_violation(self, context: CheckContext, error: BaseException) -> CheckReport | None:
         """Report the violation that was being handled when ``error`` was raised, if there is one.
 
         The violation still counts if shrinking or cleanup then failed or ran out of time. It is not simplified, because
@@ -139,7 +139,7 @@ class CheckJob(Job[Report]):
                 return self._report_violation(cause)
         return None
 
-    def _simpler_report(self, context: CheckContext, violation: Violation) -> Report | None:
+    def _simpler_report(self, context: CheckContext, violation: Violation) -> CheckReport | None:
         """Look for a reproducer that needs no fault, or else for one that does not depend on timing."""
         if self.profile.only_warns or violation.framework:
             return None
@@ -158,12 +158,12 @@ class CheckJob(Job[Report]):
             return self._report_violation(simpler, without_fault=needs_no_fault)
         return None
 
-    def _report_violation(self, violation: Violation, *, without_fault: bool = False) -> Report:
+    def _report_violation(self, violation: Violation, *, without_fault: bool = False) -> CheckReport:
         target = self.exploration.target
         result = result_of_violation(
             violation, target, self.check, without_fault=without_fault, depends_on_timing=self.profile.depends_on_timing
         )
-        return Report(result, self._draft(violation))
+        return CheckReport(result, self._draft(violation))
 
     def _draft(self, violation: Violation) -> Draft:
         target = self.exploration.target

@@ -21,7 +21,7 @@ from fencepost.base.text import one_line
 from fencepost.gate.report import messages
 from fencepost.gate.results import Check, Result
 from fencepost.gate.runner import protocol
-from fencepost.gate.runner.protocol import Message, MessageT, Ready, Refusal
+from fencepost.gate.runner.protocol import LoadFailure, Message, MessageT, Ready
 from fencepost.gate.settings import RunSettings
 from fencepost.program.processes import signal_process_group
 from fencepost.storage.guard.policy import Policy
@@ -160,7 +160,7 @@ class Runner:
             self._exit_reason = ConfigError(one_line(refused_connections[0]))
         elif line is not None:
             response = protocol.decode(line)
-            if not isinstance(response, Refusal):
+            if not isinstance(response, LoadFailure):
                 return response
             self._exit_reason = self._error_for(response)
         raise self._exit_reason
@@ -179,7 +179,7 @@ class Runner:
                 break
         return None
 
-    def _error_for(self, refusal: Refusal) -> ConfigError:
+    def _error_for(self, refusal: LoadFailure) -> ConfigError:
         reproducer = list(refusal.reproducer)
         if drivers := self._inbox.texts(Topic.UNSEEN_DRIVER):
             reproducer.append(f"# {messages.unseen_drivers(drivers)}")

@@ -19,9 +19,9 @@ from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.expectation import Ending, Expectation, Outcome, Printed
 from fencepost.gate.results import Check, Reproduction, Result
 from fencepost.gate.runner import recorder
-from fencepost.gate.runner.check_job import Report
+from fencepost.gate.runner.check_job import CheckReport
 from fencepost.gate.runner.child import Job, Workspace
-from fencepost.gate.runner.recorder import Recording
+from fencepost.gate.runner.recorder import RecorderSettings
 from fencepost.gate.runner.supervisor import ENDLESS_WAIT_S, Limits, Supervisor
 from fencepost.gate.target.environment import STORAGE_DIRECTORY
 from fencepost.gate.target.target import Target
@@ -55,7 +55,7 @@ class Confirmer:
         self._project_directories = project_directories
         self._verdicts: dict[Draft, _Verdict] = {}
 
-    def complete(self, report: Report, check: Check) -> Result:
+    def complete(self, report: CheckReport, check: Check) -> Result:
         """Return the result with the final text of its reproducer, and with what happened when that was run."""
         result = report.result
         draft = report.draft
@@ -70,7 +70,7 @@ class Confirmer:
             result = replace(result, finding=replace(result.finding, python_path=self._relative_python_path(draft)))
         return _with_verdict(result, replace(verdict, code=self._with_docstring(verdict.code, draft, result)))
 
-    def text_of(self, report: Report) -> list[str]:
+    def text_of(self, report: CheckReport) -> list[str]:
         """Return the reproducer without running it. This imports Black, so call it only if no check will follow."""
         if report.draft is None:
             return report.result.reproducer
@@ -160,7 +160,7 @@ class _ConfirmationJob(Job[_Verdict]):
         log = scratch / "outcomes"
         log.touch()
         storage = self.target.storage
-        recording = Recording(
+        recording = RecorderSettings(
             log=str(log),
             labels=[outcome.label for outcome in expectation.outcomes],
             generated=expectation.generated_by_label,
@@ -188,7 +188,7 @@ class _ConfirmationJob(Job[_Verdict]):
         environment["PYTHONDONTWRITEBYTECODE"] = "1"
         return environment
 
-    def _wait(self, process: "subprocess.Popen[bytes]", recording: Recording, expectation: Expectation) -> bool:
+    def _wait(self, process: "subprocess.Popen[bytes]", recording: RecorderSettings, expectation: Expectation) -> bool:
         """Wait until the program exits or its time is up, and return whether it has exited."""
         stopwatch = Stopwatch(process.pid)
         limit_s = _run_timeout_s(self.target) + self.draft.sleep_s

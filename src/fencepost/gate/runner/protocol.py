@@ -8,7 +8,7 @@ The process is started as ``python -m fencepost.gate.runner PATH``, and the conv
     Check          ->                       any number of times
                    <-   Result
 
-Instead of any response, the process may send a ``Refusal`` and exit. It also exits as soon as its stdin is closed.
+Instead of any response, the process may send a ``LoadFailure`` and exit. It also exits as soon as its stdin is closed.
 The settings are a message and not arguments, because every user of the machine can read a command line.
 """
 
@@ -54,7 +54,7 @@ class Ready:
 
 
 @dataclass(frozen=True)
-class Refusal:
+class LoadFailure:
     """The file cannot be checked. The runner makes the text printable, because only the runner knows all passwords."""
 
     message: str
@@ -68,7 +68,7 @@ class Refusal:
         return cls(**data)
 
 
-Message = RunSettings | Ready | Check | Result | Refusal
+Message = RunSettings | Ready | Check | Result | LoadFailure
 MessageT = TypeVar("MessageT", bound=Message)
 
 _MESSAGE_TYPES: dict[str, type[Message]] = {
@@ -76,7 +76,7 @@ _MESSAGE_TYPES: dict[str, type[Message]] = {
     "Ready": Ready,
     "Check": Check,
     "Result": Result,
-    "Refusal": Refusal,
+    "Refusal": LoadFailure,
 }
 
 

@@ -38,7 +38,7 @@ _patches = contextlib.ExitStack()  # never closed: threads of the code under tes
 
 
 @dataclass(frozen=True, kw_only=True)
-class Recording:
+class RecorderSettings:
     """The settings of the recorder. They are in the environment, because the URL may hold a password."""
 
     log: str
@@ -86,7 +86,7 @@ class Repr(str):
 class Recorder:
     """Appends to the log from any thread, and from any fork."""
 
-    def __init__(self, recording: Recording) -> None:
+    def __init__(self, recording: RecorderSettings) -> None:
         self._recording = recording
         # Opened now: the tools count each file that is opened during a call as a failpoint.
         self._log = os.open(recording.log, os.O_WRONLY | os.O_APPEND)
@@ -138,7 +138,7 @@ def _thrown(label: str, error: BaseException) -> Thrown:
 
 def install() -> Recorder:
     """Guard this interpreter, and record its outcomes until it exits."""
-    recording = Recording(**json.loads(os.environ[VARIABLE]))
+    recording = RecorderSettings(**json.loads(os.environ[VARIABLE]))
     recorder = Recorder(recording)
     guard.install_in_worker(recording.storage_url, owns_server=recording.owns_server)
     if recording.storage_url and not recording.owns_server:

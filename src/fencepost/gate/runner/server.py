@@ -24,7 +24,7 @@ from fencepost.gate.results import Check
 from fencepost.gate.runner.call_suite import CallSuite
 from fencepost.gate.runner.confirmation import Confirmer
 from fencepost.gate.runner.loading import load, read_source
-from fencepost.gate.runner.protocol import Refusal, decode, encode, expect
+from fencepost.gate.runner.protocol import LoadFailure, decode, encode, expect
 from fencepost.gate.runner.suite import Suite
 from fencepost.gate.runner.supervisor import Supervisor
 from fencepost.gate.runner.worker_suite import WorkerSuite
@@ -129,7 +129,7 @@ def _load_suite(path: str, settings: RunSettings, cleanup: contextlib.ExitStack)
 
 def _refuse(responses: TextIO, message: str, reproducer: Iterable[str] = ()) -> None:
     with contextlib.suppress(BrokenPipeError):
-        responses.write(encode(Refusal(one_line(message), printable_lines(reproducer))))
+        responses.write(encode(LoadFailure(one_line(message), printable_lines(reproducer))))
 
 
 def _clean_up(cleanup: contextlib.ExitStack) -> None:

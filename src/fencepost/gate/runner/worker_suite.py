@@ -25,7 +25,7 @@ from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline, observe_baseline
 from fencepost.gate.workers.confirmation import Confirmation, confirm
 from fencepost.gate.workers.diagnosis import diagnose
-from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import Evidence
 from fencepost.gate.workers.script import Reproducer, write_reproducer
 from fencepost.gate.workers.slow import check_slow
@@ -83,15 +83,15 @@ class WorkerSuite(Suite):
         self._confirmations_by_bug: dict[tuple[Kind, Trigger], Confirmation] = {}
 
     def describe(self) -> Ready:
-        parts = {event.value: self._baseline.parts(event) for event in Event} | {TOGETHER: [TOGETHER_PART]}
+        parts = {event.value: self._baseline.parts(event) for event in WorkerEvent} | {TOGETHER: [TOGETHER_PART]}
         ranks = {}
         for technique, names in parts.items():
             for turn, part in enumerate(names):
                 # The techniques take turns. ``STOPPED`` goes first, since every worker gets stopped in production.
-                ranks[Check(technique, part)] = (turn, technique != Event.STOPPED)
+                ranks[Check(technique, part)] = (turn, technique != WorkerEvent.STOPPED)
         return Ready(
             checks=sorted(ranks, key=ranks.__getitem__),
-            extra_checks=[Check(event.value, part) for event in Event for part in self._baseline.all_parts()],
+            extra_checks=[Check(event.value, part) for event in WorkerEvent for part in self._baseline.all_parts()],
             techniques={name: TechniqueInfo(messages.SUMMARIES[name], in_chaos=True) for name in parts},
         )
 
@@ -119,11 +119,11 @@ class WorkerSuite(Suite):
         if check.technique == TOGETHER:
             evidence = check_together(self._target, self._baseline, scratch)
             stats = Stats() if evidence else Stats({CONCURRENT_JOBS_RUN: len(concurrent_jobs(self._baseline))})
-        elif check.technique == Event.SLOW:
+        elif check.technique == WorkerEvent.SLOW:
             evidence, held_s = check_slow(self._target, self._baseline, scratch, check.part, check.effort)
             stats = Stats({SLOW_JOB_SECONDS: math.ceil(held_s)})
         else:
-            evidence = check_event(self._target, self._baseline, scratch, Event(check.technique), check.part)
+            evidence = check_event(self._target, self._baseline, scratch, WorkerEvent(check.technique), check.part)
             stats = Stats({INJECTED_FAULTS: 1})
         if evidence is None:
             return Result(Status.PASSED, stats=stats)

@@ -36,7 +36,7 @@ PARTLY = 0.5
 """The number of calls that a disk holds is 2.5 if it holds two calls, and only some commits of the third."""
 
 
-class Severity(IntEnum):
+class Damage(IntEnum):
     """How bad a disk is, in ascending order."""
 
     LAST_CALL_LOST = auto()
@@ -58,10 +58,10 @@ class Failure:
     """Whether those calls are required only because they had returned. Otherwise they were on the disk before."""
 
     @property
-    def severity(self) -> Severity:
+    def severity(self) -> Damage:
         if not self.is_about_durability or self.held is None:
-            return Severity.BROKEN
-        return Severity.LAST_CALL_LOST if self.required - self.held <= 1 else Severity.SEVERAL_CALLS_LOST
+            return Damage.BROKEN
+        return Damage.LAST_CALL_LOST if self.required - self.held <= 1 else Damage.SEVERAL_CALLS_LOST
 
 
 @dataclass(frozen=True)
@@ -111,7 +111,7 @@ class DiskChecker:
         )
         violation.history = ()  # no history can say "any prefix of these calls", so any variant of the model may help
         violation.files = {name: entry.content for name, entry in outage.files.items() if stat.S_ISREG(entry.mode)}
-        violation.is_mandatory = failure.severity > Severity.LAST_CALL_LOST
+        violation.is_mandatory = failure.severity > Damage.LAST_CALL_LOST
         return violation
 
     # What the model allows

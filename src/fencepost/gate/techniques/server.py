@@ -45,7 +45,7 @@ class _Failure:
     """Returns the fault that does the same, or the closest thing to it, at the statement with this number."""
 
 
-class Server(ScenarioTechnique):
+class ServerFaults(ScenarioTechnique):
     name = "server"
     summary = "Loses a request or a response, terminates the session, or crashes the server during a call."
     profile = Profile(runs_in_chaos=True)

@@ -8,10 +8,10 @@ import psutil
 
 from fencepost.base.errors import ConfigError
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence
 from fencepost.gate.workers.pending import Rows, StoredWord, words_in
-from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, Run, WorkerTraits, start_run
+from fencepost.gate.workers.run import FEW_JOBS, QUIET_S, RECOVERY_S, WorkerRun, WorkerTraits, start_run
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.deployment import ReachedFailpoint
 from fencepost.program.statement_labels import is_subscription
@@ -26,7 +26,7 @@ MAX_OCCURRENCES_WHEN_IDLE = 4
 
 UNSEEN_STORAGE = "its storage"
 """The part that stands for all statements of a worker whose driver is not intercepted. Its checks are skipped."""
-EVENTS_OF_UNSEEN_STORAGE = frozenset({Event.KILLED, Event.STOPPED})
+EVENTS_OF_UNSEEN_STORAGE = frozenset({WorkerEvent.KILLED, WorkerEvent.STOPPED})
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class Failpoint:
 
     name: str
     kind: WorkerFailpointKind
-    events: frozenset[Event]
+    events: frozenset[WorkerEvent]
     """The events that are worth trying here by default."""
     precedes_jobs: bool
     """Whether all rows that ``put`` wrote are still unchanged at this failpoint."""
@@ -56,7 +56,7 @@ class Baseline:
         """Whether any statement was intercepted."""
         return any(failpoint.kind is WorkerFailpointKind.STATEMENT for failpoint in self.failpoints)
 
-    def parts(self, event: Event) -> list[str]:
+    def parts(self, event: WorkerEvent) -> list[str]:
         """Return the parts that the technique of this event checks by default."""
         parts = [failpoint.name for failpoint in self.failpoints if event in failpoint.events]
         if not self.sees_storage and event in EVENTS_OF_UNSEEN_STORAGE:
@@ -108,7 +108,7 @@ def observe_baseline(target: WorkerTarget, directory: Path, *, import_sets_up: b
     return Baseline(tuple(failpoints), WorkerTraits(import_sets_up, usual_s, frozenset(pending_words)), duplicate)
 
 
-def _require_completion(run: Run, worker: psutil.Popen) -> None:
+def _require_completion(run: WorkerRun, worker: psutil.Popen) -> None:
     job = run.incomplete_job()
     if job is None or run.duplicated_job():  # the latter is a finding
         return
@@ -117,7 +117,7 @@ def _require_completion(run: Run, worker: psutil.Popen) -> None:
     raise ConfigError(messages.baseline_misses_job(run.target.path, job, worker.poll(), run.last_output(worker)))
 
 
-def _wait_for_rest_of_job(run: Run, recorder: "_Recorder") -> float:
+def _wait_for_rest_of_job(run: WorkerRun, recorder: "_Recorder") -> float:
     """Wait for a last job that may still be running after its effect. Return the time that it needed for that."""
     rows = run.target.rows()
     started = run.clock.poll()
@@ -144,7 +144,7 @@ class _StorageState(NamedTuple):
 class _Recorder:
     """Records the failpoints of a worker. It reads the storage at each one, to find out which follow a write."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: WorkerRun) -> None:
         self.failpoints: list[Failpoint] = []
         self.rows_at_last_effect: Rows = frozenset()
         self._run = run
@@ -186,25 +186,25 @@ class _Recorder:
             words |= words_in(state.rows)
         return words
 
-    def _events_worth_trying(self, reached: ReachedFailpoint) -> frozenset[Event]:
+    def _events_worth_trying(self, reached: ReachedFailpoint) -> frozenset[WorkerEvent]:
         if reached.report.is_implicit:  # it changes nothing, and the worker's code cannot act on its result
             return frozenset()
         if self._follows_write(reached.report):
-            events = set(Event)
+            events = set(WorkerEvent)
         elif reached.occurrence == 1:
             # A kill after a read leaves the same storage as an earlier kill. But a worker that survives may act on
             # what it read, so try only events that the worker survives.
-            events = {Event.STOPPED, Event.LIMITED}
-            if self._run.target.config.guarantees[Event.HELD_UP].forbids_duplicates:
-                events.add(Event.HELD_UP)  # a stale read can only make the worker repeat a job
+            events = {WorkerEvent.STOPPED, WorkerEvent.LIMITED}
+            if self._run.target.config.guarantees[WorkerEvent.HELD_UP].forbids_duplicates:
+                events.add(WorkerEvent.HELD_UP)  # a stale read can only make the worker repeat a job
             if is_subscription(reached.report.label):
-                events.add(Event.UNANSWERED)  # the thread that listens may not survive it
+                events.add(WorkerEvent.UNANSWERED)  # the thread that listens may not survive it
         else:
             events = set()
         # One slow job is enough, and each takes many seconds.
-        has_slow_job = any(Event.SLOW in failpoint.events for failpoint in self.failpoints)
+        has_slow_job = any(WorkerEvent.SLOW in failpoint.events for failpoint in self.failpoints)
         if has_slow_job or self._run.target.config.accepts_slow_duplicates:
-            events.discard(Event.SLOW)
+            events.discard(WorkerEvent.SLOW)
         has_server = self._run.target.has_server
         return frozenset(event for event in events if event.applies_to(reached.report, has_server=has_server))
 

@@ -14,7 +14,7 @@ from types import ModuleType
 from fencepost.base.errors import ConfigError
 from fencepost.gate.target.options import OptionReader
 from fencepost.gate.target.syntax import location_of
-from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 from fencepost.program.launcher import prepend_path
 
 DEFAULT_LEASE_S = 3600
@@ -85,7 +85,7 @@ def read_config(module: ModuleType) -> WorkerConfig:
             " set WORKER to a Python script or a command of this Python environment, without -E, -I or -S",
         )
     promise = getattr(module, "PROMISE", None)
-    accepts_slow_duplicates = isinstance(promise, dict) and promise.get(Event.SLOW) == Guarantee.AT_LEAST_ONCE
+    accepts_slow_duplicates = isinstance(promise, dict) and promise.get(WorkerEvent.SLOW) == Guarantee.AT_LEAST_ONCE
     return WorkerConfig(guarantees, accepts_slow_duplicates, lease_s, stop_signal, command_text, command)
 
 
@@ -95,7 +95,7 @@ def prefer_this_python(environment: dict[str, str]) -> None:
 
 
 def _read_guarantees(module: ModuleType) -> dict[str, Guarantee]:
-    techniques = [*Event, TOGETHER]
+    techniques = [*WorkerEvent, TOGETHER]
     given = getattr(module, "PROMISE", {})
     if not isinstance(given, dict):
         given = dict.fromkeys(techniques, given)

@@ -6,7 +6,7 @@ from typing import assert_never
 from fencepost.base.text import counted, shorten
 from fencepost.findings.diagnostics import Diagnostic, Difference, Location
 from fencepost.findings.kinds import Trigger
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import (
     JobDuplicated,
@@ -32,12 +32,12 @@ from fencepost.storage.guard.addresses import ServerKind
 ERROR_WIDTH = 200
 MAX_TRACES = 3
 TRIGGERS = {
-    Event.KILLED: Trigger.KILL,
-    Event.STOPPED: Trigger.SIGNAL,
-    Event.LIMITED: Trigger.SIGNAL,
-    Event.HELD_UP: Trigger.PAUSE,
-    Event.UNANSWERED: Trigger.CONNECTION_LOSS,
-    Event.SLOW: Trigger.SLOW_JOB,
+    WorkerEvent.KILLED: Trigger.KILL,
+    WorkerEvent.STOPPED: Trigger.SIGNAL,
+    WorkerEvent.LIMITED: Trigger.SIGNAL,
+    WorkerEvent.HELD_UP: Trigger.PAUSE,
+    WorkerEvent.UNANSWERED: Trigger.CONNECTION_LOSS,
+    WorkerEvent.SLOW: Trigger.SLOW_JOB,
 }
 
 
@@ -102,17 +102,17 @@ def _condition(fault: Fault, evidence: Evidence) -> str:
     """Describe the fault and its failpoint, as a clause that follows "if"."""
     moment = _moment(fault.failpoint.report, evidence.job, evidence.server)
     match fault.event:
-        case Event.KILLED:
+        case WorkerEvent.KILLED:
             return f"the worker is killed {moment}"
-        case Event.STOPPED:
+        case WorkerEvent.STOPPED:
             return f"the worker receives {evidence.history.first_signal().name} {moment}"
-        case Event.LIMITED:
+        case WorkerEvent.LIMITED:
             return f"the worker's time limit expires ({evidence.history.first_signal().name}) {moment}"
-        case Event.HELD_UP:
+        case WorkerEvent.HELD_UP:
             return f"the worker is paused for longer than its lease {moment}"
-        case Event.UNANSWERED:
+        case WorkerEvent.UNANSWERED:
             return f"the connection breaks before the response to {_verb(fault.failpoint.report)} arrives"
-        case Event.SLOW:
+        case WorkerEvent.SLOW:
             return f"it takes {counted(math.ceil(fault.duration_s), 'second')} while another worker is running"
         case _:
             assert_never(fault.event)
@@ -190,7 +190,7 @@ def _notes(evidence: Evidence) -> list[str]:
             statement = shorten(subscription.subject, ERROR_WIDTH)
             notes.append(f"the connection that had executed {statement} broke, and worker 1 did not execute that again")
         notes.append("a supervisor restarts a worker only when it exits")
-    if isinstance(evidence.problem, JobDuplicated) and evidence.event in (None, Event.SLOW):
+    if isinstance(evidence.problem, JobDuplicated) and evidence.event in (None, WorkerEvent.SLOW):
         notes.extend(_notes_on_duplicate(evidence))
     return notes
 

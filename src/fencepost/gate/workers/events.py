@@ -8,7 +8,7 @@ TOGETHER = "together"
 """The technique that runs several workers at once. It is the only one without an event."""
 
 
-class Event(StrEnum):
+class WorkerEvent(StrEnum):
     """What happens to a worker at a failpoint. The value is the name of the technique."""
 
     KILLED = auto()  # all of its processes get SIGKILL
@@ -20,11 +20,11 @@ class Event(StrEnum):
 
     def applies_to(self, report: FailpointReport, *, has_server: bool) -> bool:
         """Return whether this event can happen at the reported failpoint."""
-        if self is Event.LIMITED:
+        if self is WorkerEvent.LIMITED:
             # A correct worker may drop a job that times out before it has had any effect, so skip its start.
             return report.time_limit_signal is not None and report.kind is not WorkerFailpointKind.JOB_START
-        if self is Event.UNANSWERED:
+        if self is WorkerEvent.UNANSWERED:
             return has_server and report.kind is WorkerFailpointKind.STATEMENT
-        if self is Event.SLOW:
+        if self is WorkerEvent.SLOW:
             return report.kind is WorkerFailpointKind.JOB_START
         return True

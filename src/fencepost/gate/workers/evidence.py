@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.findings import JobDuplicated, JobProblem, Leftover, Problem
 from fencepost.gate.workers.history import History
 from fencepost.gate.workers.pending import StoredWord
@@ -16,7 +16,7 @@ from fencepost.storage.guard.addresses import ServerKind
 class Fault:
     """An event, and the failpoint at which it was injected."""
 
-    event: Event
+    event: WorkerEvent
     failpoint: ReachedFailpoint
     duration_s: float = 0
     """For a slow job: how long it had been running when it started again."""
@@ -49,13 +49,13 @@ class Evidence:
         return isinstance(self.problem, Leftover)
 
     @property
-    def event(self) -> Event | None:
+    def event(self) -> WorkerEvent | None:
         return self.fault.event if self.fault else None
 
     @property
     def exceeded_grace_period(self) -> bool:
         """Whether the first worker was asked to stop, and then had to be killed."""
-        return self.event is Event.STOPPED and self.history.was_killed(self.history.workers[0])
+        return self.event is WorkerEvent.STOPPED and self.history.was_killed(self.history.workers[0])
 
     @property
     def left_orphans(self) -> bool:

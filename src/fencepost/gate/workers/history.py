@@ -6,7 +6,16 @@ from collections.abc import Iterable, Sequence
 
 from fencepost.findings.diagnostics import Location
 from fencepost.findings.locations import Locator, location_of
-from fencepost.gate.workers.records import Exited, FaultRecord, Raised, Record, Signaled, Started, Step, ThreadDied
+from fencepost.gate.workers.records import (
+    Exited,
+    FaultRecord,
+    Record,
+    Signaled,
+    Started,
+    Step,
+    ThreadDied,
+    UncaughtError,
+)
 from fencepost.program.call_sites import CallStack
 from fencepost.program.statement_labels import is_subscription
 from fencepost.program.worker_protocol import WorkerFailpointKind
@@ -101,7 +110,9 @@ class History:
 
     def location_of_crash(self, worker: int) -> Location | None:
         """Return the line of the last exception that this worker did not catch."""
-        stacks = [record.stack for record in self.records if isinstance(record, Raised) and record.worker == worker]
+        stacks = [
+            record.stack for record in self.records if isinstance(record, UncaughtError) and record.worker == worker
+        ]
         return innermost(stacks[-1]) if stacks else None
 
     def dead_thread(self) -> ThreadDied | None:

@@ -4,15 +4,19 @@ import signal
 from pathlib import Path
 
 from fencepost.gate.violations.violation import Clause, Force
-from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 
 SUMMARIES: dict[str, str] = {
-    Event.KILLED: "A worker is killed with all its processes, and the next one starts when the lease has expired.",
-    Event.STOPPED: "A worker is asked to stop, and the next one starts immediately. Jobs must be finished or released.",
-    Event.LIMITED: "A job exceeds its time limit, and the worker receives the signal that enforces the limit.",
-    Event.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
-    Event.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
-    Event.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
+    WorkerEvent.KILLED: (
+        "A worker is killed with all its processes, and the next one starts when the lease has expired."
+    ),
+    WorkerEvent.STOPPED: (
+        "A worker is asked to stop, and the next one starts immediately. Jobs must be finished or released."
+    ),
+    WorkerEvent.LIMITED: "A job exceeds its time limit, and the worker receives the signal that enforces the limit.",
+    WorkerEvent.HELD_UP: "A worker is paused for longer than its lease while the next one runs, and then resumes.",
+    WorkerEvent.UNANSWERED: "The server executes a statement, but the connection breaks before the response arrives.",
+    WorkerEvent.SLOW: "A job takes longer than its lease, while its own worker and a second one keep running.",
     TOGETHER: "Several workers run concurrently, without any fault.",
 }
 NO_LEFTOVERS = Clause(

@@ -97,7 +97,7 @@ class ThreadDied(Record):
 
 
 @dataclass(frozen=True)
-class Raised(Record):
+class UncaughtError(Record):
     """A process of a worker does not catch an exception."""
 
     stack: CallStack
@@ -152,7 +152,7 @@ def record_this_process(directory: Path) -> None:
 
     def excepthook(error_type: type[BaseException], error: BaseException, traceback: TracebackType | None) -> None:
         print_exception(error_type, error, traceback)
-        history.append(Raised(worker, raising_stack(error)))
+        history.append(UncaughtError(worker, raising_stack(error)))
 
     def thread_excepthook(arguments: threading.ExceptHookArgs) -> None:
         print_thread_exception(arguments)

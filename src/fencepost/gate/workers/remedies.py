@@ -3,7 +3,7 @@
 from typing import assert_never
 
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import (
     JobDuplicated,
@@ -48,9 +48,9 @@ def _for_lost_job(evidence: Evidence) -> str:
     match evidence.event:
         case None:
             return _atomic_claim(evidence)
-        case Event.STOPPED:
+        case WorkerEvent.STOPPED:
             return _graceful_shutdown(evidence)
-        case Event.LIMITED:
+        case WorkerEvent.LIMITED:
             return "release the job when its time limit expires, wherever the signal interrupts the worker"
         case _ if evidence.server is ServerKind.REDIS:
             return "keep each job in a processing list (BLMOVE) until it completes, and requeue those of dead workers"
@@ -90,17 +90,17 @@ def _for_duplicated_job(evidence: Evidence) -> str:
     if evidence.fault is None:
         return _for_duplicate_without_fault(evidence)
     match evidence.event:
-        case Event.SLOW:
+        case WorkerEvent.SLOW:
             return _for_slow_job(evidence.fault)
-        case Event.STOPPED:
+        case WorkerEvent.STOPPED:
             return _graceful_shutdown(evidence)
-        case Event.UNANSWERED:
+        case WorkerEvent.UNANSWERED:
             return "after a connection error, retry only the statement, not the job; or make the job idempotent"
-        case Event.LIMITED:
+        case WorkerEvent.LIMITED:
             return "cancel the time limit as soon as the job has had its effect, and do not retry the job after that"
         case _ if evidence.guarantee is Guarantee.AT_MOST_ONCE:
             return "claim each job atomically before running it, and never requeue a job that has been claimed"
-        case Event.HELD_UP:
+        case WorkerEvent.HELD_UP:
             return 'a paused worker can outlive its lease: make the job idempotent, and set PROMISE to "at least once"'
         case _:
             return 'a kill can precede the acknowledgment: make the job idempotent, and set PROMISE to "at least once"'

@@ -15,7 +15,7 @@ from fencepost.gate.engine.stopwatch import Stopwatch
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.bootstrap import write_sitecustomize
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import JobDuplicated, Leftover, Problem
 from fencepost.gate.workers.history import History
@@ -133,7 +133,7 @@ class WarpedClock(DeploymentClock):
         return [process.pid for process in alive if process.status() != psutil.STATUS_STOPPED]
 
 
-class Run:
+class WorkerRun:
     """A deployment, together with its jobs and the guarantee that applies to them. See ``start_run``."""
 
     def __init__(
@@ -151,9 +151,9 @@ class Run:
             self.launcher, clock=self.clock, settle_s=traits.settle_s, is_settled=self._is_settled
         )
 
-    def start_paused(self, event: Event, failpoint: str) -> PausedWorker:
+    def start_paused(self, event: WorkerEvent, failpoint: str) -> PausedWorker:
         """Run the first worker up to this failpoint. Raise ``Unsupported`` if the event cannot be injected there."""
-        job_s = 0 if event is Event.SLOW else JOB_DURATION_S  # a pause would hold up a heartbeat task
+        job_s = 0 if event is WorkerEvent.SLOW else JOB_DURATION_S  # a pause would hold up a heartbeat task
         worker = self.deployment.start_paused(failpoint, self.traits.usual_s + RECOVERY_S, job_s)
         if worker is None:
             raise Unsupported(messages.FAILPOINT_NOT_REACHED)
@@ -251,12 +251,12 @@ class Run:
 @contextlib.contextmanager
 def start_run(
     target: WorkerTarget, directory: Path, jobs: Sequence[str], guarantee: Guarantee, traits: WorkerTraits
-) -> Iterator[Run]:
+) -> Iterator[WorkerRun]:
     """Reset the storage and enqueue the jobs. At the end of the context, kill all workers.
 
     ``directory`` must not have been used by another run. Raise ``ConfigError`` if the jobs cannot be enqueued.
     """
-    run = Run(target, directory, jobs, guarantee, traits)
+    run = WorkerRun(target, directory, jobs, guarantee, traits)
     with run.deployment:
         if traits.import_sets_up:
             for _ in range(MAX_WORKERS_PER_RUN):
@@ -276,7 +276,7 @@ def new_directory(parent: Path) -> Path:
     return Path(tempfile.mkdtemp(prefix="", dir=parent))
 
 
-def _add_standby_worker(run: Run) -> None:
+def _add_standby_worker(run: WorkerRun) -> None:
     """Start a worker that imports the check file on an empty storage, and then stops until it is needed."""
     run.target.reset_storage()
     write_sitecustomize(run.launcher.directory, run.target.bootstrap_settings, standby=True)

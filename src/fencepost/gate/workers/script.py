@@ -19,7 +19,7 @@ from fencepost.gate.reproducer.fault_writer import Tool
 from fencepost.gate.workers import symptoms
 from fencepost.gate.workers.bootstrap import DRIVERS
 from fencepost.gate.workers.config import WorkerConfig
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import (
     JobDuplicated,
@@ -69,12 +69,12 @@ CLOCK_OBSTACLE = (
     "unlike the check, it does not advance the database's clock, so it cannot tell this bug from an unexpired lease"
 )
 
-INJECTORS: dict[Event, Tool] = {
-    Event.KILLED: worker_events.kill_worker,
-    Event.STOPPED: worker_events.stop_worker,
-    Event.LIMITED: worker_events.exceed_time_limit,
-    Event.HELD_UP: worker_events.pause_worker,
-    Event.UNANSWERED: worker_events.lose_statement_result,
+INJECTORS: dict[WorkerEvent, Tool] = {
+    WorkerEvent.KILLED: worker_events.kill_worker,
+    WorkerEvent.STOPPED: worker_events.stop_worker,
+    WorkerEvent.LIMITED: worker_events.exceed_time_limit,
+    WorkerEvent.HELD_UP: worker_events.pause_worker,
+    WorkerEvent.UNANSWERED: worker_events.lose_statement_result,
 }
 SERVER_SETUPS = {ServerKind.POSTGRES: worker_script.use_empty_postgres, ServerKind.REDIS: worker_script.use_empty_redis}
 
@@ -89,7 +89,7 @@ class Reproducer:
     """A program that repeats a run and prints its outcome. It imports its tools from Fencepost."""
 
     lines: list[str]
-    symptom: symptoms.Symptom
+    symptom: symptoms.Indicator
     obstacle: str
     """Why running it cannot confirm the problem, as a clause that starts with "it". Usually empty."""
     depends_on_timing: bool
@@ -118,7 +118,7 @@ def write_reproducer(target: WorkerTarget, traits: WorkerTraits, evidence: Evide
     is_inconclusive = advances_clock and isinstance(symptom, symptoms.MissingJob)
 
     code = TEMPLATE.format(
-        import_signal="import signal\n" if evidence.event is Event.STOPPED else "",
+        import_signal="import signal\n" if evidence.event is WorkerEvent.STOPPED else "",
         imports="\n".join(_imports(tools)),
         jobs=repr(list(evidence.jobs)) if fault else f"list({''.join(evidence.jobs)!r})",
         file_name=f"{target.name}.py",
@@ -160,7 +160,7 @@ def _steps(
         limits = f"lease_s={_lease(config)}, timeout_s={math.ceil(traits.recovery_s)}"
         steps.append(f"has_reacted = takes_new_job(deployment, worker, {evidence.problem.new_job!r}, {limits})")
         return steps, [worker_events.takes_new_job]
-    if fault.event is Event.SLOW:
+    if fault.event is WorkerEvent.SLOW:
         steps.append(f"outlast_lease(deployment, worker, job_s={math.ceil(fault.duration_s)})")
         return steps, [worker_events.outlast_lease]
     tools = [INJECTORS[fault.event]]
@@ -178,10 +178,10 @@ def _workers_needed(evidence: Evidence) -> int:
     return len(evidence.history.workers)
 
 
-def _advances_clock(event: Event | None, workers: int) -> bool:
-    if event is Event.STOPPED:
+def _advances_clock(event: WorkerEvent | None, workers: int) -> bool:
+    if event is WorkerEvent.STOPPED:
         return workers > FIRST_SUCCESSOR
-    return event not in (None, Event.SLOW)
+    return event not in (None, WorkerEvent.SLOW)
 
 
 def _lease(config: WorkerConfig) -> str:
@@ -198,7 +198,7 @@ def _steps_to_failpoint(fault: Fault, traits: WorkerTraits) -> list[str]:
 
 def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[str]:
     lease = _lease(config)
-    if fault.event is Event.STOPPED:
+    if fault.event is WorkerEvent.STOPPED:
         injection = f"exited_in_time = stop_worker(deployment, worker, signal.{config.stop_signal.name})"
     else:
         injection = f"{INJECTORS[fault.event].__name__}(deployment, worker, lease_s={lease})"
@@ -210,7 +210,7 @@ def _steps_with_fault(config: WorkerConfig, fault: Fault, workers: int) -> list[
     return steps
 
 
-def _symptom(evidence: Evidence, workers: int) -> symptoms.Symptom:
+def _symptom(evidence: Evidence, workers: int) -> symptoms.Indicator:
     job = evidence.job if evidence.fault else None  # a race may hit any job
     match evidence.problem:
         case JobLost() | JobNotReleased() | JobForgotten():

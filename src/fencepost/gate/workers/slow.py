@@ -6,10 +6,10 @@ from typing import NamedTuple
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import Baseline
-from fencepost.gate.workers.events import Event
+from fencepost.gate.workers.events import WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import JobDuplicated
-from fencepost.gate.workers.run import FEW_JOBS, Run, new_directory, start_run
+from fencepost.gate.workers.run import FEW_JOBS, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program.deployment import PausedWorker
 from fencepost.program.worker_protocol import JobStyle
@@ -34,10 +34,10 @@ def check_slow(target: WorkerTarget, baseline: Baseline, directory: Path, part: 
 
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
     """
-    guarantee = target.config.guarantees[Event.SLOW]
+    guarantee = target.config.guarantees[WorkerEvent.SLOW]
     for _ in range(ATTEMPTS):
         with start_run(target, new_directory(directory), FEW_JOBS, guarantee, baseline.traits) as run:
-            worker = run.start_paused(Event.SLOW, part)
+            worker = run.start_paused(WorkerEvent.SLOW, part)
             if worker.failpoint.report.job_style is JobStyle.AWAITS_IN_OTHER_LOOP:
                 raise Unsupported(messages.EVENT_LOOP_NOT_SUPPORTED)
             try:
@@ -47,7 +47,7 @@ def check_slow(target: WorkerTarget, baseline: Baseline, directory: Path, part: 
     raise Unsupported(messages.MACHINE_TOO_BUSY)
 
 
-def _prolong_job(run: Run, worker: PausedWorker, budget_s: float) -> SlowOutcome:
+def _prolong_job(run: WorkerRun, worker: PausedWorker, budget_s: float) -> SlowOutcome:
     deployment = run.deployment
     job = worker.failpoint.report.job or ""
     deployment.prolong_job(worker)
@@ -69,11 +69,11 @@ def _prolong_job(run: Run, worker: PausedWorker, budget_s: float) -> SlowOutcome
         return SlowOutcome(None, now - started)
     if run.clock.warp.has_stalled_since(now - STALL_WINDOW_S):
         raise _MachineStalled
-    fault = Fault(Event.SLOW, worker.failpoint, duration_s=now - started)
+    fault = Fault(WorkerEvent.SLOW, worker.failpoint, duration_s=now - started)
     return SlowOutcome(run.evidence(JobDuplicated(job, deployment.completions[job]), fault), now - started)
 
 
-def _outlast_lease(run: Run, job: str, budget_s: float) -> bool:
+def _outlast_lease(run: WorkerRun, job: str, budget_s: float) -> bool:
     """Let time pass until the job starts again, the lease is over, or the budget is spent. Return if it has started."""
     deployment = run.deployment
 

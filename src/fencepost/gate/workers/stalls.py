@@ -6,7 +6,7 @@ import psutil
 
 from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
-from fencepost.gate.workers.run import FEW_JOBS, Run
+from fencepost.gate.workers.run import FEW_JOBS, WorkerRun
 from fencepost.program.worker_protocol import JOB_NAMES
 
 NEW_JOBS = JOB_NAMES[len(FEW_JOBS) :][:2]
@@ -15,7 +15,7 @@ BACKOFF_BUDGET_S = 3  # the real time in which to skip as much of that as possib
 MIN_BACKOFF_S = 35  # this much is allowed even if none of it can be skipped
 
 
-def has_stalled(run: Run, worker: psutil.Popen) -> bool:
+def has_stalled(run: WorkerRun, worker: psutil.Popen) -> bool:
     """Enqueue new jobs, and return whether the only worker neither runs one of them nor exits.
 
     Raise ``Unsupported`` if that is undecided, because the worker may be waiting for a lease that cannot expire.
@@ -40,7 +40,7 @@ def has_stalled(run: Run, worker: psutil.Popen) -> bool:
         return not deployment.wait(run.traits.recovery_s, has_reacted)
 
 
-def _reacts_after_backoff(run: Run, has_reacted: Callable[[], bool]) -> bool:
+def _reacts_after_backoff(run: WorkerRun, has_reacted: Callable[[], bool]) -> bool:
     started = run.clock.poll()
     if run.wait_for_long(has_reacted, BACKOFF_S, BACKOFF_BUDGET_S):
         return True
@@ -51,6 +51,6 @@ def _reacts_after_backoff(run: Run, has_reacted: Callable[[], bool]) -> bool:
     return run.deployment.wait(max(run.traits.settle_s, MIN_BACKOFF_S - waited_s), has_reacted)
 
 
-def _leap(run: Run) -> None:
+def _leap(run: WorkerRun) -> None:
     """End a longer back-off. The worker may also take no job until the lease of one that it has forgotten expires."""
     run.clock.leap(max(run.target.config.lease_s, BACKOFF_S))

@@ -6,7 +6,7 @@ from typing import Any, ClassVar, Protocol
 from fencepost.gate.workers.run import RECOVERY_S
 
 
-class Symptom(Protocol):
+class Indicator(Protocol):
     """One observation that tells a run with the problem from one without it."""
 
     label: ClassVar[str]
@@ -20,7 +20,7 @@ class Symptom(Protocol):
 
 
 @dataclass(frozen=True)
-class MissingJob(Symptom):
+class MissingJob(Indicator):
     """A job does not complete."""
 
     label: ClassVar = "completions:"
@@ -38,7 +38,7 @@ class MissingJob(Symptom):
 
 
 @dataclass(frozen=True)
-class DuplicatedJob(Symptom):
+class DuplicatedJob(Indicator):
     """A job completes more than once."""
 
     label: ClassVar = "completions:"
@@ -53,7 +53,7 @@ class DuplicatedJob(Symptom):
 
 
 @dataclass(frozen=True)
-class StillRunning(Symptom):
+class StillRunning(Indicator):
     """The worker outlasts its grace period."""
 
     label: ClassVar = "exited in time:"
@@ -66,7 +66,7 @@ class StillRunning(Symptom):
 
 
 @dataclass(frozen=True)
-class Stall(Symptom):
+class Stall(Indicator):
     """The worker neither runs a new job nor exits."""
 
     label: ClassVar = "ran the new job or exited:"
@@ -79,7 +79,7 @@ class Stall(Symptom):
 
 
 @dataclass(frozen=True)
-class Crash(Symptom):
+class Crash(Indicator):
     """Some of the concurrent workers exit with this status."""
 
     label: ClassVar = "exit statuses:"
@@ -95,7 +95,7 @@ class Crash(Symptom):
         return self.status in value
 
 
-def _printing_completions(symptom: Symptom, is_decided: str, expected: str) -> list[str]:
+def _printing_completions(symptom: Indicator, is_decided: str, expected: str) -> list[str]:
     return [
         "completions = deployment.completions",
         f"deployment.wait({RECOVERY_S}, until=lambda: {is_decided})",
@@ -103,5 +103,5 @@ def _printing_completions(symptom: Symptom, is_decided: str, expected: str) -> l
     ]
 
 
-def _printing(symptom: Symptom, expression: str, expected: str) -> list[str]:
+def _printing(symptom: Indicator, expression: str, expected: str) -> list[str]:
     return [f"print({symptom.label!r}, {expression})", f"print('expected: {expected}')"]

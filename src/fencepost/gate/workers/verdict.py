@@ -10,7 +10,7 @@ from fencepost.base.errors import Unsupported
 from fencepost.gate.workers import messages
 from fencepost.gate.workers.baseline import UNSEEN_STORAGE, Baseline
 from fencepost.gate.workers.config import Guarantee
-from fencepost.gate.workers.events import TOGETHER, Event
+from fencepost.gate.workers.events import TOGETHER, WorkerEvent
 from fencepost.gate.workers.evidence import Evidence, Fault
 from fencepost.gate.workers.findings import (
     JobForgotten,
@@ -21,7 +21,7 @@ from fencepost.gate.workers.findings import (
     WorkerCrashed,
     WorkerStalled,
 )
-from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, Run, new_directory, start_run
+from fencepost.gate.workers.run import FEW_JOBS, RECOVERY_S, WorkerRun, new_directory, start_run
 from fencepost.gate.workers.stalls import NEW_JOBS, has_stalled
 from fencepost.gate.workers.target import WorkerTarget
 from fencepost.program import worker_events
@@ -34,7 +34,9 @@ MANY_JOBS_LIMIT_S = 20  # a worker that needs longer for its first two jobs gets
 CONCURRENT_LONG_JOBS = 5  # two rounds, the second of which leaves a worker idle
 
 
-def check_event(target: WorkerTarget, baseline: Baseline, directory: Path, event: Event, part: str) -> Evidence | None:
+def check_event(
+    target: WorkerTarget, baseline: Baseline, directory: Path, event: WorkerEvent, part: str
+) -> Evidence | None:
     """Inject the event at the failpoint named ``part``. Return the evidence for a problem, or None if there is none.
 
     ``directory`` is an unused scratch directory. Raise ``Unsupported`` if there can be no verdict.
@@ -81,8 +83,8 @@ def check_together(target: WorkerTarget, baseline: Baseline, directory: Path) ->
         return _evidence(run, problems, fault=None) or baseline.duplicate
 
 
-def _job_that_never_completes(run: Run) -> str | None:
-    """Like ``Run.wait_for_owed_jobs``, but allow for workers that are all busy with long jobs."""
+def _job_that_never_completes(run: WorkerRun) -> str | None:
+    """Like ``WorkerRun.wait_for_owed_jobs``, but allow for workers that are all busy with long jobs."""
     while job := run.wait_for_owed_jobs():
         if not run.wait_for_long(lambda: run.owed_job() != job, run.target.config.lease_s, RECOVERY_S):
             return job
@@ -97,7 +99,7 @@ def _stalls_anyway(target: WorkerTarget, baseline: Baseline, directory: Path) ->
         return has_stalled(run, worker)
 
 
-def _crash_of(run: Run, worker: psutil.Popen) -> WorkerCrashed | None:
+def _crash_of(run: WorkerRun, worker: psutil.Popen) -> WorkerCrashed | None:
     status = worker.poll()
     if not status:
         return None
@@ -110,7 +112,7 @@ def _crash_of(run: Run, worker: psutil.Popen) -> WorkerCrashed | None:
 class _EventCheck:
     """Injects an event into a paused worker, and then gives its successors time to complete the jobs."""
 
-    def __init__(self, run: Run, event: Event, worker: PausedWorker, *, looks_for_stall: bool) -> None:
+    def __init__(self, run: WorkerRun, event: WorkerEvent, worker: PausedWorker, *, looks_for_stall: bool) -> None:
         self._run = run
         self._event = event
         self._worker = worker
@@ -135,17 +137,17 @@ class _EventCheck:
     def _inject(self) -> None:
         deployment = self._run.deployment
         match self._event:
-            case Event.KILLED:
+            case WorkerEvent.KILLED:
                 worker_events.kill_worker(deployment, self._worker, self._config.lease_s)
-            case Event.STOPPED:
+            case WorkerEvent.STOPPED:
                 self._stop()
-            case Event.LIMITED:
+            case WorkerEvent.LIMITED:
                 worker_events.exceed_time_limit(deployment, self._worker, self._config.lease_s)
-            case Event.HELD_UP:
+            case WorkerEvent.HELD_UP:
                 worker_events.pause_worker(deployment, self._worker, self._config.lease_s)
-            case Event.UNANSWERED:
+            case WorkerEvent.UNANSWERED:
                 self._disconnect()
-            case Event.SLOW:
+            case WorkerEvent.SLOW:
                 raise ValueError("a slow job has a check of its own")
             case _:
                 assert_never(self._event)
@@ -189,7 +191,7 @@ class _EventCheck:
             self._loss = JobLost(job)
 
 
-def _evidence(run: Run, problems: Iterable[Problem | None], fault: Fault | None) -> Evidence | None:
+def _evidence(run: WorkerRun, problems: Iterable[Problem | None], fault: Fault | None) -> Evidence | None:
     """Return the evidence for the first of these problems that has occurred. They are ordered by severity."""
     problem = next((problem for problem in problems if problem), None)
     return run.evidence(problem, fault) if problem else None

@@ -14,7 +14,7 @@ from fencepost.base.errors import Unsupported
 from fencepost.program import sqlite as sqlite_tools
 from fencepost.program.data_files import DATABASE_NAME
 from fencepost.schedules.actor import Backend
-from fencepost.storage.base import Dialect, LockUnavailable, NothingToLock, Storage
+from fencepost.storage.base import LockUnavailable, NothingToLock, ReproducerTools, Storage
 from fencepost.storage.files.backend import file_backend
 from fencepost.storage.files.directory import DirectorySnapshot, Entry, restore_directory, snapshot_directory
 from fencepost.storage.interception.base import Interceptor
@@ -53,8 +53,8 @@ class FileStorage(Storage[DirectorySnapshot]):
     def address(self, directory: Path) -> str:
         return f"{directory}/{DATABASE_NAME}"
 
-    def dialect(self) -> Dialect:
-        return Dialect(tools=sqlite_tools, environment_lines=hiding_other_servers(self.kind))
+    def dialect(self) -> ReproducerTools:
+        return ReproducerTools(tools=sqlite_tools, environment_lines=hiding_other_servers(self.kind))
 
     # State
 

@@ -18,7 +18,7 @@ from fencepost.storage.postgres.connection import Query
 from fencepost.storage.postgres.waits import LOOK_INTERVAL_S, StatementInServer
 from fencepost.storage.sql.analyzer import load_parser
 from fencepost.storage.sql.catalog import Catalog
-from fencepost.storage.sql.effects import Control, Effects, Isolation, StatementDetails, Verb
+from fencepost.storage.sql.effects import Control, ControlVerb, Effects, Isolation, StatementDetails
 from fencepost.storage.sql.transactions import Completion, ConnectionState, before_request
 
 Around = AbstractContextManager[Callable[[], None]]
@@ -307,7 +307,7 @@ def _ending(connection: _Connection, text: str) -> Iterator[None]:
     footprint = connection.state.close()
     with actor.step(text):
         yield
-        rollback = Effects(controls=(Control(Verb.ROLLBACK),))
+        rollback = Effects(controls=(Control(ControlVerb.ROLLBACK),))
         _, details = connection.state.complete(rollback, Completion(in_transaction=False))
         actor.touch(footprint)
         actor.respond(Response(details=details))
@@ -319,7 +319,7 @@ def _state_of(session: ProxySession) -> ConnectionState:
         return ConnectionState(Isolation.SERIALIZABLE)
     state = ConnectionState(_show_isolation(session, "default_transaction_isolation"))
     if session.in_transaction:
-        begin = Control(Verb.BEGIN, _show_isolation(session, "transaction_isolation"))
+        begin = Control(ControlVerb.BEGIN, _show_isolation(session, "transaction_isolation"))
         state.complete(Effects(controls=(begin,)), Completion(in_transaction=True))
     return state
 

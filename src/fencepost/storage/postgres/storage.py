@@ -18,7 +18,7 @@ from fencepost.program import postgres_faults as reproducer_tools
 from fencepost.program.postgres_admin import lock_all_tables, relation_names
 from fencepost.program.postgres_session import ProxySession
 from fencepost.schedules.actor import Backend
-from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
+from fencepost.storage.base import ConnectionFault, LockUnavailable, ReproducerTools, ServerStorage
 from fencepost.storage.files.backend import file_backend
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
@@ -110,9 +110,9 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         """Return the URL of the directory's database."""
         return self._url(directory).text
 
-    def dialect(self) -> Dialect:
+    def dialect(self) -> ReproducerTools:
         """Return the dialect, which repeats the planner's statistics if they were changed."""
-        return Dialect(
+        return ReproducerTools(
             tools=reproducer_tools,
             url=f"postgresql:///{REPRODUCER_DATABASE}",
             server_instructions=(

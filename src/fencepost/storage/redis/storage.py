@@ -12,7 +12,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.patching import patched
 from fencepost.program import network as reproducer_tools
 from fencepost.schedules.actor import Backend
-from fencepost.storage.base import ConnectionFault, Dialect, LockUnavailable, ServerStorage
+from fencepost.storage.base import ConnectionFault, LockUnavailable, ReproducerTools, ServerStorage
 from fencepost.storage.files.backend import file_backend
 from fencepost.storage.guard.addresses import Endpoint, ServerKind, ServerURL
 from fencepost.storage.guard.rules import guard
@@ -89,9 +89,9 @@ class Redis(ServerStorage[RedisSnapshot]):
         """Return the URL, including the number of the database."""
         return self._server.url.text
 
-    def dialect(self) -> Dialect:
+    def dialect(self) -> ReproducerTools:
         """Return the dialect, in which running out of memory stands in for a lock."""
-        return Dialect(
+        return ReproducerTools(
             tools=reproducer_tools,
             url=f"redis://127.0.0.1:{REPRODUCER_PORT}/0",
             server_instructions=(

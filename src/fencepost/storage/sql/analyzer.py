@@ -15,12 +15,12 @@ from fencepost.storage.sql.effects import Effects, combine
 from fencepost.storage.sql.routines import calls_one_of, may_commit
 from fencepost.storage.sql.schema import Schema
 from fencepost.storage.sql.templates import Blanks, Plan, make_template
-from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
+from fencepost.storage.sql.tokens import NotUnderstood, Token, TokenKind, split_statements
 
 _QUERY_VERBS = frozenset({"select", "with", "values", "insert", "replace", "update", "delete", "("})
 _OPAQUE_QUERY_VERBS = frozenset({"copy", "execute", "explain", "merge"})
 _SCHEMA_VERBS = frozenset({"alter", "attach", "create", "detach", "drop", "import", "truncate"})
-_INTO = Token(Kind.WORD, "into")
+_INTO = Token(TokenKind.WORD, "into")
 _BEFORE_INSERT_INTO = frozenset({"insert", "merge", "replace", "ignore", "abort", "fail", "rollback"})
 _OPAQUE_QUERY = Effects(is_opaque=True, is_query=True, is_atomic=False)
 _MAY_COMMIT = Effects(is_opaque=True, is_query=True, may_commit=True)
@@ -108,7 +108,7 @@ class Analyzer:
         operators = self.catalog.operators
         for token in set(tokens) if operators else ():
             # A symbol may be several operators, as in `a<->-1`.
-            if token.kind is Kind.SYMBOL and any(operator in token.text for operator in operators):
+            if token.kind is TokenKind.SYMBOL and any(operator in token.text for operator in operators):
                 return True
             if token.is_identifier and token.text in operators:
                 return True
@@ -116,7 +116,7 @@ class Analyzer:
 
     def _analyze_cursor(self, tokens: Sequence[Token]) -> Effects:
         """A cursor reads from the snapshot of its DECLARE. But it is FETCH that locks rows and calls functions."""
-        keyword = Token(Kind.WORD, "for")
+        keyword = Token(TokenKind.WORD, "for")
         query = tokens[tokens.index(keyword) + 1 :] if keyword in tokens else ()
         if query and query[0].text in _QUERY_VERBS:
             effects = self._analyze_query(query)

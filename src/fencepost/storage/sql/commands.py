@@ -5,12 +5,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.storage.sql.dialects import lower
-from fencepost.storage.sql.effects import Control, Effects, Isolation, Verb
-from fencepost.storage.sql.tokens import Kind, Token
+from fencepost.storage.sql.effects import Control, ControlVerb, Effects, Isolation
+from fencepost.storage.sql.tokens import Token, TokenKind
 
 _LEVEL = re.compile(r"read\s+uncommitted|read\s+committed|repeatable\s+read|serializable")
-_UNLOCK_ALL = Control(Verb.UNLOCK_ALL)
-_RESET_ISOLATION = Control(Verb.SET_DEFAULT_ISOLATION)
+_UNLOCK_ALL = Control(ControlVerb.UNLOCK_ALL)
+_RESET_ISOLATION = Control(ControlVerb.SET_DEFAULT_ISOLATION)
 _CONNECTION_PRAGMAS = frozenset(
     {
         *("automatic_index", "busy_timeout", "cache_size", "cache_spill", "case_sensitive_like", "cell_size_check"),
@@ -25,7 +25,7 @@ _LONGEST_COMMAND = 40
 
 def command_effects(tokens: Sequence[Token]) -> Effects | None:
     """Return the effects of a command that touches no table, or None for any other statement."""
-    if tokens[0].kind is not Kind.WORD:
+    if tokens[0].kind is not TokenKind.WORD:
         return None
     words = [lower(token.text) for token in tokens[:_LONGEST_COMMAND]]
     controls = _transaction_controls(words)
@@ -38,8 +38,8 @@ def configuration_effects(tokens: Sequence[Token], effects: Effects) -> Effects:
     """Add to the effects of a query what its calls of ``set_config`` do."""
     calls = zip(tokens, tokens[2:], strict=False)
     settings = [argument for function, argument in calls if function.text == "set_config"]
-    if any(setting.kind is not Kind.STRING or "isolation" in lower(setting.text) for setting in settings):
-        verbs = (Verb.SET_ISOLATION, Verb.SET_DEFAULT_ISOLATION)
+    if any(setting.kind is not TokenKind.STRING or "isolation" in lower(setting.text) for setting in settings):
+        verbs = (ControlVerb.SET_ISOLATION, ControlVerb.SET_DEFAULT_ISOLATION)
         return replace(effects, controls=tuple(Control(verb, Isolation.SERIALIZABLE) for verb in verbs))
     if all(setting.text == "jit" for setting in settings):  # asyncpg turns it off while it looks up types
         return replace(effects, is_introspection=effects.is_local)
@@ -49,23 +49,23 @@ def configuration_effects(tokens: Sequence[Token], effects: Effects) -> Effects:
 def _transaction_controls(words: list[str]) -> list[Control] | None:
     match words:
         case ["begin", "immediate", *_]:
-            return [Control(Verb.BEGIN_IMMEDIATE)]
+            return [Control(ControlVerb.BEGIN_IMMEDIATE)]
         case ["begin", "exclusive", *_]:
-            return [Control(Verb.BEGIN_EXCLUSIVE)]
+            return [Control(ControlVerb.BEGIN_EXCLUSIVE)]
         case ["begin", *_] | ["start", "transaction", *_]:
-            return [Control(Verb.BEGIN, _level(words))]
+            return [Control(ControlVerb.BEGIN, _level(words))]
         case ["commit" | "rollback", "prepared", *_]:
             return None
         case ["rollback", *rest] if "to" in rest:
-            return [Control(Verb.ROLLBACK_TO)]
+            return [Control(ControlVerb.ROLLBACK_TO)]
         case ["commit" | "end", *rest]:
-            return [Control(Verb.COMMIT, chains=rest[-2:] == ["and", "chain"])]
+            return [Control(ControlVerb.COMMIT, chains=rest[-2:] == ["and", "chain"])]
         case ["rollback" | "abort", *rest]:
-            return [Control(Verb.ROLLBACK, chains=rest[-2:] == ["and", "chain"])]
+            return [Control(ControlVerb.ROLLBACK, chains=rest[-2:] == ["and", "chain"])]
         case ["savepoint", *_]:
-            return [Control(Verb.SAVEPOINT)]
+            return [Control(ControlVerb.SAVEPOINT)]
         case ["release", *_]:
-            return [Control(Verb.RELEASE)]
+            return [Control(ControlVerb.RELEASE)]
     return None
 
 
@@ -82,7 +82,7 @@ def _session_controls(words: list[str]) -> list[Control] | None:
         case ["select", "pg_advisory_unlock_all", "(", ")"]:
             return [_UNLOCK_ALL]
         case ["fetch" | "move", *_]:
-            return [Control(Verb.FETCH)]
+            return [Control(ControlVerb.FETCH)]
         case ["reset" | "discard" | "show" | "deallocate" | "close" | "unlisten", *_]:
             return []
         case ["pragma", _, ".", name, *_] | ["pragma", name, *_] if name in _CONNECTION_PRAGMAS:
@@ -98,13 +98,13 @@ def _setting(words: list[str]) -> list[Control] | None:
         case ["default_transaction_isolation", _, "default"]:
             return [_RESET_ISOLATION]
         case ["default_transaction_isolation", *_]:  # the strictest level has the largest footprints
-            return [Control(Verb.SET_DEFAULT_ISOLATION, level or Isolation.SERIALIZABLE)]
+            return [Control(ControlVerb.SET_DEFAULT_ISOLATION, level or Isolation.SERIALIZABLE)]
         case ["transaction_isolation", *_]:
-            return [Control(Verb.SET_ISOLATION, level or Isolation.SERIALIZABLE)]
+            return [Control(ControlVerb.SET_ISOLATION, level or Isolation.SERIALIZABLE)]
         case ["characteristics", *_] | ["session", "characteristics", *_] if level:
-            return [Control(Verb.SET_DEFAULT_ISOLATION, level)]
+            return [Control(ControlVerb.SET_DEFAULT_ISOLATION, level)]
         case ["transaction", *_] if level:
-            return [Control(Verb.SET_ISOLATION, level)]
+            return [Control(ControlVerb.SET_ISOLATION, level)]
     return []
 
 

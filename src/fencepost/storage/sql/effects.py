@@ -34,7 +34,7 @@ class Isolation(Enum):
         return self in (Isolation.REPEATABLE_READ, Isolation.SERIALIZABLE)
 
 
-class Verb(Enum):
+class ControlVerb(Enum):
     """What a command does to its transaction or its session."""
 
     BEGIN = auto()
@@ -56,7 +56,7 @@ class Verb(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Control:
-    verb: Verb
+    verb: ControlVerb
     isolation: Isolation | None = None
     chains: bool = False
     """Whether it ends with ``AND CHAIN``."""
@@ -147,7 +147,7 @@ class Effects:
         """Whether it touches nothing outside of its session, like ``SET`` or ``SELECT 1``. See also ``controls``."""
         return not (self.regions or self.advisory_locks or self.order_writes or self.reads_schema or self.is_opaque)
 
-    def has(self, *verbs: Verb) -> bool:
+    def has(self, *verbs: ControlVerb) -> bool:
         return any(control.verb in verbs for control in self.controls)
 
 
@@ -160,9 +160,9 @@ def combine(parts: Sequence[Effects]) -> Effects:
         if field.name != "controls":
             united[field.name] = reduce(or_, (getattr(part, field.name) for part in parts), field.default)
     script = Effects(controls=tuple(control for part in parts for control in part.controls), **united)
-    ends_transaction = script.has(Verb.COMMIT, Verb.ROLLBACK, Verb.ROLLBACK_TO)
+    ends_transaction = script.has(ControlVerb.COMMIT, ControlVerb.ROLLBACK, ControlVerb.ROLLBACK_TO)
     # The server runs a script as one transaction, unless the script says otherwise.
-    controls_transaction = ends_transaction or script.has(Verb.BEGIN, Verb.SAVEPOINT, Verb.RELEASE)
+    controls_transaction = ends_transaction or script.has(ControlVerb.BEGIN, ControlVerb.SAVEPOINT, ControlVerb.RELEASE)
     is_atomic = all(part.is_atomic and not part.may_commit for part in parts)
     return replace(
         script,
@@ -172,7 +172,7 @@ def combine(parts: Sequence[Effects]) -> Effects:
         is_single_row=False,
         only_inserts=False,
         is_atomic=is_atomic or controls_transaction,
-        may_commit=not is_atomic and script.has(Verb.COMMIT, Verb.ROLLBACK),
+        may_commit=not is_atomic and script.has(ControlVerb.COMMIT, ControlVerb.ROLLBACK),
         is_opaque=script.is_opaque or (ends_transaction and not script.is_local),
     )
 

@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from fencepost.storage.sql.dialects import POSTGRES, Dialect
-from fencepost.storage.sql.tokens import Kind, NotUnderstood, Token, split_statements
+from fencepost.storage.sql.tokens import NotUnderstood, Token, TokenKind, split_statements
 
 
 class Verb(StrEnum):
@@ -26,7 +26,7 @@ class Verb(StrEnum):
     """It may write any table, or none."""
 
 
-class Access(NamedTuple):
+class TableAccess(NamedTuple):
     verb: Verb
     name: str
     """That of the table, as the dialect folds it. For ``Verb.UNKNOWN``, that of the routine, if it has one."""
@@ -34,7 +34,7 @@ class Access(NamedTuple):
 
 @dataclass(frozen=True)
 class Summary:
-    accesses: frozenset[Access]
+    accesses: frozenset[TableAccess]
     calls: frozenset[str] = frozenset()
     """The names that a parenthesis follows in its queries. Only the database knows which are functions that write."""
     overwrites: bool = False
@@ -42,11 +42,11 @@ class Summary:
 
 
 def _words(*texts: str) -> frozenset[Token]:
-    return frozenset(Token(Kind.WORD, text) for text in texts)
+    return frozenset(Token(TokenKind.WORD, text) for text in texts)
 
 
-_OPEN, _CLOSE, _DOT, _COMMA = (Token(Kind.SYMBOL, text) for text in "().,")
-_TRUNCATE = Token(Kind.WORD, "truncate")
+_OPEN, _CLOSE, _DOT, _COMMA = (Token(TokenKind.SYMBOL, text) for text in "().,")
+_TRUNCATE = Token(TokenKind.WORD, "truncate")
 _MORE_TABLES = _words("cascade") | {_COMMA}
 _WRITES = _words(Verb.INSERT, Verb.REPLACE, Verb.UPDATE, Verb.DELETE, Verb.MERGE)
 _QUERIES = _WRITES | _words("select", "with", "values", "declare") | {_OPEN}
@@ -63,25 +63,25 @@ def summarize(sql: str, dialect: Dialect) -> Summary:
     try:
         return summarize_statements(split_statements(sql, dialect))
     except NotUnderstood:
-        return Summary(frozenset({Access(Verb.UNKNOWN, "")}))
+        return Summary(frozenset({TableAccess(Verb.UNKNOWN, "")}))
 
 
 def summarize_statements(statements: Iterable[Sequence[Token]]) -> Summary:
     """Commands such as LOCK, and those that change the schema, access nothing. A written table is not also read."""
-    accesses: set[Access] = set()
+    accesses: set[TableAccess] = set()
     calls: set[str] = set()
     is_upsert = False
     for tokens in statements:
         if tokens[0] == _TRUNCATE and _MORE_TABLES.isdisjoint(tokens):
-            accesses.add(Access(Verb.DELETE, _name_after(tokens, 0)))
+            accesses.add(TableAccess(Verb.DELETE, _name_after(tokens, 0)))
         elif tokens[0] in _UNKNOWN_COMMANDS:
-            accesses.add(Access(Verb.UNKNOWN, _name_after(tokens, 0)))
+            accesses.add(TableAccess(Verb.UNKNOWN, _name_after(tokens, 0)))
         elif tokens[0] in _QUERIES:
             accesses.update(_accesses_of_query(tokens))
             calls.update(_calls(tokens))
             is_upsert |= any(set(pair) in _UPSERTS for pair in pairwise(tokens))
     written = {name for verb, name in accesses if verb is not Verb.SELECT}
-    accesses -= {Access(Verb.SELECT, name) for name in written}
+    accesses -= {TableAccess(Verb.SELECT, name) for name in written}
     overwrites = is_upsert or any(verb in _OVERWRITES for verb, _ in accesses)
     return Summary(frozenset(accesses), frozenset(calls), overwrites)
 
@@ -113,7 +113,7 @@ def _calls_unless_writing(body: str) -> frozenset[str] | None:
     return frozenset(_calls(tokens))
 
 
-def _accesses_of_query(tokens: Sequence[Token]) -> Iterator[Access]:
+def _accesses_of_query(tokens: Sequence[Token]) -> Iterator[TableAccess]:
     for place, token in enumerate(tokens):
         # A write begins a statement, begins a common table expression, or follows one. FOR UPDATE does not.
         if token in _WRITES and (place == 0 or tokens[place - 1] in (_OPEN, _CLOSE)):
@@ -123,7 +123,7 @@ def _accesses_of_query(tokens: Sequence[Token]) -> Iterator[Access]:
         else:
             continue
         if table := _name_after(tokens, place):
-            yield Access(verb, table)
+            yield TableAccess(verb, table)
 
 
 def _name_after(tokens: Sequence[Token], place: int) -> str:
@@ -131,7 +131,7 @@ def _name_after(tokens: Sequence[Token], place: int) -> str:
     place += 1
     while place < len(tokens) and tokens[place] in _MODIFIERS:
         place += 1
-    if list(tokens[place - 1 : place + 1]) == [Token(Kind.WORD, "only"), _OPEN]:
+    if list(tokens[place - 1 : place + 1]) == [Token(TokenKind.WORD, "only"), _OPEN]:
         place += 1
     while place + 2 < len(tokens) and tokens[place + 1] == _DOT:
         place += 2

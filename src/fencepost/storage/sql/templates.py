@@ -13,7 +13,7 @@ from fencepost.schedules.footprints import Region
 from fencepost.storage.sql.catalog import Comparison
 from fencepost.storage.sql.effects import Effects
 from fencepost.storage.sql.quoting import identifier, string_literal
-from fencepost.storage.sql.tokens import Kind, Token
+from fencepost.storage.sql.tokens import Token, TokenKind
 
 _FIRST_MARKER = 9_000_000
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,17}")
@@ -33,26 +33,26 @@ def make_template(tokens: Sequence[Token]) -> Template:
     literals: list[str] = []
     has_ordering = False
     for kind, text in tokens:
-        if kind is Kind.NAME:
+        if kind is TokenKind.NAME:
             parts.append(identifier(text))
-        elif kind is Kind.UNKNOWN_VALUE:
+        elif kind is TokenKind.UNKNOWN_VALUE:
             parts.append("''")
-        elif kind not in (Kind.STRING, Kind.NUMBER):
+        elif kind not in (TokenKind.STRING, TokenKind.NUMBER):
             has_ordering |= text == "by"
             parts.append(text)
         elif _is_part_of_form(kind, text, parts, has_ordering=has_ordering):
-            parts.append(text if kind is Kind.NUMBER else string_literal(text))
+            parts.append(text if kind is TokenKind.NUMBER else string_literal(text))
         else:
             marker = _FIRST_MARKER + len(literals)
-            parts.append(str(marker) if kind is Kind.NUMBER else f"'{marker}'")
+            parts.append(str(marker) if kind is TokenKind.NUMBER else f"'{marker}'")
             literals.append(text)
     return Template(" ".join(parts), literals)
 
 
-def _is_part_of_form(kind: Kind, text: str, before: list[str], *, has_ordering: bool) -> bool:
+def _is_part_of_form(kind: TokenKind, text: str, before: list[str], *, has_ordering: bool) -> bool:
     if len(before) < 2 or literal_index(text) is not None:
         return False
-    if kind is Kind.STRING:
+    if kind is TokenKind.STRING:
         return before[-2] in _SEQUENCE_FUNCTIONS
     return before[-1] in _BEFORE_COUNT or (has_ordering and before[-1] == ",")
 

@@ -15,7 +15,7 @@ class NotUnderstood(Exception):
     """The statement may touch anything."""
 
 
-class Kind(StrEnum):
+class TokenKind(StrEnum):
     WORD = auto()
     """A keyword or a name without quotes, in lower case."""
     NAME = auto()
@@ -29,12 +29,12 @@ class Kind(StrEnum):
 
 
 class Token(NamedTuple):
-    kind: Kind
+    kind: TokenKind
     text: str
 
     @property
     def is_identifier(self) -> bool:
-        return self.kind is Kind.WORD or self.kind is Kind.NAME
+        return self.kind is TokenKind.WORD or self.kind is TokenKind.NAME
 
 
 def split_statements(sql: str, dialect: Dialect) -> list[list[Token]]:
@@ -44,9 +44,9 @@ def split_statements(sql: str, dialect: Dialect) -> list[list[Token]]:
         group = match.lastgroup or "invalid"
         text = match[group]
         if group == "string":
-            statements[-1].append(Token(Kind.STRING, text[1:-1].replace("''", "'")))
+            statements[-1].append(Token(TokenKind.STRING, text[1:-1].replace("''", "'")))
         elif group == "unknown_value":
-            statements[-1].append(Token(Kind.UNKNOWN_VALUE, ""))
+            statements[-1].append(Token(TokenKind.UNKNOWN_VALUE, ""))
         elif group == "semicolon":
             statements.append([])
         elif group != "comment":
@@ -83,9 +83,9 @@ def _token(group: str, text: str, dialect: Dialect) -> Token:
     match group:
         case "name":
             quote = text[-1]
-            return Token(Kind.NAME, dialect.fold(text[1:-1].replace(quote * 2, quote)))
+            return Token(TokenKind.NAME, dialect.fold(text[1:-1].replace(quote * 2, quote)))
         case "word":
-            return Token(Kind.WORD, lower(text))
+            return Token(TokenKind.WORD, lower(text))
         case "invalid":
             raise NotUnderstood
-    return Token(Kind(group), text)
+    return Token(TokenKind(group), text)

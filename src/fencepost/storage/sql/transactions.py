@@ -10,7 +10,15 @@ from dataclasses import dataclass, field, replace
 
 from fencepost.schedules.clock import TimeUse, clock_accesses
 from fencepost.schedules.footprints import EVERYWHERE, FRESH, OPAQUE, Access, Footprint, Region, Space
-from fencepost.storage.sql.effects import ADVISORY_LOCKS, NEW, Control, Effects, Isolation, StatementDetails, Verb
+from fencepost.storage.sql.effects import (
+    ADVISORY_LOCKS,
+    NEW,
+    Control,
+    ControlVerb,
+    Effects,
+    Isolation,
+    StatementDetails,
+)
 
 _SERIALIZATION_GRAPH = Access(Space.SERIALIZATION, EVERYWHERE, writes=True)
 _SNAPSHOT = Access(Space.DATA, EVERYWHERE, writes=False)
@@ -74,24 +82,24 @@ class ConnectionState:
         transaction = self._transaction
         if not effects.is_local:
             return True
-        if effects.has(Verb.COMMIT, Verb.ROLLBACK, Verb.ROLLBACK_TO) and transaction.has_steps:
+        if effects.has(ControlVerb.COMMIT, ControlVerb.ROLLBACK, ControlVerb.ROLLBACK_TO) and transaction.has_steps:
             return True
-        if effects.has(Verb.UNLOCK_ALL) and self._session_locks:
+        if effects.has(ControlVerb.UNLOCK_ALL) and self._session_locks:
             return True
-        if effects.has(Verb.FETCH) and OPAQUE in transaction.locks:  # the cursor may lock rows or call functions
+        if effects.has(ControlVerb.FETCH) and OPAQUE in transaction.locks:  # the cursor may lock rows or call functions
             return True
         if not effects.is_query or effects.is_introspection:
             return False
         # Even `SELECT 1` can take the snapshot, or fail and so release the locks.
         takes_snapshot = transaction.is_open and transaction.awaits_snapshot
-        return takes_snapshot or transaction.has_steps or effects.has(Verb.BEGIN)
+        return takes_snapshot or transaction.has_steps or effects.has(ControlVerb.BEGIN)
 
     def block(self, effects: Effects) -> Footprint:
         """Return what a statement has touched that now waits for a lock."""
         accesses = self._touch(effects) | self._times(effects)
         if not effects.is_single_row:
             accesses |= self._lock_whole_tables(effects)
-        if effects.has(Verb.COMMIT):  # it checks a deferred constraint
+        if effects.has(ControlVerb.COMMIT):  # it checks a deferred constraint
             accesses |= self._transaction.locks
         elif effects.controls:  # a script, whose isolation level is only applied once it has completed
             accesses.add(OPAQUE)
@@ -101,7 +109,7 @@ class ConnectionState:
         """Return all that a statement has touched, and the details for its response."""
         is_step = self.is_step(effects)
         transaction = self._transaction
-        rolls_back = completion.failed or transaction.has_failed or effects.has(Verb.ROLLBACK)
+        rolls_back = completion.failed or transaction.has_failed or effects.has(ControlVerb.ROLLBACK)
         accesses = self._touch(_in_hindsight(effects, completion)) if is_step else set()
         accesses |= self._times(effects)
         if completion.rows is None or completion.rows > 1:
@@ -156,7 +164,7 @@ class ConnectionState:
         if effects.is_opaque:
             locks.add(OPAQUE)
             self._session_locks.add(_ANY_ADVISORY_LOCK)
-        if effects.has(Verb.FETCH) and OPAQUE in transaction.locks:
+        if effects.has(ControlVerb.FETCH) and OPAQUE in transaction.locks:
             accesses.add(OPAQUE)
         if effects.is_query and transaction.awaits_snapshot:
             accesses.add(_SNAPSHOT)
@@ -188,7 +196,7 @@ class ConnectionState:
         # The transaction begins with this statement.
         taken_now = {use for use in uses if use.name == TimeUse.TRANSACTION_TIME}
         uses = (uses - taken_now) | {Region(TimeUse.SERVER_READING, use.where) for use in taken_now}
-        return clock_accesses(uses) | ({_BEGINNING} if effects.has(Verb.BEGIN) else set())
+        return clock_accesses(uses) | ({_BEGINNING} if effects.has(ControlVerb.BEGIN) else set())
 
     def _rows_of_others(self, effects: Effects) -> set[Region]:
         """Return the new rows that a statement names although this session has not inserted any.
@@ -213,21 +221,21 @@ class ConnectionState:
     def _apply(self, control: Control) -> set[Access]:
         transaction = self._transaction
         match control.verb:
-            case Verb.BEGIN | Verb.SET_ISOLATION:
+            case ControlVerb.BEGIN | ControlVerb.SET_ISOLATION:
                 transaction.isolation = control.isolation or transaction.isolation
-            case Verb.SET_DEFAULT_ISOLATION:
+            case ControlVerb.SET_DEFAULT_ISOLATION:
                 transaction.default_after_commit = control.isolation or self._initial_isolation
-            case Verb.COMMIT | Verb.ROLLBACK:
-                accesses = self._end(commits=control.verb is Verb.COMMIT)
+            case ControlVerb.COMMIT | ControlVerb.ROLLBACK:
+                accesses = self._end(commits=control.verb is ControlVerb.COMMIT)
                 if control.chains:
                     self._transaction.isolation = transaction.isolation
                 return accesses
-            case Verb.ROLLBACK_TO:
+            case ControlVerb.ROLLBACK_TO:
                 transaction.has_failed = False
                 if transaction.default_after_commit is not self._default_isolation:  # the SET may have been undone
                     transaction.default_after_commit = Isolation.SERIALIZABLE
                 return set(transaction.locks)
-            case Verb.UNLOCK_ALL:
+            case ControlVerb.UNLOCK_ALL:
                 accesses = self._session_locks
                 self._session_locks = set()
                 return accesses

@@ -13,13 +13,13 @@ from fencepost.schedules.footprints import OPAQUE
 from fencepost.storage.sql.analyzer import Analyzer
 from fencepost.storage.sql.effects import Effects
 from fencepost.storage.sqlite import data
-from fencepost.storage.sqlite.calls import Call, CallHandler, Fetch, routed_to
+from fencepost.storage.sqlite.calls import CallHandler, Fetch, SqliteCall, routed_to
 from fencepost.storage.sqlite.connections import RoutedConnection, is_open
 from fencepost.storage.sqlite.leftovers import Leftovers
 from fencepost.storage.sqlite.locks import Lock
 from fencepost.storage.sqlite.responses import Responder, is_busy_error
 from fencepost.storage.sqlite.session import Attempt, ConnectionState
-from fencepost.storage.sqlite.statements import Kind, Statement, classify, with_literals
+from fencepost.storage.sqlite.statements import Classification, StatementKind, classify, with_literals
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,7 @@ class SqliteBackend(Backend, CallHandler):
         session: ConnectionState | None = getattr(cursor.connection, "fencepost_session", None)
         return session is not None and session.locks.is_unfinished(id(cursor))
 
-    def executing(self, call: Call) -> AbstractContextManager[None]:
+    def executing(self, call: SqliteCall) -> AbstractContextManager[None]:
         actor = current_actor()
         if actor is None or not is_open(call.connection):
             earlier: ConnectionState | None = call.connection.fencepost_session
@@ -95,24 +95,28 @@ class SqliteBackend(Backend, CallHandler):
         return self._scheduled(call, statement, session, actor)
 
     @contextlib.contextmanager
-    def _scheduled(self, call: Call, statement: Statement, session: ConnectionState, actor: Actor) -> Iterator[None]:
+    def _scheduled(
+        self, call: SqliteCall, statement: Classification, session: ConnectionState, actor: Actor
+    ) -> Iterator[None]:
         if statement.journal_mode:
             with session.used_by(actor):
                 if session.switches_wal(call.connection, statement.journal_mode):
-                    statement = Statement(Kind.OPAQUE)
+                    statement = Classification(StatementKind.OPAQUE)
         is_step = session.is_step(statement.kind) or session.is_borrowed_by(actor)
         text = with_literals(call.sql, call.parameters).strip() if is_step else ""
 
         with actor.step(call.shown_as or text) if is_step else contextlib.nullcontext():
             session = _session_of(call.connection, actor)  # another actor may have used the connection meanwhile
             session.is_opaque |= statement.hides_locks
-            if is_step and (statement.kind is Kind.OPAQUE or session.is_opaque):
+            if is_step and (statement.kind is StatementKind.OPAQUE or session.is_opaque):
                 actor.touch([OPAQUE])
             with session.used_by(actor), self._running(call, session, statement, text):
                 yield
 
     @contextlib.contextmanager
-    def _running(self, call: Call, session: ConnectionState, statement: Statement, text: str) -> Iterator[None]:
+    def _running(
+        self, call: SqliteCall, session: ConnectionState, statement: Classification, text: str
+    ) -> Iterator[None]:
         """Follow a statement while it runs. It has a ``text`` if it is a step."""
         connection = call.connection
         attempt = session.attempt(connection, id(call.cursor or call), statement.kind)
@@ -185,17 +189,17 @@ class SqliteBackend(Backend, CallHandler):
         """Close as with a ROLLBACK. The locks of an unfinished cursor outlast its connection."""
         actor = current_actor()
         session = _session_of(connection, actor) if actor and is_open(connection) else None
-        if actor is None or session is None or not (session.is_step(Kind.ROLLBACK) or session.is_opaque):
+        if actor is None or session is None or not (session.is_step(StatementKind.ROLLBACK) or session.is_opaque):
             yield
             return
-        call = Call(connection, "ROLLBACK")
+        call = SqliteCall(connection, "ROLLBACK")
         with actor.step("close()"), session.used_by(actor):
             effects = self._effects(session, call.sql)
             yield
             session.locks.end_transaction()
             self._account_for(session, connection)
             actor.touch([OPAQUE] if session.is_opaque else [])
-            Responder(actor, call, Kind.ROLLBACK, effects).succeeded(call)
+            Responder(actor, call, StatementKind.ROLLBACK, effects).succeeded(call)
 
     def _account_for(self, session: ConnectionState, connection: RoutedConnection) -> None:
         if session.locks.held_by_transaction:
@@ -219,7 +223,7 @@ class SqliteBackend(Backend, CallHandler):
 
     def _data(self, session: ConnectionState, effects: Effects | None, attempt: Attempt) -> data.Data:
         writes = Lock.RESERVED in attempt.locks
-        if attempt.kind not in (Kind.READ, Kind.WRITE, Kind.MAY_WRITE, Kind.OPAQUE):
+        if attempt.kind not in (StatementKind.READ, StatementKind.WRITE, StatementKind.MAY_WRITE, StatementKind.OPAQUE):
             return data.Data()
         if effects is None:
             return data.whole_files(session.locks.files, writes=writes)

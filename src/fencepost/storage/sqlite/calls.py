@@ -28,7 +28,7 @@ _BEGINS_IMPLICITLY = re.compile(r"\s*(INSERT|UPDATE|DELETE|REPLACE)", re.IGNOREC
 
 
 @dataclass(slots=True)
-class Call:
+class SqliteCall:
     """A statement that is about to run."""
 
     connection: RoutedConnection
@@ -56,7 +56,7 @@ class Fetch:
 class CallHandler(Protocol):
     """Provides the context in which each call is made."""
 
-    def executing(self, call: Call) -> AbstractContextManager[None]: ...
+    def executing(self, call: SqliteCall) -> AbstractContextManager[None]: ...
 
     def fetching(self, fetch: Fetch) -> AbstractContextManager[None]: ...
 
@@ -90,18 +90,18 @@ class RoutedCursor(_sqlite3.Cursor):
 
     def execute(self, sql: str, parameters: Any = (), /) -> Self:
         _end_statement(self)
-        with _executing(Call(_connection_of(self), sql, parameters, self)):
+        with _executing(SqliteCall(_connection_of(self), sql, parameters, self)):
             return super().execute(sql, parameters)
 
     def executemany(self, sql: str, parameters: Iterable[Any], /) -> Self:
         connection = _connection_of(self)
         _end_statement(self)
         if not _is_active() or _runs_in_transaction(connection, sql):
-            with _executing(Call(connection, sql, cursor=self, is_batch=True)):
+            with _executing(SqliteCall(connection, sql, cursor=self, is_batch=True)):
                 return super().executemany(sql, parameters)
 
         rows = _each_as_a_call(connection, sql, iter(parameters))
-        with _executing(Call(connection, "", cursor=self)), contextlib.closing(rows):  # preparing may wait, too
+        with _executing(SqliteCall(connection, "", cursor=self)), contextlib.closing(rows):  # preparing may wait, too
             try:
                 return super().executemany(sql, rows)
             except Exception as error:
@@ -117,7 +117,7 @@ class RoutedCursor(_sqlite3.Cursor):
         with _ending(connection, "COMMIT", applies=transaction_control(connection) == LEGACY_TRANSACTION_CONTROL):
             super().executescript("")  # as any script, it first commits
         for statement in split_script(script):
-            with _executing(Call(connection, statement)):
+            with _executing(SqliteCall(connection, statement)):
                 # Within a transaction, only `executescript` adds a statement of its own. Outside, only `execute` does.
                 if connection.in_transaction:
                     _sqlite3.Cursor(connection).execute(statement).fetchall()
@@ -235,7 +235,7 @@ def _is_active() -> bool:
     return bool(_handlers) and _handlers[-1].is_active()
 
 
-def _executing(call: Call) -> AbstractContextManager[None]:
+def _executing(call: SqliteCall) -> AbstractContextManager[None]:
     # If the SQL is no string, `sqlite3` has an error to raise.
     if _handlers and issubclass(type(call.sql), str) and isinstance(call.connection, RoutedConnection):
         return _handlers[-1].executing(call)
@@ -263,12 +263,12 @@ def _end_statement(cursor: sqlite3.Cursor) -> None:
 
 def _ending(connection: RoutedConnection, sql: str, *, applies: bool) -> AbstractContextManager[None]:
     if applies and is_open(connection) and connection.in_transaction:
-        return _executing(Call(connection, sql))
+        return _executing(SqliteCall(connection, sql))
     return contextlib.nullcontext()
 
 
 def _call_opaque(connection: RoutedConnection, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-    with _executing(Call(connection, name, shown_as=f"{name}()")):
+    with _executing(SqliteCall(connection, name, shown_as=f"{name}()")):
         return getattr(_sqlite3.Connection, name)(connection, *args, **kwargs)
 
 
@@ -281,5 +281,5 @@ def _runs_in_transaction(connection: sqlite3.Connection, sql: str) -> bool:
 def _each_as_a_call(connection: RoutedConnection, sql: str, rows: Iterator[Any]) -> Generator[Any, None, None]:
     """Yield the rows of ``executemany``. It executes and commits each one before it asks for the next."""
     for row in rows:
-        with _executing(Call(connection, sql, row)):
+        with _executing(SqliteCall(connection, sql, row)):
             yield row

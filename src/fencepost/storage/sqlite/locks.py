@@ -13,7 +13,7 @@ from enum import Flag, auto
 
 from fencepost.schedules.footprints import FRESH, Access, Region, Space
 from fencepost.storage.sqlite.data import Data
-from fencepost.storage.sqlite.statements import Kind
+from fencepost.storage.sqlite.statements import StatementKind
 
 
 class Lock(Flag):
@@ -32,12 +32,12 @@ class Lock(Flag):
 
 
 LOCKS_BY_KIND = {
-    Kind.READ: Lock.SHARED,
-    Kind.WRITE: Lock.WRITER,
-    Kind.MAY_WRITE: Lock.WRITER,
-    Kind.BEGIN_IMMEDIATE: Lock.WRITER,
-    Kind.BEGIN_EXCLUSIVE: Lock.ALL,
-    Kind.OPAQUE: Lock.ALL,
+    StatementKind.READ: Lock.SHARED,
+    StatementKind.WRITE: Lock.WRITER,
+    StatementKind.MAY_WRITE: Lock.WRITER,
+    StatementKind.BEGIN_IMMEDIATE: Lock.WRITER,
+    StatementKind.BEGIN_EXCLUSIVE: Lock.ALL,
+    StatementKind.OPAQUE: Lock.ALL,
 }
 """The locks that a statement may take, and keep until its transaction ends."""
 

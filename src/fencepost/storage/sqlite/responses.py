@@ -5,9 +5,9 @@ import sqlite3
 from fencepost.schedules.actor import Actor
 from fencepost.schedules.executions import Refusal, Response
 from fencepost.storage.sql.effects import Effects, Isolation, StatementDetails
-from fencepost.storage.sqlite.calls import Call, Fetch
+from fencepost.storage.sqlite.calls import Fetch, SqliteCall
 from fencepost.storage.sqlite.connections import is_open
-from fencepost.storage.sqlite.statements import Kind
+from fencepost.storage.sqlite.statements import StatementKind
 
 MAX_VALUE_LENGTH = 40
 
@@ -30,7 +30,7 @@ def is_busy_error(error: BaseException) -> bool:
 class Responder:
     """Gives the response to one step, and revises it as the rows are fetched."""
 
-    def __init__(self, actor: Actor, call: Call, kind: Kind, effects: Effects | None) -> None:
+    def __init__(self, actor: Actor, call: SqliteCall, kind: StatementKind, effects: Effects | None) -> None:
         self._actor = actor
         self._cursor_id = id(call.cursor)  # a reference would keep the statement from being finished
         self._kind = kind
@@ -40,7 +40,7 @@ class Responder:
     def is_for(self, cursor: sqlite3.Cursor) -> bool:
         return id(cursor) == self._cursor_id
 
-    def succeeded(self, call: Call) -> None:
+    def succeeded(self, call: SqliteCall) -> None:
         has_count = call.cursor is not None and call.cursor.description is None and call.cursor.rowcount >= 0
         summary = _rows(call.cursor.rowcount) if call.cursor is not None and has_count else ""
         self._actor.respond(Response(summary, details=self._details(call.connection, failed=False)))
@@ -59,13 +59,13 @@ class Responder:
     def _details(self, connection: sqlite3.Connection, *, failed: bool) -> StatementDetails | None:
         if self._effects is None:
             return None
-        has_ended = not failed and self._kind in (Kind.COMMIT, Kind.ROLLBACK)
+        has_ended = not failed and self._kind in (StatementKind.COMMIT, StatementKind.ROLLBACK)
         in_transaction = not has_ended and is_open(connection) and connection.in_transaction
         return StatementDetails(
             effects=self._effects,
             isolation=Isolation.SERIALIZABLE,
             in_transaction=in_transaction,
-            rolled_back=not in_transaction and (failed or self._kind is Kind.ROLLBACK),
+            rolled_back=not in_transaction and (failed or self._kind is StatementKind.ROLLBACK),
         )
 
 

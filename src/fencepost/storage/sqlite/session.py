@@ -20,12 +20,12 @@ from fencepost.storage.sqlite.connections import (
 from fencepost.storage.sqlite.data import Data, everything
 from fencepost.storage.sqlite.library import busy_handler, database_pointer
 from fencepost.storage.sqlite.locks import LOCKS_BY_KIND, Lock, Locks, lock_access
-from fencepost.storage.sqlite.statements import Kind
+from fencepost.storage.sqlite.statements import StatementKind
 
 INTERRUPT_TIMEOUT_S = 10
 
-_ENDS_TRANSACTION = (Kind.COMMIT, Kind.RELEASE, Kind.ROLLBACK)
-_CERTAINLY_LOCKS = (Kind.WRITE, Kind.BEGIN_IMMEDIATE, Kind.BEGIN_EXCLUSIVE)
+_ENDS_TRANSACTION = (StatementKind.COMMIT, StatementKind.RELEASE, StatementKind.ROLLBACK)
+_CERTAINLY_LOCKS = (StatementKind.WRITE, StatementKind.BEGIN_IMMEDIATE, StatementKind.BEGIN_EXCLUSIVE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +34,7 @@ class Attempt:
 
     key: int
     """Identifies the statement for as long as it is unfinished."""
-    kind: Kind
+    kind: StatementKind
     locks: Lock
     """Those that it may take."""
     commits: bool
@@ -97,36 +97,36 @@ class ConnectionState:
                 raise Inconclusive("an actor is stuck within an SQLite statement, so the database cannot be restored")
         self._mutex.release()
 
-    def is_step(self, kind: Kind) -> bool:
+    def is_step(self, kind: StatementKind) -> bool:
         """Return whether another actor can tell when a statement is executed."""
         if self.is_private:
             return False
         if kind in _ENDS_TRANSACTION:
             return bool(self.locks.held_by_transaction)
-        return kind is not Kind.LOCAL
+        return kind is not StatementKind.LOCAL
 
     def switches_wal(self, connection: RoutedConnection, journal_mode: str) -> bool:
         """Return whether setting this mode enters or leaves WAL mode. Any other change is private to a connection."""
         if not self.has_one_database:
             return True
-        with self.calling(connection, self.attempt(connection, id(connection), Kind.LOCAL)):
+        with self.calling(connection, self.attempt(connection, id(connection), StatementKind.LOCAL)):
             ((current,),) = query_unseen(connection, "PRAGMA journal_mode")
         return bool(current == b"wal") != (journal_mode == "WAL")
 
-    def attempt(self, connection: RoutedConnection, key: int, kind: Kind) -> Attempt:
+    def attempt(self, connection: RoutedConnection, key: int, kind: StatementKind) -> Attempt:
         locks = LOCKS_BY_KIND.get(kind, Lock.NONE)
         is_outside = not connection.in_transaction
-        begins = kind is Kind.WRITE and is_outside and begins_implicitly(connection)
+        begins = kind is StatementKind.WRITE and is_outside and begins_implicitly(connection)
         if begins and str(connection.isolation_level).upper() == "EXCLUSIVE":
             locks = Lock.ALL
-        autocommits = kind in (Kind.WRITE, Kind.MAY_WRITE) and is_outside and not begins
-        return Attempt(key, kind, locks, commits=autocommits or kind in (Kind.COMMIT, Kind.RELEASE))
+        autocommits = kind in (StatementKind.WRITE, StatementKind.MAY_WRITE) and is_outside and not begins
+        return Attempt(key, kind, locks, commits=autocommits or kind in (StatementKind.COMMIT, StatementKind.RELEASE))
 
     def continuation(self, connection: RoutedConnection, key: int) -> Attempt:
         """Return the attempt to fetch from a statement. With RETURNING, the last fetch commits."""
         locks = self.locks.of_statement(key)
         commits = Lock.RESERVED in locks and not connection.in_transaction
-        return Attempt(key, Kind.WRITE if commits else Kind.READ, locks, commits)
+        return Attempt(key, StatementKind.WRITE if commits else StatementKind.READ, locks, commits)
 
     @contextlib.contextmanager
     def calling(self, connection: RoutedConnection, attempt: Attempt) -> Iterator[None]:
@@ -135,7 +135,7 @@ class ConnectionState:
         has_timeout = waits_for_locks(connection)
 
         def should_retry() -> bool:
-            if not has_timeout and attempt.kind is not Kind.LOCAL:
+            if not has_timeout and attempt.kind is not StatementKind.LOCAL:
                 return False
             actor.touch(self._blocked(attempt))
             return has_timeout and actor.wait_for_lock(can_time_out=True)
@@ -145,7 +145,10 @@ class ConnectionState:
 
     def succeeded(self, connection: RoutedConnection, attempt: Attempt, data: Data, *, is_batch: bool) -> None:
         self.locks.ran(attempt.key, attempt.locks, data)
-        has_ended = attempt.kind in (Kind.COMMIT, Kind.ROLLBACK)  # with `autocommit=False`, the next one has begun
+        has_ended = attempt.kind in (
+            StatementKind.COMMIT,
+            StatementKind.ROLLBACK,
+        )  # with `autocommit=False`, the next one has begun
         if has_ended or not connection.in_transaction:
             self.locks.end_transaction()
             return
@@ -155,7 +158,7 @@ class ConnectionState:
 
     def failed(self, connection: RoutedConnection, attempt: Attempt, data: Data, *, was_busy: bool) -> None:
         kept = attempt.locks
-        if was_busy and self.has_one_database and attempt.kind is not Kind.OPAQUE:
+        if was_busy and self.has_one_database and attempt.kind is not StatementKind.OPAQUE:
             self.locks.refused(attempt.key, Lock.ALL if attempt.commits else attempt.locks)
             kept = Lock.NONE
         else:
@@ -166,7 +169,7 @@ class ConnectionState:
             self.locks.continue_transaction(kept | Lock.PENDING if was_busy and attempt.commits else kept)
 
     def _blocked(self, attempt: Attempt) -> set[Access]:
-        if attempt.kind is Kind.LOCAL:  # it reads the schema, perhaps of a file that is not attached yet
+        if attempt.kind is StatementKind.LOCAL:  # it reads the schema, perhaps of a file that is not attached yet
             return {lock_access(Lock.PENDING, None, writes=False), lock_access(Lock.RESERVED, None, writes=False)}
         if attempt.commits or Lock.PENDING in attempt.locks:
             # It may wait for the readers to leave, and keep new ones out.
@@ -177,7 +180,7 @@ class ConnectionState:
             awaits = Lock.ALL if self.locks.is_writer else Lock.RESERVED | Lock.PENDING
             self.locks.blocked(attempt.key, holds=holds, awaits=awaits)
         accesses = self.locks.publish(is_waiting=True)
-        return accesses | {OPAQUE} if attempt.kind is Kind.OPAQUE else accesses
+        return accesses | {OPAQUE} if attempt.kind is StatementKind.OPAQUE else accesses
 
     def _inherit_transaction(self, connection: sqlite3.Connection) -> None:
         """Assume the worst of a transaction that has begun earlier, unless the connection is always within one."""

@@ -27,7 +27,7 @@ _STORED_PRAGMAS = frozenset({"APPLICATION_ID", "AUTO_VACUUM", "SCHEMA_VERSION", 
 _WRITING_PRAGMAS = frozenset({"INCREMENTAL_VACUUM", "OPTIMIZE"})
 
 
-class Kind(Enum):
+class StatementKind(Enum):
     LOCAL = auto()
     """No other connection can tell when it runs: a deferred BEGIN, a savepoint, most pragmas, ``SELECT 1``."""
     READ = auto()
@@ -46,8 +46,8 @@ class Kind(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Statement:
-    kind: Kind
+class Classification:
+    kind: StatementKind
     changes_files: bool = False
     """Whether the connection may have other databases afterwards: attached ones, or that of temporary tables."""
     journal_mode: str | None = None
@@ -57,60 +57,62 @@ class Statement:
 
 
 @functools.lru_cache(maxsize=1024)
-def classify(sql: str) -> Statement:
+def classify(sql: str) -> Classification:
     words = [sql[start:end].upper() for start, end in token_spans(sql, SQLITE) if sql[start] != ";"]
     match words:
         case ["PRAGMA", *rest]:
             return _classify_pragma([word.strip("'\"`[]") for word in rest])
         case ["ATTACH" | "DETACH", *_]:
-            return Statement(Kind.LOCAL, changes_files=True)
+            return Classification(StatementKind.LOCAL, changes_files=True)
         case ["CREATE", *_]:
-            return Statement(Kind.MAY_WRITE, changes_files=True)
+            return Classification(StatementKind.MAY_WRITE, changes_files=True)
         case ["BLOBOPEN"]:
-            return Statement(Kind.OPAQUE, hides_locks=True)
+            return Classification(StatementKind.OPAQUE, hides_locks=True)
         case _:
-            return Statement(_kind_of(words))
+            return Classification(_kind_of(words))
 
 
-def _kind_of(words: list[str]) -> Kind:  # noqa: C901 - a table of cases
+def _kind_of(words: list[str]) -> StatementKind:  # noqa: C901 - a table of cases
     match words:
         case ["BEGIN", "IMMEDIATE", *_]:
-            return Kind.BEGIN_IMMEDIATE
+            return StatementKind.BEGIN_IMMEDIATE
         case ["BEGIN", "EXCLUSIVE", *_]:
-            return Kind.BEGIN_EXCLUSIVE
+            return StatementKind.BEGIN_EXCLUSIVE
         case [] | ["BEGIN" | "SAVEPOINT" | "EXPLAIN", *_]:
-            return Kind.LOCAL
+            return StatementKind.LOCAL
         case ["COMMIT" | "END", *_]:
-            return Kind.COMMIT
+            return StatementKind.COMMIT
         case ["RELEASE", *_]:
-            return Kind.RELEASE
+            return StatementKind.RELEASE
         case ["ROLLBACK", *rest]:
-            return Kind.LOCAL if "TO" in rest else Kind.ROLLBACK
+            return StatementKind.LOCAL if "TO" in rest else StatementKind.ROLLBACK
         case [verb, *_] if verb in _CHANGES_ROWS:
-            return Kind.WRITE
+            return StatementKind.WRITE
         case ["WITH", *rest] if not _CHANGES_ROWS.isdisjoint(rest):  # but REPLACE is also a function
-            return Kind.MAY_WRITE
+            return StatementKind.MAY_WRITE
         case ["SELECT" | "VALUES" | "WITH", *rest]:
-            return Kind.READ if "FROM" in rest or "IN" in rest else Kind.LOCAL  # IN may name a table
+            return StatementKind.READ if "FROM" in rest or "IN" in rest else StatementKind.LOCAL  # IN may name a table
         case ["DROP" | "ALTER" | "ANALYZE" | "REINDEX", *_]:
-            return Kind.MAY_WRITE
+            return StatementKind.MAY_WRITE
         case _:
-            return Kind.OPAQUE
+            return StatementKind.OPAQUE
 
 
-def _classify_pragma(words: list[str]) -> Statement:
+def _classify_pragma(words: list[str]) -> Classification:
     end = next((index for index, word in enumerate(words) if word.startswith(("=", "("))), len(words))
     name = words[end - 1] if end else ""  # a schema may come before it
     value = words[end + 1] if end + 1 < len(words) else None
 
     if name in _WRITING_PRAGMAS or (name in _STORED_PRAGMAS and value is not None):
-        return Statement(Kind.MAY_WRITE)
+        return Classification(StatementKind.MAY_WRITE)
     if name in _READING_PRAGMAS or name in _STORED_PRAGMAS:
-        return Statement(Kind.READ)
+        return Classification(StatementKind.READ)
     if name == "WAL_CHECKPOINT":
-        return Statement(Kind.OPAQUE)
+        return Classification(StatementKind.OPAQUE)
     journal_mode = value if name == "JOURNAL_MODE" else None
-    return Statement(Kind.LOCAL, journal_mode=journal_mode, hides_locks=(name, value) == ("LOCKING_MODE", "EXCLUSIVE"))
+    return Classification(
+        StatementKind.LOCAL, journal_mode=journal_mode, hides_locks=(name, value) == ("LOCKING_MODE", "EXCLUSIVE")
+    )
 
 
 def with_literals(sql: str, parameters: object) -> str:

@@ -7,11 +7,11 @@ from typing import assert_never
 
 from fencepost.program.call_sites import CallStack
 from fencepost.schedules.actor import Actor, current_actor
-from fencepost.schedules.executions import Response as StepResponse
+from fencepost.schedules.executions import Response
 from fencepost.schedules.footprints import Access, Region, Space
 from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.examination.replayer import Replayer, receive
-from fencepost.web.records import Response
+from fencepost.web.records import HttpResponse
 from fencepost.web.replay.messages import (
     CacheAccess,
     CacheChange,
@@ -35,7 +35,7 @@ _CACHE = "(cache)"
 
 
 @dataclass(frozen=True)
-class Part:
+class ActorPart:
     """What one actor does."""
 
     replayer: Replayer
@@ -56,7 +56,7 @@ class Served:
     effects: tuple[Effect, ...] = field(compare=False)
     """Without the logins."""
     logins: int = field(compare=False)
-    response: Response | None = field(compare=False)
+    response: HttpResponse | None = field(compare=False)
     """None after a crash."""
 
     @property
@@ -76,7 +76,7 @@ class SharedState:
 class Relay:
     """Runs one replay for the current actor."""
 
-    def __init__(self, part: Part, shared: SharedState) -> None:
+    def __init__(self, part: ActorPart, shared: SharedState) -> None:
         actor = current_actor()
         assert actor is not None  # a host creates the relay
         self._actor: Actor = actor
@@ -96,7 +96,7 @@ class Relay:
             response=response,
         )
 
-    def _relay(self) -> Response | None:
+    def _relay(self) -> HttpResponse | None:
         part = self._part
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
         with part.replayer.replay(elapsed_s, part.translation) as channel:
@@ -142,7 +142,7 @@ class Relay:
     def _take_step(self, text: str, stack: CallStack, details: object = None) -> None:
         self._actor.remote_stack = stack
         with self._actor.step(text):
-            self._actor.respond(StepResponse(details=details))
+            self._actor.respond(Response(details=details))
 
     def _change_cache(self, entries: Mapping[CacheKey, CacheEntry]) -> None:
         regions = [Region.of(_CACHE, location=key.location, key=key.name) for key in entries]

@@ -18,7 +18,7 @@ _TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|
 _RANDOM = re.compile(r"<new>|<volatile>")
 
 
-class Verb(StrEnum):
+class ChangeType(StrEnum):
     INSERT = "insert"
     UPDATE = "update"
     DELETE = "delete"
@@ -28,7 +28,7 @@ class Verb(StrEnum):
 class Change:
     """A new row, a deleted row, or a changed cell."""
 
-    verb: Verb
+    verb: ChangeType
     table: str
     row: str = ""
     """The key of an existing row, such as ``id=1``."""
@@ -45,11 +45,11 @@ class Change:
 
     @property
     def is_numeric(self) -> bool:
-        return self.verb is Verb.UPDATE and not self.is_reference and bool(NUMBER.fullmatch(self.after))
+        return self.verb is ChangeType.UPDATE and not self.is_reference and bool(NUMBER.fullmatch(self.after))
 
     @property
     def is_timestamp(self) -> bool:
-        return self.verb is Verb.UPDATE and self.after == TIME
+        return self.verb is ChangeType.UPDATE and self.after == TIME
 
     @property
     def is_random(self) -> bool:
@@ -71,7 +71,7 @@ def changes_of(state: State, catalog: Catalog) -> Changes:
 
 
 def inserted_tables(changes: Changes) -> Counter[str]:
-    return Counter(change.table for change in changes.elements() if change.verb is Verb.INSERT)
+    return Counter(change.table for change in changes.elements() if change.verb is ChangeType.INSERT)
 
 
 def without_values(changes: Changes) -> Changes:
@@ -106,13 +106,15 @@ def _table_changes(
         row = _describe((column, old.get(column, "")) for column in key)
         new = next((cells for cells in added if all(cells.get(column) == old.get(column) for column in key)), None)
         if new is None:
-            yield Change(Verb.DELETE, name, row)
+            yield Change(ChangeType.DELETE, name, row)
             continue
         added.remove(new)
         for path in old.keys() | new.keys():
             if old.get(path) != new.get(path):
-                yield Change(Verb.UPDATE, name, row, path, old.get(path, NULL), new.get(path, NULL), path in references)
-    yield from (Change(Verb.INSERT, name, after=_describe(cells.items())) for cells in added)
+                yield Change(
+                    ChangeType.UPDATE, name, row, path, old.get(path, NULL), new.get(path, NULL), path in references
+                )
+    yield from (Change(ChangeType.INSERT, name, after=_describe(cells.items())) for cells in added)
 
 
 def _describe(cells: Iterable[tuple[str, str]]) -> str:

@@ -3,8 +3,8 @@
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, replace
 
-from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, Part
-from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, ActorPart
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.crashes import CrashRuns, judge_crash
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.records import SESSION_TABLES
@@ -19,34 +19,36 @@ LEASE_S = 3600
 @dataclass(frozen=True)
 class HarmfulCrash:
     harm: Harm
-    run: Run
+    run: RequestRun
     """The request that crashes, and its retry."""
-    once: Run
-    twice: Run
-    parts: tuple[Part, Part]
+    once: RequestRun
+    twice: RequestRun
+    parts: tuple[ActorPart, ActorPart]
     """Those of ``run``."""
 
 
-def explore_crashes(stage: Stage, part: Part, once: Run, twice: Run) -> tuple[list[HarmfulCrash], Exploration]:
+def explore_crashes(
+    testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun
+) -> tuple[list[HarmfulCrash], Exploration]:
     """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
     crashes = 0
     found: dict[Hashable, HarmfulCrash] = {}
-    with stage.surviving_obstacle([part]):
+    with testbed.surviving_obstacle([part]):
         for steps in crash_points(once):
             crashing = replace(part, crashes_after=steps)
-            crashed = stage.run(crashing)
+            crashed = testbed.run(crashing)
             if crashed.outlines != [CRASHED]:
                 continue
             crash = _retry(crashing, crashed, once, twice)
             if isinstance(crash, Rule):
-                stage.dismissals[crash] += 1
+                testbed.dismissals[crash] += 1
             elif crash is not None:
                 found.setdefault((crash.harm.symptom, crash.harm.rule), crash)
             crashes += 1
-    return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete=not stage.obstacles)
+    return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete=not testbed.obstacles)
 
 
-def crash_points(run: Run) -> Iterator[int]:
+def crash_points(run: RequestRun) -> Iterator[int]:
     """Yield the numbers of steps after which something has happened for good, while more is still to come.
 
     In a loop, only the first round counts.
@@ -71,22 +73,22 @@ def crash_points(run: Run) -> Iterator[int]:
             yield index + 1
 
 
-def _retry(crashing: Part, crashed: Run, once: Run, twice: Run) -> HarmfulCrash | Rule | None:
+def _retry(crashing: ActorPart, crashed: RequestRun, once: RequestRun, twice: RequestRun) -> HarmfulCrash | Rule | None:
     """Return None if the retry leaves a correct outcome."""
-    stage = crashed.stage
+    testbed = crashed.testbed
     retry = replace(crashing, crashes_after=None)
     method = crashing.replayer.recording.method
-    runs = CrashRuns(method=method, once=once, twice=twice, crashed=crashed, retried=stage.run(crashing, retry))
+    runs = CrashRuns(method=method, once=once, twice=twice, crashed=crashed, retried=testbed.run(crashing, retry))
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment
-    stage.learn(runs.retried, stage.run(crashing, retry))  # a branch that only a retry takes may have random values
+    testbed.learn(runs.retried, testbed.run(crashing, retry))  # a branch that only a retry takes may have random values
 
     if runs.retried.outlines[-1] != once.outlines[0]:
         later = replace(retry, delay_s=LEASE_S)
-        if stage.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
+        if testbed.run(later).outlines == once.outlines:  # otherwise its credentials have expired by then
             retry = later
-            runs = replace(runs, retried=stage.run(crashing, retry))
+            runs = replace(runs, retried=testbed.run(crashing, retry))
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment

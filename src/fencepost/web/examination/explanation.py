@@ -15,13 +15,13 @@ from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
 from fencepost.web.examination.actors import CACHED_FOR_GOOD
-from fencepost.web.examination.changes import Verb, inserted_tables
+from fencepost.web.examination.changes import ChangeType, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
 from fencepost.web.examination.races import HarmfulRace
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.examination.triage.harm import THE_CACHE, Harm
-from fencepost.web.records import SESSION_TABLES, OrmName, Recording
+from fencepost.web.records import SESSION_TABLES, OrmName, RecordedRequest
 from fencepost.web.replay.messages import EffectKind
 from fencepost.web.results import Finding, Scenario
 
@@ -67,7 +67,7 @@ _EFFECT_KINDS = {
 _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
 
 
-def conclude_race(run: Run, serial: Sequence[Run] = (), harm: Harm | None = None) -> Conclusion:
+def conclude_race(run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None) -> Conclusion:
     """A request may race on many tables. For a lost update, explain only what has happened to its table."""
     table = harm.subject if harm and harm.symptom is Symptom.LOST_UPDATE else None
 
@@ -80,10 +80,10 @@ def conclude_race(run: Run, serial: Sequence[Run] = (), harm: Harm | None = None
     if harm and harm.symptom is Symptom.SERVER_ERROR and refused and (reason := refused[-1].response.refusal):
         verdict = Verdict(Problem.FORBIDDEN_REFUSAL, refused[-1].actor, {refused[-1].actor: reason})
     orders = [each.observation for each in serial]
-    return conclude(run.observation, verdict, run.stage.seed.catalog, orders, matters)
+    return conclude(run.observation, verdict, run.testbed.seed.catalog, orders, matters)
 
 
-def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Recording]) -> Finding:
+def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[RecordedRequest]) -> Finding:
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
     conclusion = conclude_race(run, race.baseline.serial, harm)
@@ -108,7 +108,7 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
     return _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
 
 
-def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
+def explain_crash(crash: HarmfulCrash, recording: RecordedRequest) -> Finding:
     harm, run = crash.harm, crash.run
     symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
     kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
@@ -128,11 +128,15 @@ def explain_crash(crash: HarmfulCrash, recording: Recording) -> Finding:
 
 
 def _finding(
-    harm: Harm, scenario: Scenario, recordings: Sequence[Recording], diagnostic: Diagnostic, runs: Sequence[Run]
+    harm: Harm,
+    scenario: Scenario,
+    recordings: Sequence[RecordedRequest],
+    diagnostic: Diagnostic,
+    runs: Sequence[RequestRun],
 ) -> Finding:
     """The harmful run comes first. The diagnostic may also have values of the others."""
     run = runs[0]
-    secrets = Secrets.of(run.stage.seed, [each.observation for each in runs])
+    secrets = Secrets.of(run.testbed.seed, [each.observation for each in runs])
     return Finding(
         symptom=harm.symptom,
         scenario=scenario,
@@ -177,7 +181,7 @@ def _remedy(harm: Harm, kind: Kind, trigger: Trigger, orm: OrmName, anomaly: Ano
     return remedy_for(kind, layer, anomaly=anomaly, trigger=trigger, effect=f"`{harm.subject}`")
 
 
-def _about(harm: Harm, run: Run) -> set[int]:
+def _about(harm: Harm, run: RequestRun) -> set[int]:
     """Return the indexes of the actions that make the effect, or else of each actor's first write of the table."""
     if harm.effect is not None:
         actions = enumerate(run.execution.actions)
@@ -186,7 +190,7 @@ def _about(harm: Harm, run: Run) -> set[int]:
     return set({statement.actor: statement.began for statement in reversed(writes)}.values())
 
 
-def _locate(harm: Harm, runs: Sequence[Run]) -> Location | None:
+def _locate(harm: Harm, runs: Sequence[RequestRun]) -> Location | None:
     for run in runs:
         if indexes := _about(harm, run):
             request = run.execution.actions[min(indexes)].request
@@ -198,7 +202,7 @@ def _locate(harm: Harm, runs: Sequence[Run]) -> Location | None:
     return Timeline(runs[0].observation).locate(requests[0].stack) if requests and requests[0] else None
 
 
-def _without_client(stack: CallStack, run: Run) -> CallStack:
+def _without_client(stack: CallStack, run: RequestRun) -> CallStack:
     """Skip the application's client for an API. Many endpoints share it, and the fix belongs where it is called."""
     with_statements = {site.path for statement in run.statements for site in statement.request.stack}
     for index, site in enumerate(stack):
@@ -221,7 +225,7 @@ def _difference_of_race(race: HarmfulRace) -> Difference | None:
     return _difference(harm, run, reference, without)
 
 
-def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:
+def _difference(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
     """Name the one thing that shows the harm best."""
     if harm.symptom is Symptom.BROKEN:
         return Difference("the last request gets", run.outlines[-1], f"{without} gets", (reference.outlines[-1],))
@@ -234,17 +238,17 @@ def _difference(harm: Harm, run: Run, reference: Run, without: str) -> Differenc
     return _difference_in_rows(harm, run, reference, without)
 
 
-def _difference_in_rows(harm: Harm, run: Run, reference: Run, without: str) -> Difference | None:
+def _difference_in_rows(harm: Harm, run: RequestRun, reference: RequestRun, without: str) -> Difference | None:
     changes = [change for change in harm.extra + harm.missing if change.table == harm.subject]
     for change in sorted(changes, key=lambda each: (not each.is_numeric, each.is_timestamp, each)):
-        if change.verb is Verb.UPDATE:
+        if change.verb is ChangeType.UPDATE:
             actual, expected = (
                 next((each.after for each in side if each.cell == change.cell), change.before)
                 for side in (harm.extra, harm.missing)
             )
             subject = f"{change.table}.{change.column} of the row with {change.row} is"
             return Difference(subject, actual, f"{without} leaves", (expected,))
-        if change.verb is Verb.DELETE:
+        if change.verb is ChangeType.DELETE:
             actual, expected = ("deleted", "in place") if change in harm.extra else ("in place", "deleted")
             return Difference(
                 f"the row of {change.table} with {change.row} is", actual, f"{without} leaves it", (expected,)

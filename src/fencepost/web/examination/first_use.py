@@ -7,15 +7,15 @@ from collections.abc import Mapping
 
 from fencepost.storage.database import GENERATED_IDS, Row
 from fencepost.storage.sql.catalog import Table
-from fencepost.web.examination.actors import Part
+from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.changes import inserted_tables
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.records import TableRows
 
 
-def first_use_rows(once: Run, part: Part) -> dict[str, TableRows]:
+def first_use_rows(once: RequestRun, part: ActorPart) -> dict[str, TableRows]:
     """Return the rows that may be such singletons. They are if the request does the same when they exist."""
-    seed = once.stage.seed
+    seed = once.testbed.seed
     found = {}
     for name in once.observation.changed_tables:
         table = seed.catalog.tables[name]
@@ -24,15 +24,15 @@ def first_use_rows(once: Run, part: Part) -> dict[str, TableRows]:
         if is_only_row and _is_looked_up_first(once, name) and not _refers_to_others(table, rows[0]):
             found[name] = TableRows(table.stored_columns, [tuple(map(_without_generated_id, rows[0]))])
     if len(found) > 1:  # one may be what the request is for, such as the first item of a list that it counts
-        counts = inserted_tables(once.stage.run(part, part).changes)
+        counts = inserted_tables(once.testbed.run(part, part).changes)
         found = {name: rows for name, rows in found.items() if counts[name] <= 1}
     return found if {change.table for change in once.changes} - found.keys() else {}
 
 
-def does_the_same(once: Run, with_rows: Run, rows: Mapping[str, TableRows]) -> bool:
+def does_the_same(once: RequestRun, with_rows: RequestRun, rows: Mapping[str, TableRows]) -> bool:
     """Return whether a request, with these rows in place, still has its response and all its other changes."""
 
-    def other_tables(run: Run) -> set[str]:
+    def other_tables(run: RequestRun) -> set[str]:
         return {change.table for change in run.changes} - rows.keys()
 
     if with_rows.observation.changed_tables & rows.keys():
@@ -40,7 +40,7 @@ def does_the_same(once: Run, with_rows: Run, rows: Mapping[str, TableRows]) -> b
     return with_rows.outlines == once.outlines and other_tables(with_rows) == other_tables(once)
 
 
-def _is_looked_up_first(once: Run, table: str) -> bool:
+def _is_looked_up_first(once: RequestRun, table: str) -> bool:
     uses = [each for each in once.statements if table in each.effects.tables]
     return bool(uses) and not uses[0].effects.writes
 

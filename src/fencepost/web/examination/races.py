@@ -9,8 +9,8 @@ from fencepost.races.observations import mirrored
 from fencepost.races.oracle import SerialOracle
 from fencepost.schedules.executions import Execution
 from fencepost.schedules.search import Search, complexity, simplest
-from fencepost.web.examination.actors import Part
-from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.answers import usual_answer
 from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.examination.triage.harm import Harm, as_broken, is_broken
@@ -23,36 +23,36 @@ from fencepost.web.rules import Rule
 @dataclass(frozen=True)
 class HarmfulRace:
     harm: Harm
-    run: Run
+    run: RequestRun
     """If the endpoint is broken, its third actor makes the request once more."""
     baseline: Baseline
-    reference: Run | None = None
+    reference: RequestRun | None = None
     """If the endpoint is broken, the same three requests without a race."""
 
 
 class RequestRace:
-    """Use it within ``Stage.executor`` for the same two parts."""
+    """Use it within ``Testbed.executor`` for the same two parts."""
 
-    def __init__(self, stage: Stage, parts: Sequence[Part], executor: Executor, scenario: Scenario) -> None:
-        self._stage = stage
+    def __init__(self, testbed: Testbed, parts: Sequence[ActorPart], executor: Executor, scenario: Scenario) -> None:
+        self._testbed = testbed
         self._parts = parts
         self._executor = executor
         self._scenario = scenario
         self._is_symmetric = parts[0] == parts[1]
-        self._oracle = SerialOracle(stage.normalizer, executor.observe_serially, tolerated=())
+        self._oracle = SerialOracle(testbed.normalizer, executor.observe_serially, tolerated=())
 
-    def calibrate(self, alone: Sequence[Run]) -> Baseline:
+    def calibrate(self, alone: Sequence[RequestRun]) -> Baseline:
         """Run the serial orders. ``alone`` has a run of each request by itself."""
         calibration = Calibration(self._executor)
         calibration.run(symmetric=self._is_symmetric)
         serial = []
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
-            serial.append(Run(self._stage, one))
-            self._stage.learn(serial[-1], Run(self._stage, other))
+            serial.append(RequestRun(self._testbed, one))
+            self._testbed.learn(serial[-1], RequestRun(self._testbed, other))
         # Left to itself, the oracle would run each request twice more.
-        first = self._stage.run(self._parts[0])
-        second = first if self._is_symmetric else self._stage.run(self._parts[1])
+        first = self._testbed.run(self._parts[0])
+        second = first if self._is_symmetric else self._testbed.run(self._parts[1])
         self._oracle.calibrate((0,), alone[0].observation, first.observation)
         self._oracle.calibrate((1,), mirrored(alone[1].observation), mirrored(second.observation))
         answers = [
@@ -62,42 +62,42 @@ class RequestRace:
         return Baseline(self._parts[0].replayer.recording.method, alone, serial, answers)
 
     def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
-        """An obstacle ends the search, and is added to those of the stage."""
-        stage, executor = self._stage, self._executor
+        """An obstacle ends the search, and is added to those of the testbed."""
+        testbed, executor = self._testbed, self._executor
         # Two users are no mirror images, even if they take the same steps: one may own a row that both use.
         each_alone = baseline.alone[0].execution if self._is_symmetric else None
         search = Search(
             executor.run, executor.independence, budget=budget, required_preemptions=1, each_alone=each_alone
         )
         found: dict[Hashable, HarmfulRace] = {}
-        with stage.surviving_obstacle(self._parts):
+        with testbed.surviving_obstacle(self._parts):
             for execution in search:
                 race = self._judge_latest(baseline)
                 if isinstance(race, Rule):
-                    stage.dismissals[race] += 1
+                    testbed.dismissals[race] += 1
                 elif race is not None:
                     known = found.setdefault(race.harm.cause, race)
                     if complexity(execution) < complexity(known.run.execution):
                         found[race.harm.cause] = race
         coverage = search.coverage
-        if stage.obstacles or coverage.gaps:
+        if testbed.obstacles or coverage.gaps:
             exploration = Exploration(self._scenario, coverage.schedules, is_complete=False)
         else:
             exploration = Exploration(self._scenario, coverage.schedules, coverage.complete, coverage.preemption_bound)
         confirmed = []
         for race in found.values():
             result: HarmfulRace | Rule = Rule.UNCONFIRMED
-            with stage.surviving_obstacle(self._parts):
-                result = self._confirmed(race if stage.obstacles else self._simplest(race))
+            with testbed.surviving_obstacle(self._parts):
+                result = self._confirmed(race if testbed.obstacles else self._simplest(race))
             if isinstance(result, Rule):
-                stage.dismissals[result] += 1
+                testbed.dismissals[result] += 1
             else:
                 confirmed.append(result)
         return confirmed, exploration
 
     def _judge_latest(self, baseline: Baseline) -> HarmfulRace | Rule | None:
         """Return None if a serial order explains the execution."""
-        run = Run(self._stage, self._executor.latest)
+        run = RequestRun(self._testbed, self._executor.latest)
         # The oracle compares no bodies, so it cannot see that a quiet refusal is missing.
         if self._oracle.verdict(run.observation).problem is None and not baseline.accepts_too_many(run):
             return None
@@ -122,10 +122,10 @@ class RequestRace:
 
     def _confirmed(self, race: HarmfulRace) -> HarmfulRace | Rule:
         """Return the race if it does the same harm again, and with what it does to a later request."""
-        stage = self._stage
+        testbed = self._testbed
         schedule = race.run.execution.schedule
-        again = stage.run(*self._parts, schedule=schedule)
-        stage.learn(race.run, again)  # a branch that only a race takes may have random values
+        again = testbed.run(*self._parts, schedule=schedule)
+        testbed.learn(race.run, again)  # a branch that only a race takes may have random values
         harm, repeated = (judge_race(run, race.baseline, self._scenario) for run in (race.run, again))
         if isinstance(harm, Rule):
             return harm
@@ -143,12 +143,12 @@ class RequestRace:
     def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""
         first, second = self._parts
-        afterwards = self._stage.run(first, second, first, schedule=race.run.execution.schedule)
+        afterwards = self._testbed.run(first, second, first, schedule=race.run.execution.schedule)
         if not is_broken(afterwards, race.baseline.serial):
             return race
-        references = [self._stage.run(first, second, first)]
+        references = [self._testbed.run(first, second, first)]
         if not self._is_symmetric:
-            references.append(self._stage.run(second, first, first))
+            references.append(self._testbed.run(second, first, first))
         if not is_broken(afterwards, references):
             return race
         return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
@@ -165,6 +165,6 @@ class RequestRace:
             if tables & changed:
                 return False
             if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own
-                run = self._stage.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
+                run = self._testbed.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
                 return all(baseline.accepted(run))
         return False

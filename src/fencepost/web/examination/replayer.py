@@ -6,7 +6,7 @@ from typing import Any, cast
 
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Aborted, Blocked, NotExamined
-from fencepost.web.records import Recording
+from fencepost.web.records import RecordedRequest
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.schemas.base import Declarations
@@ -19,7 +19,7 @@ SILENCE_TIMEOUT_S = 120.0
 class Replayer:
     """Can make one recorded request any number of times. ``close`` ends the checkpoint and its forks."""
 
-    def __init__(self, recording: Recording, channel: Channel) -> None:
+    def __init__(self, recording: RecordedRequest, channel: Channel) -> None:
         self.recording = recording
         self._channel = channel
         self._setup: ReplaySetup | None = None

@@ -7,21 +7,21 @@ from fencepost.base.errors import ConfigError
 from fencepost.schedules.executions import Diverged, Inconclusive, Stalled
 from fencepost.schedules.footprints import Region
 from fencepost.schedules.participant import STALL_TIMEOUT_S
-from fencepost.web.examination.actors import Part
-from fencepost.web.examination.changes import Verb
+from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.changes import ChangeType
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
 from fencepost.web.examination.explanation import explain_crash, explain_race
+from fencepost.web.examination.preparation import obstacle_of, omission_of, testbed_with, usual_testbed, wrong_types_of
 from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
-from fencepost.web.examination.rivals.agenda import Agenda
-from fencepost.web.examination.rivals.contests import Contest, UnfitContest, staged_contest
-from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.examination.staging import obstacle_of, omission_of, stage_with, usual_stage, wrong_types_of
+from fencepost.web.examination.rivals.contentions import Contention, UnfitContention, prepared_contention
+from fencepost.web.examination.rivals.worklist import Worklist
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
-from fencepost.web.regression.writer import Lineup, Writer
+from fencepost.web.regression.writer import Participants, Writer
 from fencepost.web.results import Exploration, Results, Scenario
 
 
@@ -35,100 +35,100 @@ class Examination:
         self._tests = Writer(copy, options, results)
 
     def examine(self, replayer: Replayer) -> None:
-        part = Part(replayer)
-        with usual_stage(self._copy, part, self._options.declarations) as (stage, once):
-            columns = {name: table.stored_columns for name, table in stage.seed.catalog.tables.items()}
-            self._results.caveats.update(stage.declarations.unmatched(columns))
+        part = ActorPart(replayer)
+        with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
+            columns = {name: table.stored_columns for name, table in testbed.seed.catalog.tables.items()}
+            self._results.caveats.update(testbed.declarations.unmatched(columns))
             if omission := omission_of(once, part):
                 self._add_obstacle(part, omission)
             if wrong_types := wrong_types_of(once, self._copy):
                 self._add_obstacle(part, wrong_types)
-            baseline, races = self._race(stage, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-            self._report(races, Scenario.DOUBLE_SUBMIT, Lineup([part, part], replayer))
-            self._crash(stage, part, once, baseline.serial[0])
+            baseline, races = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
+            self._report(races, Scenario.DOUBLE_SUBMIT, Participants([part, part], replayer))
+            self._crash(testbed, part, once, baseline.serial[0])
         result = self._results.endpoint(replayer.recording.endpoint)
         result.examined_requests += 1
-        agenda = Agenda(baseline, races)
-        for contest in agenda.contests():
+        worklist = Worklist(baseline, races)
+        for contention in worklist.contentions():
             with self._noting_obstacle(part):
-                self._compete(part, contest, agenda)
-        result.skips |= agenda.skips
-        result.dismissals += agenda.dismissals
+                self._compete(part, contention, worklist)
+        result.skips |= worklist.skips
+        result.dismissals += worklist.dismissals
 
     def examine_pair(self, later: Replayer, earlier: Replayer) -> bool:
         """Race two requests on the rows that the later one has found, or else on those that the earlier one has.
 
         Return False if they do not both work on either, or do not get in each other's way there.
         """
-        parts = [Part(later), Part(earlier)]
+        parts = [ActorPart(later), ActorPart(earlier)]
         for replayer in (later, earlier):
-            with stage_with(self._copy, replayer.recording.snapshot.tables, self._options.declarations) as stage:
-                alone = [stage.run(part) for part in parts]
+            with testbed_with(self._copy, replayer.recording.snapshot.tables, self._options.declarations) as testbed:
+                alone = [testbed.run(part) for part in parts]
                 if any(obstacle_of(run, part) for run, part in zip(alone, parts, strict=True)):
                     continue
                 if not _may_overwrite(*alone) and not _may_overwrite(*reversed(alone)):
                     return False
-                _, races = self._race(stage, parts, alone, Scenario.PAIR)
-                self._report(races, Scenario.PAIR, Lineup(parts, replayer))
+                _, races = self._race(testbed, parts, alone, Scenario.PAIR)
+                self._report(races, Scenario.PAIR, Participants(parts, replayer))
                 return True
         return False
 
     @contextlib.contextmanager
-    def _noting_obstacle(self, part: Part) -> Iterator[None]:
-        """Let the other scenarios run if this one cannot. It must be the last on its stage, which restores the rows."""
+    def _noting_obstacle(self, part: ActorPart) -> Iterator[None]:
+        """Let the other scenarios run if this one cannot. It must be the last on its testbed, which restores rows."""
         try:
             yield
         except (NotExamined, Inconclusive) as error:
             self._add_obstacle(part, as_obstacle(error))
 
-    def _add_obstacle(self, part: Part, obstacle: NotExamined) -> None:
+    def _add_obstacle(self, part: ActorPart, obstacle: NotExamined) -> None:
         recording = part.replayer.recording
         self._results.endpoint(recording.endpoint).add_obstacle(obstacle)
         self._results.attribute_to(recording.test)
 
-    def _compete(self, part: Part, contest: Contest, agenda: Agenda) -> None:
+    def _compete(self, part: ActorPart, contention: Contention, worklist: Worklist) -> None:
         """Let two users make the request, or let there be enough for only one request."""
         try:
-            with staged_contest(self._copy, part, contest) as staged:
-                if agenda.admits(contest, staged):
-                    _, races = self._race(*staged, contest.scenario)
-                    lineup = Lineup(staged.parts, part.replayer, contest)
-                    self._report(agenda.record(contest, races), contest.scenario, lineup)
-        except UnfitContest as reason:
-            if contest.scarcity is None:
-                agenda.skip(contest, str(reason))
-            if not contest.is_guess:
+            with prepared_contention(self._copy, part, contention) as prepared:
+                if worklist.admits(contention, prepared):
+                    _, races = self._race(*prepared, contention.scenario)
+                    participants = Participants(prepared.parts, part.replayer, contention)
+                    self._report(worklist.record(contention, races), contention.scenario, participants)
+        except UnfitContention as reason:
+            if contention.scarcity is None:
+                worklist.skip(contention, str(reason))
+            if not contention.is_guess:
                 self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
 
     def _race(
-        self, stage: Stage, parts: Sequence[Part], alone: Sequence[Run], scenario: Scenario
+        self, testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], scenario: Scenario
     ) -> tuple[Baseline, list[HarmfulRace]]:
-        with stage.executor(parts) as executor:
-            race = RequestRace(stage, parts, executor, scenario)
+        with testbed.executor(parts) as executor:
+            race = RequestRace(testbed, parts, executor, scenario)
             baseline = race.calibrate(alone)
             found, exploration = race.explore(baseline, self._options.budget)
-        self._add_exploration(stage, parts[0], exploration)
+        self._add_exploration(testbed, parts[0], exploration)
         return baseline, found
 
-    def _add_exploration(self, stage: Stage, part: Part, exploration: Exploration) -> None:
+    def _add_exploration(self, testbed: Testbed, part: ActorPart, exploration: Exploration) -> None:
         result = self._results.endpoint(part.replayer.recording.endpoint)
         result.explorations.append(exploration)
-        result.dismissals += stage.dismissals
-        stage.dismissals.clear()
-        while stage.obstacles:
-            self._add_obstacle(part, as_obstacle(stage.obstacles.pop(0)))
+        result.dismissals += testbed.dismissals
+        testbed.dismissals.clear()
+        while testbed.obstacles:
+            self._add_obstacle(part, as_obstacle(testbed.obstacles.pop(0)))
 
-    def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, lineup: Lineup) -> None:
+    def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
         for race in races:
-            finding = explain_race(race, scenario, [part.replayer.recording for part in lineup.parts])
-            if lineup.contest:
-                finding = lineup.contest.annotated(finding)
-            self._results.findings.append(self._tests.for_race(finding, race, lineup))
+            finding = explain_race(race, scenario, [part.replayer.recording for part in participants.parts])
+            if participants.contention:
+                finding = participants.contention.annotated(finding)
+            self._results.findings.append(self._tests.for_race(finding, race, participants))
 
-    def _crash(self, stage: Stage, part: Part, once: Run, twice: Run) -> None:
+    def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
         recording = part.replayer.recording
-        found, exploration = explore_crashes(stage, part, once, twice)
-        self._add_exploration(stage, part, exploration)
+        found, exploration = explore_crashes(testbed, part, once, twice)
+        self._add_exploration(testbed, part, exploration)
         self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
 
 
@@ -146,11 +146,11 @@ def as_obstacle(error: Exception) -> NotExamined:
             return InternalFailure.of(error)
 
 
-def _may_overwrite(writer: Run, victim: Run) -> bool:
+def _may_overwrite(writer: RequestRun, victim: RequestRun) -> bool:
     """Return whether one request updates a row of a table in which the other changes a value."""
 
-    def updated(run: Run) -> set[Region]:
+    def updated(run: RequestRun) -> set[Region]:
         return {region for each in run.statements for region in each.effects.updates}
 
-    tables = {change.table for change in victim.changes if change.verb is Verb.UPDATE}
+    tables = {change.table for change in victim.changes if change.verb is ChangeType.UPDATE}
     return any(ours.name in tables and ours.overlaps(theirs) for ours in updated(writer) for theirs in updated(victim))

@@ -11,8 +11,8 @@ from fencepost.races.statements import Statement
 from fencepost.races.timelines import TEXT_WIDTH, Timeline
 from fencepost.schedules.executions import Response
 from fencepost.storage.postgres.backend import CLOSED_IN_TRANSACTION
-from fencepost.storage.sql.effects import Verb
-from fencepost.web.examination.stage import Run
+from fencepost.storage.sql.effects import ControlVerb
+from fencepost.web.examination.testbed import RequestRun
 
 LATER_REQUEST = 2
 """The actor that shows an endpoint to be broken. Only its response matters, so it gets no column."""
@@ -25,7 +25,7 @@ SUMMARY_WIDTH = 30
 
 
 class RequestTimeline(Timeline):
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: RequestRun) -> None:
         super().__init__(run.observation)
         self._run = run
         self._results = dict(zip(sorted(run.execution.outcomes), run.results, strict=True))
@@ -50,7 +50,7 @@ class RequestTimeline(Timeline):
             for statement in related[:MAX_STATEMENTS]:
                 chosen |= {statement.began, statement.ended}
             commits = {each.committed for each in own if each.began in chosen and each.has_committed_writes}
-            chosen |= {each.ended for each in own if each.ended in commits and each.effects.has(Verb.COMMIT)}
+            chosen |= {each.ended for each in own if each.ended in commits and each.effects.has(ControlVerb.COMMIT)}
             if any(each.is_abandoned and each.effects.writes for each in own):
                 chosen |= {each.ended for each in own if each.request.text == CLOSED_IN_TRANSACTION}
         return chosen
@@ -78,7 +78,7 @@ def race_evidence(conclusion: Conclusion) -> set[int]:
     return {time for statement in conclusion.evidence for time in (statement.began, statement.ended)}
 
 
-def crash_evidence(run: Run) -> set[int]:
+def crash_evidence(run: RequestRun) -> set[int]:
     """Return the indexes of the last action before a crash, and of the last writes that it leaves."""
     last_step = max(index for index, action in enumerate(run.execution.actions) if action.actor == 0)
     lasting = [each.began for each in run.statements if each.actor == 0 and each.has_committed_writes]

@@ -10,7 +10,7 @@ from typing import Any, Protocol, TypeVar
 
 from fencepost.program.call_sites import raising_stack
 from fencepost.races.values import error_text
-from fencepost.web.records import Response
+from fencepost.web.records import HttpResponse
 
 NO_ROUTE = "(no route)"
 """In the name of an endpoint, if the URL matches none."""
@@ -37,7 +37,7 @@ class IncomingRequest(Protocol):
     def endpoint(self) -> str:
         """The method and the route. It is known once the request has been served."""
 
-    def replay(self, production: Production) -> Response:
+    def replay(self, production: Production) -> HttpResponse:
         """Serve the request. This is called in a fork that was made before the application saw it."""
 
 
@@ -45,9 +45,9 @@ Record = Callable[[IncomingRequest], AbstractContextManager[None]]
 """A hook lets the application serve each request within this context."""
 
 
-def server_error(error: BaseException) -> Response:
+def server_error(error: BaseException) -> HttpResponse:
     """Return what a server responds if the application raises this exception."""
-    return Response(500, error=error_text(error), error_stack=raising_stack(error))
+    return HttpResponse(500, error=error_text(error), error_stack=raising_stack(error))
 
 
 def run_in_new_loop(coroutine: Coroutine[Any, Any, ResultT], context: Context | None = None) -> ResultT:

@@ -11,7 +11,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
-from fencepost.web.records import Response
+from fencepost.web.records import HttpResponse
 from fencepost.web.stacks import tracking_awaits
 
 MODULE = "django.core.handlers.base"
@@ -66,7 +66,7 @@ class _Request:
         route = _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
         return f"{self.request.method} /{route}"
 
-    def replay(self, _production: Production) -> Response:
+    def replay(self, _production: Production) -> HttpResponse:
         """The settings have been applied along with those of the database."""
         errors = []
 
@@ -79,4 +79,4 @@ class _Request:
             response = self.serve()
         if errors:
             return errors[0]
-        return Response.of(response.status_code, response.headers, b"" if response.streaming else response.content)
+        return HttpResponse.of(response.status_code, response.headers, b"" if response.streaming else response.content)

@@ -10,7 +10,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, server_error
-from fencepost.web.records import Response
+from fencepost.web.records import HttpResponse
 
 MODULE = "flask"
 
@@ -62,7 +62,7 @@ class _Request:
     def endpoint(self) -> str:
         return f"{self.environ['REQUEST_METHOD']} {self.route or NO_ROUTE}"
 
-    def replay(self, production: Production) -> Response:
+    def replay(self, production: Production) -> HttpResponse:
         self.config.update({name: value for name, value in production.settings.items() if name.isupper()})
         errors = []
         signal = importlib.import_module("flask").got_request_exception
@@ -78,4 +78,4 @@ class _Request:
             chunks, status, headers = run_wsgi_app(self.application, self.environ, buffered=True)
         if errors:
             return errors[0]
-        return Response.of(int(status.split()[0]), headers, b"".join(chunks))
+        return HttpResponse.of(int(status.split()[0]), headers, b"".join(chunks))

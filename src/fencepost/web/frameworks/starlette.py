@@ -12,7 +12,7 @@ from typing import Any
 from fencepost.base.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.records import Response
+from fencepost.web.records import HttpResponse
 
 MODULE = "starlette.applications"
 
@@ -96,7 +96,7 @@ class _Request:
     def endpoint(self) -> str:
         return f"{self.scope['method']} {route_template(self.path, self.routed_scope)}"
 
-    def replay(self, production: Production) -> Response:
+    def replay(self, production: Production) -> HttpResponse:
         if self.body is None:
             raise NotExamined("receives its body as a stream, which cannot be replayed")
         client = _Client(self.body or [{"type": "http.request", "body": b"", "more_body": False}], production)
@@ -121,9 +121,9 @@ class _Client:
         await application(scope, _beginning_with(self._body, self._disconnect), self._send)
         await self._commit()
 
-    def response(self) -> Response:
+    def response(self) -> HttpResponse:
         headers = {name.decode().lower(): value.decode("latin-1") for name, value in self._start.get("headers", ())}
-        return Response.of(self._start["status"], headers, b"".join(self._chunks))
+        return HttpResponse.of(self._start["status"], headers, b"".join(self._chunks))
 
     async def _send(self, message: Message) -> None:
         if message["type"] == "http.response.start":

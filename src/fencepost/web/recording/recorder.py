@@ -22,7 +22,7 @@ from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import Recording
+from fencepost.web.records import RecordedRequest
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.results import Results
 
@@ -35,7 +35,7 @@ WRITING_METHODS = ("POST ", "PUT ", "PATCH ", "DELETE ")
 class Candidate:
     """A request that can be examined."""
 
-    recording: Recording
+    recording: RecordedRequest
     features: frozenset[Hashable]
     """It is worth examining if no earlier request had one of these."""
     updated_tables: set[str]
@@ -168,7 +168,7 @@ class Recorder:
         assert trace.orm and trace.snapshot and checkpoint  # noqa: PT018 - or there would be an obstacle
         if request.status is None or request.status >= 500:
             raise Unsuitable("fails with a server error in its test")
-        recording = Recording(
+        recording = RecordedRequest(
             endpoint=request.endpoint,
             test=self.test,
             ordinal=self._ordinals[request.endpoint],

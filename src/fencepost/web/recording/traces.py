@@ -6,7 +6,7 @@ from typing import NamedTuple
 from fencepost.program.call_sites import CallSite
 from fencepost.races.values import error_text
 from fencepost.storage.sql.dialects import POSTGRES, SQLITE
-from fencepost.storage.sql.summary import Access, Verb, summarize, writing_functions
+from fencepost.storage.sql.summary import TableAccess, Verb, summarize, writing_functions
 from fencepost.web.obstacles import NotExamined, UnsupportedStack
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.recording.snapshots import read_functions, take_snapshot
@@ -19,7 +19,7 @@ class Use(NamedTuple):
 
     verb: Verb
     table: str
-    """As in ``Access.name``."""
+    """As in ``TableAccess.name``."""
     site: CallSite | None
 
 
@@ -76,14 +76,14 @@ class RequestTrace:
             if self.obstacle is None:
                 self._take_snapshot(statement)
 
-    def _accesses_of(self, statement: OrmStatement) -> frozenset[Access]:
+    def _accesses_of(self, statement: OrmStatement) -> frozenset[TableAccess]:
         # SQLite accepts the quotes of other databases, too, which is enough to see that those are written.
         self._dialect = POSTGRES if statement.vendor == "postgresql" else SQLITE
         summary = summarize(statement.sql, self._dialect)
         if not summary.calls or self._dialect is not POSTGRES:
             return summary.accesses
         writers = summary.calls & self._writing_functions_of(statement)
-        return summary.accesses | {Access(Verb.UNKNOWN, name) for name in writers}
+        return summary.accesses | {TableAccess(Verb.UNKNOWN, name) for name in writers}
 
     def _writing_functions_of(self, statement: OrmStatement) -> set[str]:
         """Ask once for each request, since any test may define functions."""

@@ -7,9 +7,9 @@ from functools import partial
 from fencepost.findings.traces import EffectCall
 from fencepost.schedules.actor import current_actor
 from fencepost.schedules.executions import Inconclusive
-from fencepost.web.examination.actors import Part, Relay, SharedState
+from fencepost.web.examination.actors import ActorPart, Relay, SharedState
 from fencepost.web.examination.crashes import crash_points
-from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.answers import UsualAnswer, usual_answer
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.measures import (
@@ -38,8 +38,8 @@ class Result:
 class RequestActor:
     """An actor that serves a recorded request, in a new process each time."""
 
-    part: Part
-    alone: Run
+    part: ActorPart
+    alone: RequestRun
     dispatcher: "Dispatcher"
 
     def __call__(self) -> Result:
@@ -58,7 +58,7 @@ class RequestActor:
 class Query:
     """A query of the copy. Call it without arguments to get its current value."""
 
-    stage: Stage
+    testbed: Testbed
     read: Callable[[], object]
 
     def __call__(self) -> object:
@@ -66,7 +66,7 @@ class Query:
 
     def after(self, *requests: RequestActor) -> object:
         """Return the value after these requests have run one after the other. Do not call this within a race."""
-        return read_after(self.stage, [request.part for request in requests], self.read)
+        return read_after(self.testbed, [request.part for request in requests], self.read)
 
 
 class Dispatcher:
@@ -79,7 +79,7 @@ class Dispatcher:
         """By actor, the requests of the latest schedule."""
         self._shared = SharedState()
         self._known: list[RequestActor] = []
-        self._answers: dict[Part, UsualAnswer] = {}
+        self._answers: dict[ActorPart, UsualAnswer] = {}
 
     def introduce(self, request: RequestActor) -> None:
         """Learn how a new request is refused, after itself or after a known one, and how those are after it."""
@@ -92,12 +92,12 @@ class Dispatcher:
         self._known.append(request)
 
     def _learn(self, request: RequestActor, *, after: RequestActor) -> None:
-        part, stage = request.part, request.alone.stage
+        part, testbed = request.part, request.alone.testbed
         if self._answers[part].quiet_refusal is not None:
             return
-        with stage.surviving_obstacle([after.part, part]):  # the test itself may never run these two in a row
-            serial = stage.run(after.part, part)
-            again = partial(stage.run, part)
+        with testbed.surviving_obstacle([after.part, part]):  # the test itself may never run these two in a row
+            serial = testbed.run(after.part, part)
+            again = partial(testbed.run, part)
             self._answers[part] = usual_answer(request.alone, again, other=after.alone, serial=serial, actor=1)
 
     def serve(self, request: RequestActor) -> Result:

@@ -15,7 +15,7 @@ from fencepost.races.public import RaceFound
 from fencepost.schedules.executions import Inconclusive
 from fencepost.web.examination.actors import CRASHED
 from fencepost.web.examination.explanation import conclude_race
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.actors import RequestActor
@@ -27,7 +27,7 @@ def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor]) -> N
         return
     first, second = requests[0], requests[1]
     try:
-        run = first.alone.stage.run(first.part, second.part, schedule=parse_schedule(error.schedule, len(requests)))
+        run = first.alone.testbed.run(first.part, second.part, schedule=parse_schedule(error.schedule, len(requests)))
     except (NotExamined, Inconclusive):  # an actor may do more than make its request
         return
     error.diagnostic = _with_timeline(error.diagnostic, run).printable()
@@ -37,7 +37,7 @@ def rewrite_failure(error: RaceFound, requests: Mapping[int, RequestActor]) -> N
     error.args = (styles.plain(diagnostic_lines(error.diagnostic, remarks=remarks)),)
 
 
-def _with_timeline(diagnostic: Diagnostic, run: Run) -> Diagnostic:
+def _with_timeline(diagnostic: Diagnostic, run: RequestRun) -> Diagnostic:
     if run.outlines[0] == CRASHED:
         message = "the outcome is incorrect if the server crashes, and the client tries again"
         actors = ["request", "retry"]

@@ -8,15 +8,15 @@ from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
 from fencepost.schedules.executions import Inconclusive
 from fencepost.storage.database import Seed
-from fencepost.web.examination.actors import Part
+from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
+from fencepost.web.examination.preparation import obstacle_of, usual_testbed
 from fencepost.web.examination.replayer import Replayer
-from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.examination.staging import obstacle_of, usual_stage
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
-from fencepost.web.regression.contests import contest_again
+from fencepost.web.regression.contentions import contention_again
 from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
@@ -34,7 +34,7 @@ class ReplayFixture:
         self._original = original
         self._workspace = workspace
         self._replayers: dict[Checkpoint, Replayer] = {}
-        self._staged: tuple[Copy, Stage] | None = None
+        self._prepared: tuple[Copy, Testbed] | None = None
         self._usual_effects: set[str] = set()
         self._resources = contextlib.ExitStack()
 
@@ -54,8 +54,8 @@ class ReplayFixture:
         try:
             part = self._part(endpoint, status, ordinal)
             if scarce is not None:
-                return self._begin_contest(part, Scenario.DOUBLE_SUBMIT, scarce)[0]
-            return self._begin(part) if self._staged is None else self._join(part)
+                return self._begin_contention(part, Scenario.DOUBLE_SUBMIT, scarce)[0]
+            return self._begin(part) if self._prepared is None else self._join(part)
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
 
@@ -65,20 +65,20 @@ class ReplayFixture:
         """Like ``request``, but return two actors: the request of the test's user, and that of a copy of the user."""
         __tracebackhide__ = True
         try:
-            return self._begin_contest(self._part(endpoint, status, ordinal), Scenario.TWO_USERS, scarce)
+            return self._begin_contention(self._part(endpoint, status, ordinal), Scenario.TWO_USERS, scarce)
         except NotExamined as obstacle:
             raise inconclusive(endpoint, obstacle) from None
 
     def query(self, sql: str) -> Query:
         """Return a query of the copy. Its value is a list of rows, unless there is just one row or one column."""
-        copy, stage = self._require_stage()
-        return Query(stage, lambda: value_of(copy.query(sql)))
+        copy, testbed = self._require_testbed()
+        return Query(testbed, lambda: value_of(copy.query(sql)))
 
     def has_changed(self, sql: str) -> Query:
         """Like ``query``, but the value is whether the result differs from the one before any request."""
         query = self.query(sql)
         before = query()
-        return Query(query.stage, lambda: query() != before)
+        return Query(query.testbed, lambda: query() != before)
 
     def count_effects(self, name: str, *results: Result) -> int:
         """Count the mails, tasks or outgoing calls of this name. Those with the same idempotency key count as one."""
@@ -86,64 +86,64 @@ class ReplayFixture:
             warnings.warn(f"no request has the effect {name!r} when it runs by itself", RaceWarning, stacklevel=2)
         return count_effects(name, [result.effects for result in results])
 
-    def _part(self, endpoint: str, status: int, ordinal: int) -> Part:
+    def _part(self, endpoint: str, status: int, ordinal: int) -> ActorPart:
         candidate = self._original.candidate(endpoint, status, ordinal)
         checkpoint = candidate.checkpoint
         if checkpoint not in self._replayers:
             self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.channel)
             self._resources.callback(self._replayers[checkpoint].close)
-        return Part(self._replayers[checkpoint])
+        return ActorPart(self._replayers[checkpoint])
 
-    def _copy_for(self, part: Part) -> Copy:
+    def _copy_for(self, part: ActorPart) -> Copy:
         copy = self._workspace.copy_for(part.replayer)
         self._workspace.prepare(part.replayer, copy)
         return copy
 
-    def _begin(self, part: Part) -> RequestActor:
+    def _begin(self, part: ActorPart) -> RequestActor:
         copy = self._copy_for(part)
-        stage, once = self._resources.enter_context(usual_stage(copy, part, self._workspace.options.declarations))
-        self._hand_to_race(copy, stage)
+        testbed, once = self._resources.enter_context(usual_testbed(copy, part, self._workspace.options.declarations))
+        self._hand_to_race(copy, testbed)
         return self._request(part, once)
 
-    def _join(self, part: Part) -> RequestActor:
-        copy, stage = self._require_stage()
+    def _join(self, part: ActorPart) -> RequestActor:
+        copy, testbed = self._require_testbed()
         self._workspace.prepare(part.replayer, copy)
-        alone = stage.run(part)
+        alone = testbed.run(part)
         if obstacle := obstacle_of(alone, part):
             raise obstacle
         return self._request(part, alone)
 
-    def _begin_contest(self, part: Part, scenario: Scenario, scarce: str | None) -> list[RequestActor]:
-        if self._staged is not None:
+    def _begin_contention(self, part: ActorPart, scenario: Scenario, scarce: str | None) -> list[RequestActor]:
+        if self._prepared is not None:
             raise Inconclusive("two_users() and scarce= change the rows, so they must come before any other request")
         copy = self._copy_for(part)
-        with usual_stage(copy, part, self._workspace.options.declarations) as (_, once):
+        with usual_testbed(copy, part, self._workspace.options.declarations) as (_, once):
             pass
-        staged = self._resources.enter_context(contest_again(copy, part, once, scenario, scarce))
-        self._hand_to_race(copy, staged.stage)
-        return [self._request(each, alone) for each, alone in zip(staged.parts, staged.alone, strict=True)]
+        prepared = self._resources.enter_context(contention_again(copy, part, once, scenario, scarce))
+        self._hand_to_race(copy, prepared.testbed)
+        return [self._request(each, alone) for each, alone in zip(prepared.parts, prepared.alone, strict=True)]
 
-    def _request(self, part: Part, alone: Run) -> RequestActor:
+    def _request(self, part: ActorPart, alone: RequestRun) -> RequestActor:
         self._usual_effects.update(call.name for call in alone.effect_calls[0])
         request = RequestActor(part, alone, self.dispatcher)
         self.dispatcher.introduce(request)
         return request
 
-    def _hand_to_race(self, copy: Copy, stage: Stage) -> None:
-        self._resources.enter_context(using(_Staged(stage)))
-        self._staged = copy, stage
+    def _hand_to_race(self, copy: Copy, testbed: Testbed) -> None:
+        self._resources.enter_context(using(_TestbedDatabase(testbed)))
+        self._prepared = copy, testbed
 
-    def _require_stage(self) -> tuple[Copy, Stage]:
-        if self._staged is None:
+    def _require_testbed(self) -> tuple[Copy, Testbed]:
+        if self._prepared is None:
             raise Inconclusive("there is no database yet: call fencepost_replay.request() first")
-        return self._staged
+        return self._prepared
 
 
 @dataclass(frozen=True)
-class _Staged:
+class _TestbedDatabase:
     """Implements ``Database`` for a copy whose seed has been read already."""
 
-    stage: Stage
+    testbed: Testbed
 
     def seed(self) -> contextlib.AbstractContextManager[Seed]:
-        return contextlib.nullcontext(self.stage.seed)
+        return contextlib.nullcontext(self.testbed.seed)

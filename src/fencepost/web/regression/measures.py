@@ -7,19 +7,21 @@ from fencepost.findings.traces import EffectCall
 from fencepost.races.callbacks import Invariant
 from fencepost.schedules.executions import Schedule
 from fencepost.schedules.strategies import replay
-from fencepost.web.examination.actors import Part
-from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.records import SESSION_TABLES
 
 ValueT = TypeVar("ValueT")
 
 
-def read_after(stage: Stage, parts: Sequence[Part], read: Callable[[], ValueT], schedule: Schedule = ()) -> ValueT:
-    """Like ``Stage.run``, but return what a function reads before the rows are restored."""
+def read_after(
+    testbed: Testbed, parts: Sequence[ActorPart], read: Callable[[], ValueT], schedule: Schedule = ()
+) -> ValueT:
+    """Like ``Testbed.run``, but return what a function reads before the rows are restored."""
     if not parts:
         return read()
     values = []
-    with stage.executor(parts, Invariant(lambda: values.append(read()))) as executor:
+    with testbed.executor(parts, Invariant(lambda: values.append(read()))) as executor:
         executor.observe(replay(schedule))
     return values[-1]
 
@@ -34,12 +36,12 @@ def count_effects(name: str, by_request: Iterable[Sequence[EffectCall]]) -> int:
     return len({call.idempotency_key or index for index, call in enumerate(calls)})
 
 
-def has_uncommitted_writes(alone: Run, steps: int) -> bool:
+def has_uncommitted_writes(alone: RequestRun, steps: int) -> bool:
     """Return whether a crash after so many steps of a request rolls something back."""
     return any(each.effects.writes and each.began < steps <= each.committed for each in alone.statements)
 
 
-def has_committed_all(alone: Run, steps: int) -> bool:
+def has_committed_all(alone: RequestRun, steps: int) -> bool:
     """Return whether a request has committed all of its writes within so many steps."""
     for statement in alone.statements:
         tables = statement.effects.written_tables - SESSION_TABLES

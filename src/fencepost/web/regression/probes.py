@@ -7,11 +7,11 @@ from itertools import combinations
 
 from fencepost.schedules.executions import Schedule
 from fencepost.storage.postgres.connection import QueryFailed, literal
-from fencepost.web.examination.actors import Part
-from fencepost.web.examination.changes import Change, Verb
+from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.changes import Change, ChangeType
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.names import is_statistic
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.regression.measures import read_after, value_of
 
@@ -35,11 +35,11 @@ class Probe:
 class RunPlan:
     """Requests that follow a schedule, or else run one after the other."""
 
-    parts: Sequence[Part]
+    parts: Sequence[ActorPart]
     schedule: Schedule = ()
 
 
-def find_probe(copy: Copy, harm: Harm, run: Run, harmful: RunPlan, correct: Sequence[RunPlan]) -> Probe | None:
+def find_probe(copy: Copy, harm: Harm, run: RequestRun, harmful: RunPlan, correct: Sequence[RunPlan]) -> Probe | None:
     """Return a probe that has the same value each time that a correct plan runs, and another in the harmful one."""
     before = dict(_readable(copy, _Candidates(copy, run).for_harm(harm)))
 
@@ -48,7 +48,7 @@ def find_probe(copy: Copy, harm: Harm, run: Run, harmful: RunPlan, correct: Sequ
         return {probe: value != before[probe] if probe.is_volatile else value for probe, value in values.items()}
 
     def values_after(plan: RunPlan) -> dict[Probe, object]:
-        return read_after(run.stage, plan.parts, read, plan.schedule)
+        return read_after(run.testbed, plan.parts, read, plan.schedule)
 
     actual = values_after(harmful)
     allowed = [values_after(plan) for plan in correct]
@@ -76,7 +76,7 @@ def _readable(copy: Copy, probes: Sequence[Probe]) -> Iterator[tuple[Probe, obje
 
 
 class _Candidates:
-    def __init__(self, copy: Copy, run: Run) -> None:
+    def __init__(self, copy: Copy, run: RequestRun) -> None:
         self._copy = copy
         self._run = run
 
@@ -95,7 +95,7 @@ class _Candidates:
 
     def _for_change(self, change: Change) -> Iterator[Probe]:
         table = self._quoted(change.table)
-        if change.verb is not Verb.UPDATE:
+        if change.verb is not ChangeType.UPDATE:
             noun = change.table.rpartition("_")[2]  # without the name of a Django app
             yield Probe(f"{noun}_count", f"SELECT count(*) FROM {table}", is_aggregate=True)
             return

@@ -6,15 +6,15 @@ from dataclasses import dataclass, replace
 from fencepost.findings.kinds import Symptom
 from fencepost.races.pins import format_schedule
 from fencepost.races.values import error_text
-from fencepost.web.examination.actors import Part
+from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import HarmfulCrash
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.replayer import Replayer
-from fencepost.web.examination.rivals.contests import Contest
-from fencepost.web.examination.stage import Stage
+from fencepost.web.examination.rivals.contentions import Contention
+from fencepost.web.examination.testbed import Testbed
 from fencepost.web.options import Options
-from fencepost.web.regression.contests import scarce_column
+from fencepost.web.regression.contentions import scarce_column
 from fencepost.web.regression.measures import count_effects, has_committed_all
 from fencepost.web.regression.probes import RunPlan, find_probe
 from fencepost.web.regression.source import FIXTURE, INDENT, Source
@@ -34,13 +34,13 @@ _CONDITIONS = (
 
 
 @dataclass(frozen=True)
-class Lineup:
+class Participants:
     """The two requests of a race, and where its rows come from."""
 
-    parts: Sequence[Part]
+    parts: Sequence[ActorPart]
     origin: Replayer
     """The request that has found those rows in its test."""
-    contest: Contest | None = None
+    contention: Contention | None = None
 
 
 class NoInvariant(Exception):
@@ -48,20 +48,20 @@ class NoInvariant(Exception):
 
 
 class Writer:
-    """Its methods return the finding with a test. Call them while the stage of the finding is still set."""
+    """Its methods return the finding with a test. Call them while the testbed of the finding is still set."""
 
     def __init__(self, copy: Copy, options: Options, results: Results) -> None:
         self._copy = copy
         self._options = options
         self._results = results
 
-    def for_race(self, finding: Finding, race: HarmfulRace, lineup: Lineup) -> Finding:
-        return self._attach(finding, race.run.stage, lambda source: self._write_race(source, race, lineup))
+    def for_race(self, finding: Finding, race: HarmfulRace, participants: Participants) -> Finding:
+        return self._attach(finding, race.run.testbed, lambda source: self._write_race(source, race, participants))
 
     def for_crash(self, finding: Finding, crash: HarmfulCrash) -> Finding:
-        return self._attach(finding, crash.run.stage, lambda source: self._write_crash(source, crash))
+        return self._attach(finding, crash.run.testbed, lambda source: self._write_crash(source, crash))
 
-    def _attach(self, finding: Finding, stage: Stage, write: Callable[[Source], None]) -> Finding:
+    def _attach(self, finding: Finding, testbed: Testbed, write: Callable[[Source], None]) -> Finding:
         if not finding.is_harmful:
             return finding
         source = Source(finding, self._options.settings)
@@ -72,17 +72,17 @@ class Writer:
             reason = "no simple query or count tells its outcome from a correct one"
         except Exception as error:  # noqa: BLE001 - a finding must not be lost over its test
             reason = f"writing that test has failed ({error_text(error)})"
-            stage.seed.restore(stage.seed.contents)
+            testbed.seed.restore(testbed.seed.contents)
         self._results.caveats.add(f"a finding at {finding.endpoints[0]} has no regression test, because {reason}")
         return finding
 
-    def _write_race(self, source: Source, race: HarmfulRace, lineup: Lineup) -> None:
-        names = _add_requests(source, lineup)
+    def _write_race(self, source: Source, race: HarmfulRace, participants: Participants) -> None:
+        names = _add_requests(source, participants)
         schedule = tuple(actor for actor in race.run.execution.schedule if actor < len(names))
         if race.harm.effect is not None:
             _check_effects_of_race(source, race)
         else:
-            self._check_rows_of_race(source, race, RunPlan(lineup.parts, schedule), names)
+            self._check_rows_of_race(source, race, RunPlan(participants.parts, schedule), names)
         arguments = f"check=check, schedule={format_schedule(schedule)!r}, budget={BUDGET}"
         source.add(f"fencepost.race({', '.join(names)}, {arguments})")
 
@@ -115,7 +115,7 @@ class Writer:
         source.add(f"for crash in {name}.crashes():", INDENT + race)
 
     def _check_rows_of_crash(self, source: Source, crash: HarmfulCrash, name: str) -> None:
-        part = Part(crash.parts[0].replayer)
+        part = ActorPart(crash.parts[0].replayer)
         correct = [RunPlan([part]), RunPlan([part, part])]
         if probe := find_probe(self._copy, crash.harm, crash.run, RunPlan(crash.parts), correct):
             query = source.add_probe(probe)
@@ -127,18 +127,18 @@ class Writer:
             raise NoInvariant
 
 
-def _add_requests(source: Source, lineup: Lineup) -> list[str]:
+def _add_requests(source: Source, participants: Participants) -> list[str]:
     """Return the variable of each part."""
-    recording = lineup.origin.recording
-    if contest := lineup.contest:
-        if contest.twin:
-            return source.add_two_users(recording, scarce_column(contest))
-        return [source.add_request(recording, scarce_column(contest))] * 2
-    replayers = dict.fromkeys([lineup.origin, *(part.replayer for part in lineup.parts)])
+    recording = participants.origin.recording
+    if contention := participants.contention:
+        if contention.twin:
+            return source.add_two_users(recording, scarce_column(contention))
+        return [source.add_request(recording, scarce_column(contention))] * 2
+    replayers = dict.fromkeys([participants.origin, *(part.replayer for part in participants.parts)])
     if len(replayers) > 1:
         source.add("# The race begins with the rows that the first of these requests has found.")
     names = {replayer: source.add_request(replayer.recording) for replayer in replayers}
-    return [names[part.replayer] for part in lineup.parts]
+    return [names[part.replayer] for part in participants.parts]
 
 
 def _correct_orders(race: HarmfulRace, accepted: int) -> list[Order]:

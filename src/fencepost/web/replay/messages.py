@@ -8,7 +8,7 @@ from typing import NamedTuple
 from fencepost.findings.traces import EffectCall
 from fencepost.program.call_sites import CallStack
 from fencepost.web.orms.base import Address
-from fencepost.web.records import OrmName, Response, Snapshot
+from fencepost.web.records import HttpResponse, OrmName, Snapshot
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.translation import Translation
 
@@ -126,7 +126,7 @@ class Sleeping:
 
 @dataclass(frozen=True)
 class Responded:
-    response: Response
+    response: HttpResponse
     loaded: Sequence[Loadable]
 
 

@@ -26,7 +26,7 @@ from fencepost.web.orms.base import BeforeStatement, Redirection
 from fencepost.web.orms.django import DjangoRedirection
 from fencepost.web.orms.sqlalchemy import SqlAlchemyRedirection
 from fencepost.web.orms.translating import translating
-from fencepost.web.records import OrmName, Response
+from fencepost.web.records import HttpResponse, OrmName
 from fencepost.web.replay import warmup
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
@@ -159,7 +159,7 @@ class ForkServer:
             return contextlib.nullcontext()
         return translating(self._orm_name, Translator(translation, lambda sql: self._link.ask(Translating(sql))))
 
-    def _serve_request(self) -> Response:
+    def _serve_request(self) -> HttpResponse:
         response = self._request.replay(self._production)
         self._orm.require_copy()
         return response

@@ -60,7 +60,7 @@ def _finding(report: Report, finding: Finding, cause: Cause) -> dict[str, Any]:
     return {
         "symptom": finding.symptom.value,
         "scenario": finding.scenario.name.lower(),
-        "contest": one_line(finding.contest) or None,
+        "contest": one_line(finding.contention) or None,
         "subject": one_line(finding.subject),
         "harmful": finding.is_harmful,
         "rule": finding.rule.code,

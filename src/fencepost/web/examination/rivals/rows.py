@@ -14,7 +14,7 @@ from fencepost.storage.sql.effects import Effects
 from fencepost.storage.sql.queries.values import NULL
 from fencepost.web.examination.changes import row_key
 from fencepost.web.examination.names import is_time_of_last_use
-from fencepost.web.examination.stage import Run, queried_by
+from fencepost.web.examination.testbed import RequestRun, queried_by
 from fencepost.web.records import TableRows
 
 Cells = dict[str, str | None]
@@ -27,8 +27,8 @@ class RowGraph:
         self._indexes: dict[tuple[str, tuple[str, ...]], dict[Row, list[TableRow]]] = {}
 
     @classmethod
-    def before(cls, run: Run) -> Self:
-        seed = run.stage.seed
+    def before(cls, run: RequestRun) -> Self:
+        seed = run.testbed.seed
         return cls(seed.catalog.tables, seed.contents)
 
     def with_added(self, added: Sequence[TableRow]) -> "RowGraph":
@@ -108,7 +108,7 @@ class Usage:
     """For rows of the seed, what has become of them. None if they were deleted."""
 
     @classmethod
-    def of(cls, run: Run, rows: RowGraph) -> Self:
+    def of(cls, run: RequestRun, rows: RowGraph) -> Self:
         tables = {change.table for change in run.changes if not is_time_of_last_use(change)}
         added = [row for row in run.observation.added if row.table in tables]
         by_key = {rows.key(row): row for row in added}

@@ -36,7 +36,7 @@ class Scarcity:
     row: TableRow
     column: str
     value: str
-    contested: str
+    contended: str
     """The table that the request writes when it takes its share."""
 
     def __str__(self) -> str:

@@ -30,7 +30,7 @@ class Twin:
     copies: Sequence[TableRow]
     translation: Translation
 
-    def contested_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
+    def contended_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
         """Return the tables in which one of the two users would read what the other one writes."""
         changed = {row.table for row in usage.changed if row not in self.originals} & usage.read_tables
         shared_reads = [region for region in usage.reads if not self._is_private(region)]

@@ -12,7 +12,7 @@ The invariants are:
 - Nothing is dropped in silence. Each rejected outcome yields a ``Harm``, or a ``Rule`` by which the caller counts it.
 - A name may rank a harm, but never dismiss it. What is set aside as a log for its name is compared in a second pass,
   and any harm there is a note. Only the user's declarations, and Django's session tables, are left out for good.
-- The rank of a harm is final. Whatever skips work because of a finding, as ``Agenda`` does, sees the rank that the
+- The rank of a harm is final. Whatever skips work because of a finding, as ``Worklist`` does, sees the rank that the
   report will show.
 
 For example, a view inserts into ``payment_history`` unless it finds a row there. It reads the table before it inserts,

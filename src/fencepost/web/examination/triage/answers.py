@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from fencepost.races.values import leaves_of
 from fencepost.web.examination.actors import Served
 from fencepost.web.examination.changes import without_times
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.records import SESSION_TABLES
 
 _TIME_OR_ID = re.compile(r"\d{4}-\d\d-\d\d[T ][\d:.]+|\b\d\d?:\d\d(?::\d\d)?\b|\b7\d{8}\b")
@@ -63,7 +63,9 @@ class UsualAnswer:
         return self.quiet_refusal is None or self.quiet_refusal.is_absent_from(words_of(served))
 
 
-def usual_answer(alone: Run, again: Callable[[], Run], *, other: Run, serial: Run, actor: int) -> UsualAnswer:
+def usual_answer(
+    alone: RequestRun, again: Callable[[], RequestRun], *, other: RequestRun, serial: RequestRun, actor: int
+) -> UsualAnswer:
     """Learn how a request answers.
 
     Args:
@@ -95,13 +97,13 @@ def words_of(served: Served) -> Words:
     return frozenset(words)
 
 
-def _writes_nothing(alone: Run, other: Run, serial: Run, actor: int) -> bool:
+def _writes_nothing(alone: RequestRun, other: RequestRun, serial: RequestRun, actor: int) -> bool:
     """Even a refusal may write a session, a log, or the time of the last visit. But it skips some write."""
     if without_times(serial.changes) != without_times(other.changes):
         return False
     return _count_writes(serial, actor) < max(_count_writes(alone, 0), 1)  # none are seen within a function
 
 
-def _count_writes(run: Run, actor: int) -> int:
+def _count_writes(run: RequestRun, actor: int) -> int:
     writes = [each for each in run.statements if each.actor == actor and each.has_changed_rows]
     return sum(bool(each.effects.written_tables - SESSION_TABLES) for each in writes)

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import Self
 
 from fencepost.web.examination.changes import Changes, distance, without_times
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.answers import UsualAnswer
 
 
@@ -15,13 +15,13 @@ class Baseline:
 
     method: str
     """That of A, such as ``POST``."""
-    alone: Sequence[Run]
+    alone: Sequence[RequestRun]
     """A by itself, and B by itself."""
-    serial: Sequence[Run]
+    serial: Sequence[RequestRun]
     """A then B, and B then A."""
     answers: Sequence[UsualAnswer]
 
-    def accepted(self, run: Run) -> list[bool]:
+    def accepted(self, run: RequestRun) -> list[bool]:
         """Return for A and for B whether it got the response that it gets by itself."""
         return [answer.is_given_by(result) for answer, result in zip(self.answers, run.results, strict=False)]
 
@@ -29,10 +29,10 @@ class Baseline:
     def refuses_second(self) -> bool:
         return not any(all(self.accepted(run)) for run in self.serial)
 
-    def accepts_too_many(self, run: Run) -> bool:
+    def accepts_too_many(self, run: RequestRun) -> bool:
         return all(self.accepted(run)) and self.refuses_second
 
-    def nearest(self, changes: Changes) -> Run:
+    def nearest(self, changes: Changes) -> RequestRun:
         return min(self.serial, key=lambda run: distance(run.changes, changes))
 
     def with_logs(self) -> Self:
@@ -40,7 +40,7 @@ class Baseline:
         return replace(self, alone=alone, serial=[run.with_logs() for run in self.serial])
 
 
-def write_differently(alone: Sequence[Run]) -> bool:
+def write_differently(alone: Sequence[RequestRun]) -> bool:
     """Return whether the rows show which of two requests was made."""
     one, other = (without_times(run.changes) for run in alone)
     return one != other

@@ -8,8 +8,15 @@ from typing import Self
 from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.examination.actors import CACHED_FOR_GOOD
-from fencepost.web.examination.changes import Change, Changes, Verb, inserted_tables, without_times, without_values
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.changes import (
+    Change,
+    Changes,
+    ChangeType,
+    inserted_tables,
+    without_times,
+    without_values,
+)
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.harm import (
     Harm,
     Judgment,
@@ -31,11 +38,11 @@ class CrashRuns:
     """A crash is harmless if the retry leaves what the request leaves when it is made once, or twice."""
 
     method: str
-    once: Run
-    twice: Run
-    crashed: Run
+    once: RequestRun
+    twice: RequestRun
+    crashed: RequestRun
     """It ends with the crash."""
-    retried: Run
+    retried: RequestRun
     """It goes on with the retry."""
 
     def with_logs(self) -> Self:
@@ -91,7 +98,9 @@ def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
     crashed = runs.crashed
     broken = as_broken(judgment, crashed)
     lasting = {change.cell for change in runs.once.changes}
-    flags = {change.table for change in crashed.changes if change.verb is Verb.UPDATE and change.cell not in lasting}
+    flags = {
+        change.table for change in crashed.changes if change.verb is ChangeType.UPDATE and change.cell not in lasting
+    }
     return replace(broken, subject=first_written(crashed, flags), is_stuck=True) if flags else broken
 
 
@@ -105,7 +114,7 @@ def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
     expected = twice if counts_as_second else once
     extra, missing = changes - expected, expected - changes
 
-    def harm(symptom: Symptom, run: Run, about: Changes) -> Harm:
+    def harm(symptom: Symptom, run: RequestRun, about: Changes) -> Harm:
         return Harm(symptom, first_written(run, tables_of(about)), extra, missing)
 
     unwritten = without_values(once) - without_values(changes)

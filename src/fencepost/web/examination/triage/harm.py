@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from fencepost.findings.kinds import Kind, Symptom
 from fencepost.model.effects import Attempt
 from fencepost.web.examination.changes import Changes
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.replay.messages import Effect
 from fencepost.web.rules import Rank, Rule
 
@@ -62,7 +62,7 @@ def worst(judgments: Iterable[Judgment | None]) -> Judgment | None:
     return min(found, key=mildness) if found else None
 
 
-def is_broken(run: Run, references: Sequence[Run]) -> bool:
+def is_broken(run: RequestRun, references: Sequence[RequestRun]) -> bool:
     """Return whether the last request of a run gets a response that no request gets in these serial runs."""
     usual = {outline for reference in references for outline in reference.outlines}
     # If the request logs its user out, a serial repeat does not get far enough to show how the endpoint refuses one.
@@ -70,20 +70,20 @@ def is_broken(run: Run, references: Sequence[Run]) -> bool:
     return run.outlines[-1] not in usual and (run.results[-1].is_server_error or not ends_login)
 
 
-def as_broken(judgment: Judgment | None, run: Run) -> Harm:
+def as_broken(judgment: Judgment | None, run: RequestRun) -> Harm:
     """Return the harm of a run after which the endpoint is broken, even if its rows look right."""
     if isinstance(judgment, Harm):
         return replace(judgment, symptom=Symptom.BROKEN, rule=Rule.HARM)
     return Harm(Symptom.BROKEN, first_written(run, tables_of(run.changes)) or THE_CACHE)
 
 
-def surplus_effects(run: Run, attempts: Sequence[Attempt], reference: Run) -> list[Effect]:
-    found = run.stage.effect_rules.compare(attempts, reference.effect_calls, usual=())
+def surplus_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:
+    found = run.testbed.effect_rules.compare(attempts, reference.effect_calls, usual=())
     return [run.effect_of(each.effect) for each in found if each.kind is not Kind.LOST_EFFECT]
 
 
-def lost_effects(run: Run, attempts: Sequence[Attempt], reference: Run) -> list[Effect]:
-    found = run.stage.effect_rules.compare(attempts, reference.effect_calls, usual=())
+def lost_effects(run: RequestRun, attempts: Sequence[Attempt], reference: RequestRun) -> list[Effect]:
+    found = run.testbed.effect_rules.compare(attempts, reference.effect_calls, usual=())
     return [reference.effect_of(each.effect) for each in found if each.kind is Kind.LOST_EFFECT]
 
 
@@ -91,8 +91,8 @@ def tables_of(changes: Changes) -> set[str]:
     return {change.table for change in changes}
 
 
-def first_written(run: Run, tables: Collection[str]) -> str:
-    """Return the one of these tables that the run writes first. One that is contested goes before any other."""
-    tables = run.stage.contested.intersection(tables) or tables
+def first_written(run: RequestRun, tables: Collection[str]) -> str:
+    """Return the one of these tables that the run writes first. One that is contended goes before any other."""
+    tables = run.testbed.contended.intersection(tables) or tables
     written = [region.name for statement in run.statements for region in sorted(statement.effects.writes)]
     return next((table for table in written if table in tables), min(tables, default=""))

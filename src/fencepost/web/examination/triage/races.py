@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
-from fencepost.web.examination.changes import Change, Changes, Verb, distance, inserted_tables, without_times
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.answers import words_of
 from fencepost.web.examination.triage.baseline import Baseline, write_differently
 from fencepost.web.examination.triage.harm import (
@@ -24,7 +24,7 @@ from fencepost.web.results import Scenario
 from fencepost.web.rules import Rank, Rule
 
 
-def judge_race(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment:
+def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment:
     """No serial order may explain the race."""
     judgment = _judge(race, baseline, scenario)
     if isinstance(judgment, Harm):
@@ -41,7 +41,7 @@ def judge_race(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment:
     return Rule.SHARED_SESSION if baseline.accepts_too_many(race) else Rule.INCIDENTAL
 
 
-def _judge(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
     changes = race.changes
     accepts_too_many = baseline.accepts_too_many(race)
     if accepts_too_many and _both_gain(race, baseline, scenario):
@@ -63,7 +63,7 @@ def _judge(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment | None
     return worst([judgment, claim])
 
 
-def _allowed_changes(race: Run, baseline: Baseline) -> list[Changes]:
+def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
     """A request that was refused may count as not having run."""
     accepted = baseline.accepted(race)
     allowed = [run.changes for run in baseline.serial]
@@ -71,26 +71,26 @@ def _allowed_changes(race: Run, baseline: Baseline) -> list[Changes]:
     return allowed if any(accepted) else [*allowed, Counter()]
 
 
-def _both_gain(race: Run, baseline: Baseline, scenario: Scenario) -> bool:
+def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
     """Return whether two requests that were both accepted have each got something that only one should have."""
     changes = race.changes
     if not changes:
         return False
     if scenario is not Scenario.DOUBLE_SUBMIT and write_differently(baseline.alone):
         return True
-    if scenario is Scenario.DOUBLE_SUBMIT and race.stage.contested:
+    if scenario is Scenario.DOUBLE_SUBMIT and race.testbed.contended:
         return True  # there was enough for only one
     serial = baseline.serial[0]
     bodies = {words_of(result) for result in race.results if result.response and result.response.is_json}
-    has_two_secrets = len(bodies) > 1 and any(change.verb is not Verb.INSERT for change in changes)
+    has_two_secrets = len(bodies) > 1 and any(change.verb is not ChangeType.INSERT for change in changes)
     has_more_logins = sum(each.logins for each in race.results) > sum(each.logins for each in serial.results)
     return has_two_secrets or has_more_logins or bool(inserted_tables(changes) - inserted_tables(serial.changes))
 
 
-def _claimed_twice(race: Run, baseline: Baseline) -> Judgment | None:
+def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
     """Both requests have made the write that should have stopped the second one, and only the responses show it."""
     changes = race.changes
-    updates = Counter(change for change in changes if change.verb is Verb.UPDATE)
+    updates = Counter(change for change in changes if change.verb is ChangeType.UPDATE)
     # Moving a time, as a cooldown does, is not among the changes.
     tables = tables_of(without_times(updates) or updates or changes) or race.data_tables
     refusal = baseline.serial[0].results[1].response
@@ -102,7 +102,7 @@ def _claimed_twice(race: Run, baseline: Baseline) -> Judgment | None:
     return Harm(Symptom.ACCEPTED_TWICE, first_written(race, tables), rule=rule)
 
 
-def _harm_to_rows(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
     changes = race.changes
     expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
     if changes == expected:
@@ -113,13 +113,13 @@ def _harm_to_rows(race: Run, baseline: Baseline, scenario: Scenario) -> Judgment
         return Harm(symptom, first_written(race, tables_of(without_times(about) or about)), extra, missing)
 
     if not all(baseline.accepted(race)):
-        only_adds_rows = not missing and all(change.verb is Verb.INSERT for change in extra)
+        only_adds_rows = not missing and all(change.verb is ChangeType.INSERT for change in extra)
         return harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)
     if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
         return harm(Symptom.LOST_UPDATE, Counter([lost]))
     alone = [run.changes for run in baseline.alone]
     if inserted_tables(changes) - inserted_tables(expected):
-        uses_something_up = any(change.verb is not Verb.INSERT for change in without_times(alone[0]))
+        uses_something_up = any(change.verb is not ChangeType.INSERT for change in without_times(alone[0]))
         is_once_only = uses_something_up and not inserted_tables(expected) - inserted_tables(alone[0])
         return harm(Symptom.ACCEPTED_TWICE if is_once_only else Symptom.DUPLICATE_ROWS, extra)
     if numbers := Counter(
@@ -141,18 +141,18 @@ def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missi
 
     for change in sorted(missing):
         # If a user asks for the same text or flag twice, it does not matter which request wins.
-        counts = change.is_numeric or (change.verb is Verb.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
+        counts = change.is_numeric or (change.verb is ChangeType.UPDATE and scenario is not Scenario.DOUBLE_SUBMIT)
         is_overwritten = any(value_in(changes, change) == value_in(run.changes, change) for run in baseline.alone)
         if counts and is_overwritten:
             return change
     return None
 
 
-def _attempts(race: Run, baseline: Baseline) -> list[Attempt]:
+def _attempts(race: RequestRun, baseline: Baseline) -> list[Attempt]:
     return [Attempt(*each) for each in zip(race.effect_calls, baseline.accepted(race), strict=True)]
 
 
-def _surplus_effect(race: Run, baseline: Baseline) -> Harm | None:
+def _surplus_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
     by_order = [surplus_effects(race, _attempts(race, baseline), serial) for serial in baseline.serial]
     if not all(by_order):
         return None
@@ -161,7 +161,7 @@ def _surplus_effect(race: Run, baseline: Baseline) -> Harm | None:
     return Harm(symptom, effect.call.name, effect=effect)
 
 
-def _lost_effect(race: Run, baseline: Baseline) -> Harm | None:
+def _lost_effect(race: RequestRun, baseline: Baseline) -> Harm | None:
     """Each request may have left it to the other one, like a mail that is due when the last item is done."""
     if not all(baseline.accepted(race)) or all(race.changes != run.changes for run in baseline.serial):
         return None
@@ -172,8 +172,8 @@ def _lost_effect(race: Run, baseline: Baseline) -> Harm | None:
     return Harm(Symptom.EFFECT_LOST, effect.call.name, effect=effect)
 
 
-def _server_error(race: Run, baseline: Baseline) -> Harm | None:
-    def errors(run: Run) -> int:
+def _server_error(race: RequestRun, baseline: Baseline) -> Harm | None:
+    def errors(run: RequestRun) -> int:
         return sum(result.is_server_error for result in run.results)
 
     if errors(race) <= max(map(errors, baseline.serial)):

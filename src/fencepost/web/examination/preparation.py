@@ -4,10 +4,10 @@ import contextlib
 from collections.abc import Collection, Iterator, Mapping
 
 from fencepost.base.text import listed
-from fencepost.web.examination.actors import Part
+from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.first_use import does_the_same, first_use_rows
-from fencepost.web.examination.stage import Run, Stage
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.obstacles import Mismatch, NotExamined, Unsuitable, WrongTypes
 from fencepost.web.options import Declarations
 from fencepost.web.records import TableRows
@@ -15,36 +15,36 @@ from fencepost.web.replay.messages import EffectKind
 
 
 @contextlib.contextmanager
-def stage_with(copy: Copy, rows: Mapping[str, TableRows], declarations: Declarations) -> Iterator[Stage]:
+def testbed_with(copy: Copy, rows: Mapping[str, TableRows], declarations: Declarations) -> Iterator[Testbed]:
     copy.load(rows)
     with copy.database.seed() as seed:
-        yield Stage(seed, declarations)
+        yield Testbed(seed, declarations)
 
 
 @contextlib.contextmanager
-def usual_stage(copy: Copy, part: Part, declarations: Declarations) -> Iterator[tuple[Stage, Run]]:
-    """Yield a stage with the rows of the test and those that are created on first use, and a run of the request."""
+def usual_testbed(copy: Copy, part: ActorPart, declarations: Declarations) -> Iterator[tuple[Testbed, RequestRun]]:
+    """Yield a testbed with the rows of the test and those that are created on first use, and a run of the request."""
     rows = part.replayer.recording.snapshot.tables
-    with stage_with(copy, rows, declarations) as stage:
-        once = stage.run(part)
+    with testbed_with(copy, rows, declarations) as testbed:
+        once = testbed.run(part)
         if obstacle := obstacle_of(once, part):
             raise wrong_types_of(once, copy) or obstacle
         singletons = first_use_rows(once, part)
         if not singletons:
-            yield stage, once
+            yield testbed, once
             return
-    with stage_with(copy, {**rows, **singletons}, declarations) as stage:
+    with testbed_with(copy, {**rows, **singletons}, declarations) as testbed:
         with_singletons = None
         with contextlib.suppress(NotExamined):  # the rows are only a guess, and may lead the request elsewhere
-            with_singletons = stage.run(part)
+            with_singletons = testbed.run(part)
         if with_singletons and does_the_same(once, with_singletons, singletons):
-            yield stage, with_singletons
+            yield testbed, with_singletons
             return
-    with stage_with(copy, rows, declarations) as stage:
-        yield stage, stage.run(part)
+    with testbed_with(copy, rows, declarations) as testbed:
+        yield testbed, testbed.run(part)
 
 
-def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
+def obstacle_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     """A replay that misses its purpose would pass every scenario, so it must do what it did in the test."""
     response = alone.results[0].response
     status = part.replayer.recording.status
@@ -63,12 +63,12 @@ def obstacle_of(alone: Run, part: Part) -> NotExamined | None:
     return None
 
 
-def omission_of(alone: Run, part: Part) -> NotExamined | None:
+def omission_of(alone: RequestRun, part: ActorPart) -> NotExamined | None:
     """Return an obstacle if a replay does only a part of what the request did in the test."""
     if any(effect.kind is not EffectKind.MAIL for effect in alone.results[0].effects):
         return None  # the test may have run a task or a function that the replay only records
     recording = part.replayer.recording
-    contents = alone.stage.seed.contents
+    contents = alone.testbed.seed.contents
     created_beforehand = {
         name for name, table in recording.snapshot.tables.items() if contents.get(name) and not table.rows
     }
@@ -76,7 +76,7 @@ def omission_of(alone: Run, part: Part) -> NotExamined | None:
     return _unwritten(tables) if tables else None
 
 
-def wrong_types_of(alone: Run, copy: Copy) -> WrongTypes | None:
+def wrong_types_of(alone: RequestRun, copy: Copy) -> WrongTypes | None:
     """A column that has become text compares and sorts differently, which can both hide a bug and feign one."""
     effects = [statement.effects for statement in alone.statements]
     for table, column in sorted(copy.wrong_types.items()):
@@ -85,7 +85,7 @@ def wrong_types_of(alone: Run, copy: Copy) -> WrongTypes | None:
     return None
 
 
-def _written_tables(run: Run) -> set[str]:
+def _written_tables(run: RequestRun) -> set[str]:
     """A statement may change no row, and a row may be changed by a statement that cannot be analyzed."""
     named = {table for statement in run.statements for table in statement.effects.written_tables}
     return named | set(run.observation.changed_tables)

@@ -5,14 +5,14 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from fencepost.web.examination.actors import Part
+from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.copies import Copy
+from fencepost.web.examination.preparation import testbed_with
 from fencepost.web.examination.rivals.rows import RowGraph, Usage
 from fencepost.web.examination.rivals.scarcity import Scarcity, guess_scarcities
 from fencepost.web.examination.rivals.twins import Twin, make_twin
 from fencepost.web.examination.rivals.users import evidently_owns, is_loaded_first, presumably_owns, requesting_user
-from fencepost.web.examination.stage import Run, Stage
-from fencepost.web.examination.staging import stage_with
+from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.results import Competition, Finding, Scenario
 
@@ -22,10 +22,10 @@ NOTHING_SHARED = "neither user would read a row that the other one writes"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Contest:
-    once: Run
+class Contention:
+    once: RequestRun
     """The request by itself, on the rows of its test."""
-    contested: frozenset[str]
+    contended: frozenset[str]
     """The tables in which one request reads what the other one writes."""
     twin: Twin | None = None
     scarcity: Scarcity | None = None
@@ -67,42 +67,42 @@ class Contest:
             notes.append("user B is a copy of the test's user")
         if self.scarcity:
             notes.append(f"this ran with {self.scarcity}, so that there is enough for only one request")
-        return replace(finding, contest=self.name, diagnostic=replace(finding.diagnostic, notes=notes))
+        return replace(finding, contention=self.name, diagnostic=replace(finding.diagnostic, notes=notes))
 
 
-class StagedContest(NamedTuple):
-    stage: Stage
-    parts: Sequence[Part]
-    alone: Sequence[Run]
+class PreparedContention(NamedTuple):
+    testbed: Testbed
+    parts: Sequence[ActorPart]
+    alone: Sequence[RequestRun]
 
 
-def plan_contests(once: Run, *, includes_blind_writes: bool = False) -> list[Contest]:
-    """Return first the contests of two users, beginning with the plain one, and then those of a double submit.
+def plan_contentions(once: RequestRun, *, includes_blind_writes: bool = False) -> list[Contention]:
+    """Return first the contentions of two users, beginning with the plain one, and then those of a double submit.
 
-    A write without an earlier read is atomic, so it is contested only with ``includes_blind_writes``.
+    A write without an earlier read is atomic, so it is contended only with ``includes_blind_writes``.
     """
     rows = RowGraph.before(once)
     usage = Usage.of(once, rows)
     if includes_blind_writes:
         usage = replace(usage, statements=[replace(each, reads=each.regions) for each in usage.statements])
-    contests = []
+    contentions = []
     for twin, is_guess in _twins(rows, usage):
-        if contested := frozenset(twin.contested_tables(rows, usage)):
-            plain = Contest(once=once, contested=contested, twin=twin, is_guess=is_guess)
+        if contended := frozenset(twin.contended_tables(rows, usage)):
+            plain = Contention(once=once, contended=contended, twin=twin, is_guess=is_guess)
             guesses = guess_scarcities(plain.rows, usage, private=twin.originals)
-            contests = [plain, *(_scarce(once, guess, twin) for guess in guesses if guess.contested in contested)]
+            contentions = [plain, *(_scarce(once, guess, twin) for guess in guesses if guess.contended in contended)]
             break
-    return [*contests, *(_scarce(once, guess, None) for guess in guess_scarcities(rows, usage))]
+    return [*contentions, *(_scarce(once, guess, None) for guess in guess_scarcities(rows, usage))]
 
 
-def why_no_second_user(once: Run) -> str:
-    """Explain a plan that has no contest of two users."""
+def why_no_second_user(once: RequestRun) -> str:
+    """Explain a plan that has no contention of two users."""
     rows = RowGraph.before(once)
     usage = Usage.of(once, rows)
     user = requesting_user(rows, usage)
     if user is None:
         return NO_USER
-    if make_twin(rows, usage, user, evidently_owns(rows, usage)).contested_tables(rows, usage):
+    if make_twin(rows, usage, user, evidently_owns(rows, usage)).contended_tables(rows, usage):
         return PRESUMED_PRIVATE
     return NOTHING_SHARED
 
@@ -119,54 +119,56 @@ def _twins(rows: RowGraph, usage: Usage) -> Iterator[tuple[Twin, bool]]:
         yield make_twin(rows, usage, user, evidently_owns(rows, usage)), True
 
 
-def _scarce(once: Run, scarcity: Scarcity, twin: Twin | None) -> Contest:
-    return Contest(once=once, contested=frozenset({scarcity.contested}), twin=twin, scarcity=scarcity)
+def _scarce(once: RequestRun, scarcity: Scarcity, twin: Twin | None) -> Contention:
+    return Contention(once=once, contended=frozenset({scarcity.contended}), twin=twin, scarcity=scarcity)
 
 
-class UnfitContest(NotExamined):
-    """With the rows of a contest, a request does not do what it does in its test."""
+class UnfitContention(NotExamined):
+    """With the rows of a contention, a request does not do what it does in its test."""
 
 
 @contextlib.contextmanager
-def staged_contest(copy: Copy, part: Part, contest: Contest) -> Iterator[StagedContest]:
-    """Raise ``UnfitContest`` unless each of the two requests works by itself."""
-    rows = RowGraph.before(contest.once)
-    if contest.twin and (table := contest.twin.ambiguous_table(rows, Usage.of(contest.once, rows))):
-        raise UnfitContest(f"it locks its user, who also owns the shared row of {table} in the test")
+def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> Iterator[PreparedContention]:
+    """Raise ``UnfitContention`` unless each of the two requests works by itself."""
+    rows = RowGraph.before(contention.once)
+    if contention.twin and (table := contention.twin.ambiguous_table(rows, Usage.of(contention.once, rows))):
+        raise UnfitContention(f"it locks its user, who also owns the shared row of {table} in the test")
     with contextlib.ExitStack() as stack:
         try:
-            stage = stack.enter_context(stage_with(copy, contest.rows.as_tables(), contest.once.stage.declarations))
+            testbed = stack.enter_context(
+                testbed_with(copy, contention.rows.as_tables(), contention.once.testbed.declarations)
+            )
         except NotExamined:
-            raise UnfitContest("a database constraint does not allow the rows that are needed for that") from None
-        stage.contested = contest.contested
-        first = _works_alone(stage, part, contest)
-        if contest.twin is None:
-            yield StagedContest(stage, [part, part], [first, first])
+            raise UnfitContention("a database constraint does not allow the rows that are needed for that") from None
+        testbed.contended = contention.contended
+        first = _works_alone(testbed, part, contention)
+        if contention.twin is None:
+            yield PreparedContention(testbed, [part, part], [first, first])
             return
-        as_twin = replace(part, translation=contest.twin.translation)
-        second = _works_alone(stage, as_twin, contest)
-        if table := _written_as_original(second, contest.twin):
-            raise UnfitContest(f"a copy of the test's user still writes the original user's rows in {table}")
-        yield StagedContest(stage, [part, as_twin], [first, second])
+        as_twin = replace(part, translation=contention.twin.translation)
+        second = _works_alone(testbed, as_twin, contention)
+        if table := _written_as_original(second, contention.twin):
+            raise UnfitContention(f"a copy of the test's user still writes the original user's rows in {table}")
+        yield PreparedContention(testbed, [part, as_twin], [first, second])
 
 
-def _works_alone(stage: Stage, part: Part, contest: Contest) -> Run:
+def _works_alone(testbed: Testbed, part: ActorPart, contention: Contention) -> RequestRun:
     """The target of a redirect may have the name of the user in it, so compare only the status and the tables."""
-    run = stage.run(part)
+    run = testbed.run(part)
     who = "a copy of the test's user" if part.translation else "the test's user, with the changed rows,"
     response, usual = run.results[0].response, part.replayer.recording.status
     if response is not None and response.status != usual:
-        raise UnfitContest(f"{who} gets the response {response.status} instead of {usual}")
-    if missing := _changed_tables(contest.once) - run.observation.changed_tables:
-        raise UnfitContest(f"{who} makes no change to {min(missing)}")
+        raise UnfitContention(f"{who} gets the response {response.status} instead of {usual}")
+    if missing := _changed_tables(contention.once) - run.observation.changed_tables:
+        raise UnfitContention(f"{who} makes no change to {min(missing)}")
     return run
 
 
-def _changed_tables(run: Run) -> set[str]:
+def _changed_tables(run: RequestRun) -> set[str]:
     return {change.table for change in run.changes if not change.is_timestamp}
 
 
-def _written_as_original(run: Run, twin: Twin) -> str | None:
+def _written_as_original(run: RequestRun, twin: Twin) -> str | None:
     """Return a table in which a run changes a row of the test's user, or adds one, for lack of a translation."""
     rows = RowGraph.before(run)
     usage = Usage.of(run, rows)

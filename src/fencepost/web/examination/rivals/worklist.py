@@ -1,12 +1,17 @@
-"""Decides which contests are worth a race, so that no cause is reported twice, and says why the others are not."""
+"""Decides which contentions are worth a race, so that no cause is reported twice, and says why the others are not."""
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 
 from fencepost.findings.kinds import Symptom
 from fencepost.web.examination.races import HarmfulRace
-from fencepost.web.examination.rivals.contests import Contest, StagedContest, plan_contests, why_no_second_user
-from fencepost.web.examination.stage import Run
+from fencepost.web.examination.rivals.contentions import (
+    Contention,
+    PreparedContention,
+    plan_contentions,
+    why_no_second_user,
+)
+from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.baseline import Baseline, write_differently
 from fencepost.web.examination.triage.harm import Harm
 from fencepost.web.results import Competition, Scenario, Skip
@@ -20,20 +25,20 @@ SAME_FOR_ALL = "the request writes the same for each user, so it was raced only 
 _MISCOUNTS = (Symptom.APPLIED_TWICE, Symptom.LOST_UPDATE, Symptom.NOT_SERIALIZABLE)
 
 
-class Agenda:
-    """The contests of one request. It begins with the outcome of the plain double submit.
+class Worklist:
+    """The contentions of one request. It begins with the outcome of the plain double submit.
 
-    Only an error can make a later contest needless. A note must not, since that contest might show an error.
+    Only an error can make a later contention needless. A note must not, since that contention might show an error.
     """
 
     def __init__(self, baseline: Baseline, races: Sequence[HarmfulRace]) -> None:
         self.dismissals: Counter[Rule] = Counter()
         once = baseline.alone[0]
-        self._plan = plan_contests(once)
+        self._plan = plan_contentions(once)
         self._raced: set[Competition] = set()
         self._reasons = {Competition.LAST_ONE: NO_LIMIT}
         """Why each competition was left out, unless it is among those that were raced."""
-        if not any(contest.twin for contest in self._plan):
+        if not any(contention.twin for contention in self._plan):
             self._reasons[Competition.TWO_USERS] = why_no_second_user(once)
         self._plain = {Scenario.DOUBLE_SUBMIT: (baseline.serial[0], baseline.alone[1])}
         """For each scenario that works without scarcity: A followed by B, and B by itself."""
@@ -49,61 +54,61 @@ class Agenda:
     def skips(self) -> set[Skip]:
         return {Skip(each, reason) for each, reason in self._reasons.items() if each not in self._raced}
 
-    def skip(self, contest: Contest, reason: str) -> None:
-        self._reasons[contest.competition] = reason
+    def skip(self, contention: Contention, reason: str) -> None:
+        self._reasons[contention.competition] = reason
 
-    def contests(self) -> Iterator[Contest]:
-        """Yield those that are worth staging. That depends on what the earlier ones have shown."""
-        for contest in self._plan:
-            plain = self._plain.get(contest.scenario)
-            if contest.contested <= self._settled:
-                self.skip(contest, ALREADY_FOUND)
-            elif contest.scarcity is None:
-                yield contest
+    def contentions(self) -> Iterator[Contention]:
+        """Yield those that are worth preparing. That depends on what the earlier ones have shown."""
+        for contention in self._plan:
+            plain = self._plain.get(contention.scenario)
+            if contention.contended <= self._settled:
+                self.skip(contention, ALREADY_FOUND)
+            elif contention.scarcity is None:
+                yield contention
             elif plain is None:  # two users do not work even with plenty in stock
                 continue
-            elif refuses_second(*plain, contest.contested):
-                self.skip(contest, ALREADY_REFUSED)
+            elif refuses_second(*plain, contention.contended):
+                self.skip(contention, ALREADY_REFUSED)
             else:
-                yield contest
+                yield contention
 
-    def admits(self, contest: Contest, staged: StagedContest) -> bool:
-        """Return whether to race a contest. This runs its requests one after the other."""
-        if contest.twin and not write_differently(staged.alone) and not contest.has_lock_per_user:
-            self.skip(contest, SAME_FOR_ALL)
+    def admits(self, contention: Contention, prepared: PreparedContention) -> bool:
+        """Return whether to race a contention. This runs its requests one after the other."""
+        if contention.twin and not write_differently(prepared.alone) and not contention.has_lock_per_user:
+            self.skip(contention, SAME_FOR_ALL)
             return False
-        serial = staged.stage.run(*staged.parts)
-        is_refused = refuses_second(serial, staged.alone[1], contest.contested)
-        if contest.scarcity is not None:
+        serial = prepared.testbed.run(*prepared.parts)
+        is_refused = refuses_second(serial, prepared.alone[1], contention.contended)
+        if contention.scarcity is not None:
             return is_refused
-        self._plain[contest.scenario] = (serial, staged.alone[1])
+        self._plain[contention.scenario] = (serial, prepared.alone[1])
         if is_refused and self._lets_both_pass:  # a double submit has got past the same check
-            self.skip(contest, ALREADY_FOUND)
+            self.skip(contention, ALREADY_FOUND)
             return False
         return True
 
-    def record(self, contest: Contest, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
-        """Take note of the races of a contest, and return those that no earlier one has shown."""
-        self._raced.add(contest.competition)
+    def record(self, contention: Contention, races: Sequence[HarmfulRace]) -> list[HarmfulRace]:
+        """Take note of the races of a contention, and return those that no earlier one has shown."""
+        self._raced.add(contention.competition)
         new = []
         for race in races:
-            if rule := self._dismissal(contest, race.harm):
+            if rule := self._dismissal(contention, race.harm):
                 self.dismissals[rule] += 1
             else:
                 new.append(race)
         self._causes.update(race.harm.cause for race in new)
-        if contest.scarcity is None:
-            self._settle(contest.scenario, races)
+        if contention.scarcity is None:
+            self._settle(contention.scenario, races)
         elif any(race.harm.is_error for race in new):
-            self._settled |= contest.contested
+            self._settled |= contention.contended
         return new
 
-    def _dismissal(self, contest: Contest, harm: Harm) -> Rule | None:
-        if contest.scarcity is not None and harm.subject in contest.contested and harm.is_error:
+    def _dismissal(self, contention: Contention, harm: Harm) -> Rule | None:
+        if contention.scarcity is not None and harm.subject in contention.contended and harm.is_error:
             return None  # no earlier race has run into this limit
         if harm.cause in self._causes or harm.subject in self._settled:
             return Rule.SAME_CAUSE
-        if contest.scarcity is not None and harm.symptom in _MISCOUNTS:
+        if contention.scarcity is not None and harm.symptom in _MISCOUNTS:
             return Rule.LIMIT_HELD
         return None
 
@@ -115,7 +120,7 @@ class Agenda:
                 self._settled.update(table for table in tables if not refuses_second(*self._plain[scenario], {table}))
 
 
-def refuses_second(serial: Run, second_alone: Run, tables: Collection[str]) -> bool:
+def refuses_second(serial: RequestRun, second_alone: RequestRun, tables: Collection[str]) -> bool:
     """Return whether B is refused if it runs after A.
 
     A refusal may look like success, as with a flash message. The request then leaves the tables alone.

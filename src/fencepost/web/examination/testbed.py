@@ -21,8 +21,8 @@ from fencepost.schedules.strategies import Chooser, replay
 from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.database import Seed
 from fencepost.storage.sql.effects import Effects, Regions
-from fencepost.web.examination.actors import Part, Relay, Served, SharedState
-from fencepost.web.examination.changes import Change, Changes, Verb, changes_of
+from fencepost.web.examination.actors import ActorPart, Relay, Served, SharedState
+from fencepost.web.examination.changes import Change, Changes, ChangeType, changes_of
 from fencepost.web.examination.names import is_named_like_log
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Declarations
@@ -31,7 +31,7 @@ from fencepost.web.replay.messages import Effect
 from fencepost.web.rules import Rule
 
 
-class Stage:
+class Testbed:
     """All runs on it begin with the same rows, so what it learns about volatile values holds for all of them."""
 
     def __init__(self, seed: Seed, declarations: Declarations) -> None:
@@ -39,7 +39,7 @@ class Stage:
         self.declarations = declarations
         self.normalizer = Normalizer(seed)
         self.effect_rules = EffectRules()
-        self.contested: frozenset[str] = frozenset()
+        self.contended: frozenset[str] = frozenset()
         """If its rows were arranged so that two requests compete: the tables for which they do."""
         self.obstacles: list[Exception] = []
         """What has cut an exploration short, and is still to be reported."""
@@ -49,7 +49,7 @@ class Stage:
         """The tables that a request reads before it inserts into them, if it does that at all."""
 
     @contextlib.contextmanager
-    def executor(self, parts: Sequence[Part], invariant: Invariant | None = None) -> Iterator[Executor]:
+    def executor(self, parts: Sequence[ActorPart], invariant: Invariant | None = None) -> Iterator[Executor]:
         """Its methods raise ``NotExamined`` if a replay gives up."""
         executor = _ReplayExecutor(self.seed, parts, invariant)
         try:
@@ -60,7 +60,7 @@ class Stage:
             executor.close()
 
     @contextlib.contextmanager
-    def surviving_obstacle(self, parts: Sequence[Part]) -> Iterator[None]:
+    def surviving_obstacle(self, parts: Sequence[ActorPart]) -> Iterator[None]:
         """Add to ``obstacles`` instead of raising, so that what other runs have shown is not lost."""
         try:
             yield
@@ -70,10 +70,10 @@ class Stage:
                 part.replayer.end_replays()
             self.seed.restore(self.seed.contents)
 
-    def run(self, *parts: Part, schedule: Schedule = ()) -> "Run":
+    def run(self, *parts: ActorPart, schedule: Schedule = ()) -> "RequestRun":
         """Follow the schedule, and then let the remaining parts take their turns."""
         with self.executor(parts) as executor:
-            run = Run(self, executor.observe(replay(schedule)))
+            run = RequestRun(self, executor.observe(replay(schedule)))
         if len(parts) == 1:  # what counts as a log must not change in the middle of a search
             self._consulted |= _read_before_inserting(run.statements)
         return run
@@ -82,7 +82,7 @@ class Stage:
         """Return whether a table seems to only record what has happened. Nothing may depend on what it holds."""
         return table not in self._consulted and is_named_like_log(self.seed.catalog.tables[table])
 
-    def learn(self, one: "Run", other: "Run") -> None:
+    def learn(self, one: "RequestRun", other: "RequestRun") -> None:
         """Take note of the values that differ between two runs of the same schedule."""
         self.normalizer.learn(one.observation, other.observation)
         for ours, theirs in zip(one.effect_calls, other.effect_calls, strict=True):
@@ -90,10 +90,10 @@ class Stage:
 
 
 @dataclass(frozen=True)
-class Run:
+class RequestRun:
     """An execution in the terms of requests."""
 
-    stage: Stage
+    testbed: Testbed
     observation: Observation
     includes_logs: bool = False
     """Whether ``changes`` has the new rows of the tables that seem to be logs."""
@@ -124,36 +124,36 @@ class Run:
 
     @property
     def state(self) -> State:
-        """Not cached, since the stage may learn of further volatile values."""
-        return self.stage.normalizer.state(self.observation, (), names_identifiers=False)
+        """Not cached, since the testbed may learn of further volatile values."""
+        return self.testbed.normalizer.state(self.observation, (), names_identifiers=False)
 
     @property
     def changes(self) -> Changes:
         """Without sessions, and without what the user has declared not to matter."""
-        changes = changes_of(self.state, self.stage.seed.catalog).elements()
+        changes = changes_of(self.state, self.testbed.seed.catalog).elements()
         return Counter(change for change in changes if not self._is_declared(change) and not self._is_logged(change))
 
     @property
     def declared_changes(self) -> Changes:
-        return Counter(filter(self._is_declared, changes_of(self.state, self.stage.seed.catalog).elements()))
+        return Counter(filter(self._is_declared, changes_of(self.state, self.testbed.seed.catalog).elements()))
 
     @property
     def data_tables(self) -> set[str]:
         """The tables in which anything has changed, even just a time, apart from sessions and logs."""
-        stage = self.stage
+        testbed = self.testbed
         tables = self.observation.changed_tables - SESSION_TABLES
-        return {table for table in tables if not stage.is_log(table) and not stage.declarations.has_log(table)}
+        return {table for table in tables if not testbed.is_log(table) and not testbed.declarations.has_log(table)}
 
     def _is_declared(self, change: Change) -> bool:
-        declarations = self.stage.declarations
+        declarations = self.testbed.declarations
         return declarations.has_log(change.table) or declarations.has_statistic(change.table, change.column)
 
     def _is_logged(self, change: Change) -> bool:
-        return not self.includes_logs and change.verb is Verb.INSERT and self.stage.is_log(change.table)
+        return not self.includes_logs and change.verb is ChangeType.INSERT and self.testbed.is_log(change.table)
 
     @cached_property
     def secrets(self) -> Secrets:
-        return Secrets.of(self.stage.seed, [self.observation])
+        return Secrets.of(self.testbed.seed, [self.observation])
 
     @cached_property
     def statements(self) -> list[Statement]:
@@ -178,7 +178,7 @@ def _read_before_inserting(statements: Sequence[Statement]) -> set[str]:
 
 
 class _ReplayExecutor(Executor):
-    def __init__(self, seed: Seed, parts: Sequence[Part], invariant: Invariant | None) -> None:
+    def __init__(self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None) -> None:
         self._shared = SharedState()
         self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
         super().__init__(seed, self._thread_hosts, Independence(), invariant=invariant)
@@ -195,5 +195,5 @@ class _ReplayExecutor(Executor):
                 raise outcome.error
         return execution
 
-    def _act(self, part: Part) -> Served:
+    def _act(self, part: ActorPart) -> Served:
         return Relay(part, self._shared).run()
