@@ -40,6 +40,10 @@ def test_a_secret_is_hidden(text, expected):
     assert Secrets([ACCOUNTS, SETTINGS, TOKENS]).conceal(text) == expected
 
 
+def test_a_secret_is_hidden_without_the_padding_of_its_column():
+    assert Secrets([("account", ["password"], [["hunter2!    "]])]).conceal("(hunter2!) exists") == "(***) exists"
+
+
 @pytest.mark.parametrize(
     "text",
     [

@@ -107,7 +107,7 @@ def _secret_values(table: str, row: Mapping[str, object]) -> Iterator[str]:
     for column, text in texts.items():
         name = setting if column == "value" else column
         is_in_table_of_secrets = column in _GENERIC_COLUMNS and bool(_NAME.search(table))
-        for leaf in leaves_of(text):
+        for leaf in leaves_of(text.rstrip(" ")):  # char(n) pads its value, and a statement has it without that
             is_count = leaf.text.isdecimal() and "token" in (name + leaf.path).lower()  # as in `tokens_left`
             is_possible = len(leaf.text) >= MIN_SECRET_LENGTH and not is_count and not _NO_SECRET.fullmatch(leaf.text)
             if is_possible and (is_in_table_of_secrets or _NAME.search(name + leaf.path)):
