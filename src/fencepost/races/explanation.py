@@ -39,6 +39,8 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
     schedule = format_schedule(execution.schedule)
 
     notes = _notes(observation, verdict)
+    if anomaly is Anomaly.LOST_UPDATE and conclusion.rests_on_stale_check:
+        notes.append(f"the anomaly is a {anomaly}, but computing the value in the UPDATE would not fix it")
     difference = None
     if verdict.problem is Problem.NOT_SERIALIZABLE and isinstance(oracle, SerialOracle):
         difference = difference_of(observation, oracle, verdict.refused)

@@ -85,9 +85,8 @@ class Postgres(ServerStorage[PostgresSnapshot]):
         self._clocks = PostgresClock(instruments.clock, self._server_clock)
         self._interceptor = PostgresInterceptor(self._clocks)
         self._initial_state = PostgresSnapshot()
-        self._templates: dict[
-            SchemaDescription, str
-        ] = {}  # for each schema that a snapshot has, a database to copy it from
+        # For each schema that a snapshot has, a database to copy it from.
+        self._templates: dict[SchemaDescription, str] = {}
         self._expects_one_row = False  # whether the planner expects one row in each table, or many
         self._lock_timeout_ms = NO_LOCK_TIMEOUT  # the setting of the current database
         self._backend: PostgresBackend | None = None  # within `backends`
