@@ -14,6 +14,7 @@ from fencepost.cli.batches import Batch, BatchPool, BatchReport, cluster_pool, l
 from fencepost.cli.options import ChaosOptions
 from fencepost.findings.display import Display
 from fencepost.gate.report import messages, terminal
+from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.log import NoticeLog
 from fencepost.gate.report.outcomes import UNJUDGED, Outcome
 from fencepost.gate.report.progress import chaos_progress
@@ -49,6 +50,7 @@ class Campaign:
         self._techniques = techniques
         self._pool = pool
         self._log = log
+        self._acceptance = Acceptance()
         self._source = options.file.read_bytes()
         self._first_seed = random_seed() if options.seed is None else options.seed
         self._seeds = itertools.count(self._first_seed, SEEDS_PER_BATCH)
@@ -109,7 +111,7 @@ class Campaign:
                 arguments=self._options.policy.arguments,
                 technique_summary=self._techniques[check.technique].summary,
             )
-            self._outcomes.append(outcome)
+            self._outcomes.append(self._acceptance.judge(outcome, self._options.file))
 
     def _report(self) -> Verdict:
         verdict = decide(self._outcomes, is_finished=True, strict=False)  # a campaign has no fixed list of checks

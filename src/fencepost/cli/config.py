@@ -13,6 +13,7 @@ from difflib import get_close_matches
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
+from fencepost.findings.paths import find_pyproject
 
 TYPO_SIMILARITY = 0.8  # stricter than the default of difflib, which suggests unrelated keys
 LIST_KEYS = ("allow_host", "files", "known")
@@ -38,7 +39,7 @@ class ProjectConfig:
 
 def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
     """Read the configuration, given the arguments of ``gate`` by name. Raise ``ConfigError`` if it is not valid."""
-    path = _find_pyproject()
+    path = find_pyproject()
     if path is None:
         return ProjectConfig()
     actions = {_normalize(name): action for name, action in gate_arguments.items()}
@@ -60,15 +61,6 @@ def load_config(gate_arguments: Mapping[str, argparse.Action]) -> ProjectConfig:
     files = [os.path.relpath(project / file) for file in lists.pop("files", [])]
     lists["known"] = [os.path.relpath(project / name) for name in lists.get("known", [])]
     return ProjectConfig(str(project), files, {**values, **lists})
-
-
-def _find_pyproject() -> Path | None:
-    current = Path.cwd()
-    for directory in (current, *current.parents):
-        path = directory / "pyproject.toml"
-        if path.is_file():
-            return path
-    return None
 
 
 def _read_table(path: Path) -> Mapping[str, object]:

@@ -13,6 +13,7 @@ from fencepost.cli.options import GateOptions
 from fencepost.gate import plugin
 from fencepost.gate.plugin.hooks import GatePlugin
 from fencepost.gate.plugin.settings import GateSettings
+from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.outcomes import UNJUDGED, path_of
 from fencepost.gate.report.verdict_json import PreviousRun, read_previous_run
 from fencepost.gate.results import Verdict, random_seed
@@ -46,6 +47,8 @@ def run_gate(options: GateOptions, previous: PreviousRun | None) -> int:
         is_filtered=options.exit_first or bool(options.keyword),
         previous_failures=previous.failed if previous else [],
         known=options.known,
+        acceptance=Acceptance(),
+        accept=options.accept,
         project=options.config.directory,
         print_pins=options.pin,
         print_issues=options.issue,

@@ -27,6 +27,7 @@ class GateOptions:
     seed: int | None
     effort: float | None
     strict: bool
+    accept: bool
     known: list[str]
     pin: bool
     examples: str | None
@@ -50,6 +51,7 @@ class GateOptions:
             seed=arguments.seed,
             effort=arguments.effort,
             strict=arguments.strict,
+            accept=arguments.accept,
             known=arguments.known,
             pin=arguments.pin,
             examples=arguments.examples,

@@ -32,3 +32,23 @@ def installed_path(path: str | Path) -> str | None:
         if parent.name in PACKAGE_DIRECTORIES:
             return str(Path(path).relative_to(parent))
     return None
+
+
+def portable_path(path: str, root: Path) -> str:
+    """Return the same path on any machine, whether the code is installed or runs from a checkout."""
+    if installed := installed_path(path):
+        return installed
+    if relative := path_within(path, root):
+        return relative.removeprefix("src/")
+    file = Path(path)
+    import_root = next((parent for parent in file.parents if not (parent / "__init__.py").exists()), file.parent)
+    return str(file.relative_to(import_root))
+
+
+def find_pyproject() -> Path | None:
+    current = Path.cwd()
+    for directory in (current, *current.parents):
+        path = directory / "pyproject.toml"
+        if path.is_file():
+            return path
+    return None

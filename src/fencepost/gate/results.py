@@ -12,6 +12,7 @@ from typing import Any, Self
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.text import one_line, printable_lines
+from fencepost.findings.accepted import Key
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.explored import ExploredRace
 from fencepost.gate.stats import Stat, Stats
@@ -215,6 +216,10 @@ class Result:
     """The operation into which the check is meant to inject faults, if that operation writes."""
     unseen_drivers: list[str] = field(default_factory=list)
     """The drivers that the target uses and whose statements Fencepost cannot intercept."""
+    passed_over: list[Key] = field(default_factory=list)
+    """The accepted findings past which the check went on."""
+    stopped_at_finding: bool = True
+    """If there is a finding: whether the check ended there, as opposed to passing over it and finishing its search."""
 
     is_applicable: bool = True
     """False if the check was skipped because it has nothing to try on this target."""
@@ -253,5 +258,6 @@ class Result:
             "finding": Finding.from_json(data["finding"]) if data["finding"] else None,
             "stats": Stats({Stat(**stat): count for stat, count in data["stats"]}),
             "explored": [ExploredRace.from_json(race) for race in data["explored"]],
+            "passed_over": [Key(*key) for key in data["passed_over"]],
         }
         return cls(**data | decoded)

@@ -4,6 +4,8 @@ import os
 from dataclasses import asdict, dataclass, field
 from typing import Any, Self
 
+from fencepost.findings.accepted import Key
+
 DATABASE_VARIABLE = "FENCEPOST_DATABASE"
 """The environment variable that provides the default of ``--database``."""
 
@@ -26,10 +28,14 @@ class RunSettings:
     """Where Hypothesis keeps its caches; None for its default, which is ``.hypothesis`` in the current directory."""
     keep: bool = False
     """Whether to save the return values of a file without a model, for later runs to compare with (``--keep``)."""
+    accepted: tuple[Key, ...] = ()
+    """The accepted findings of the file, past which a check goes on if it can."""
+    project: str = "."
+    """The directory to which their places are relative."""
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)
 
     @classmethod
     def from_json(cls, data: dict[str, Any]) -> Self:
-        return cls(**data)
+        return cls(**data | {"accepted": tuple(Key(*key) for key in data["accepted"])})

@@ -10,7 +10,7 @@ from fencepost.web.configuration import options_of, report_options_of
 from fencepost.web.examination.client import running_service
 from fencepost.web.options import Options
 from fencepost.web.recording.hooks import RecordingHooks
-from fencepost.web.reporting.accepted_file import read_accepted
+from fencepost.web.reporting.acceptance import read_entries
 from fencepost.web.reporting.hooks import ReportingHooks
 
 SOCKET_KEY = "fencepost_socket"
@@ -35,7 +35,7 @@ def register(config: pytest.Config) -> None:
 def _register_main_process(config: pytest.Config, options: Options, resources: contextlib.ExitStack) -> str:
     """Return the path of the service's socket."""
     report_options = report_options_of(config, options)
-    entries = read_accepted(report_options.accepted_path)
+    entries = read_entries(report_options.accepted_path)
     path = resources.enter_context(running_service(options))
     config.pluginmanager.register(ReportingHooks(config, path, report_options, entries), "fencepost-reporting")
     config.pluginmanager.register(_Workers(path), "fencepost-workers")

@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Any
 
 from fencepost.findings import styles
+from fencepost.findings.accepted import Accepted
 from fencepost.findings.diagnostics import Diagnostic, Entry, Location, Role
 from fencepost.findings.kinds import Kind, Symptom, Trigger
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.reporting.terminal import summary_lines

@@ -8,11 +8,12 @@ from pathlib import Path
 import pytest
 
 from fencepost.base.errors import ConfigError
+from fencepost.findings.accepted import AcceptedEndpoint, parse, read_accepted, render, write_accepted
 from fencepost.findings.kinds import Symptom
+from fencepost.findings.paths import portable_path
 from fencepost.web.obstacles import Blocked, NotExamined, UnsupportedStack
-from fencepost.web.reporting.accepted_file import AcceptedEndpoint, parse, read_accepted, render, write_accepted
 from fencepost.web.reporting.files import accept_findings
-from fencepost.web.reporting.keys import key_of, portable_path
+from fencepost.web.reporting.keys import key_of
 from fencepost.web.results import EndpointResult, Results, Scenario
 from fencepost.web.rules import Rule
 from tests.web.reporting.samples import (

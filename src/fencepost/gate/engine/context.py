@@ -1,7 +1,7 @@
 """What a technique receives for one check, and where it reports what it has tried."""
 
 import math
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
@@ -16,6 +16,7 @@ from fencepost.gate.explored import ExploredRace
 from fencepost.gate.settings import RunSettings
 from fencepost.gate.stats import SCENARIOS, TOTAL, Stat, Stats
 from fencepost.gate.target.target import Target
+from fencepost.gate.violations.violation import Violation
 from fencepost.model.base import Call
 from fencepost.model.explore import Scenario
 
@@ -58,6 +59,8 @@ class CheckContext:
     may_reuse_handles: bool = True
     may_use_threads: bool = True
     """Whether the actors of a race may be threads of one process."""
+    pass_over: Callable[[Violation], bool] = lambda _violation: False
+    """Returns whether the user has accepted a violation, and then records it. If so, the technique may go on."""
     coverage: Coverage = field(default_factory=Coverage)
     output: list[str] = field(default_factory=list)
     """Lines for the user to read if the check passes."""

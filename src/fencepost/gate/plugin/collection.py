@@ -99,7 +99,8 @@ class TargetFile(pytest.File):
         technique = self._techniques.get(check.technique)
         summary = technique.summary if technique else ""
         name = known_name(self.path, check.technique, result, self.settings.project)
-        return Outcome(test_id, check, result, self.label, arguments, summary, known_name=name)
+        outcome = Outcome(test_id, check, result, self.label, arguments, summary, known_name=name)
+        return self.settings.acceptance.judge(outcome, self.path, accept_all=self.settings.accept)
 
     def _take_runner(self) -> Runner:
         try:
@@ -108,7 +109,8 @@ class TargetFile(pytest.File):
             return self._start_runner()
 
     def _start_runner(self) -> Runner:
-        runner = Runner(self.path, replace(self.settings.run_settings, exercise=self._exercise), self._context)
+        settings = self.settings.acceptance.added_to(self.settings.run_settings, self.path)
+        runner = Runner(self.path, replace(settings, exercise=self._exercise), self._context)
         self.config.add_cleanup(runner.close)
         return runner
 

@@ -11,9 +11,12 @@ from typing import TypeVar
 
 import pytest
 
+from fencepost.base.errors import ConfigError
 from fencepost.base.notices import Notice
 from fencepost.base.pytest_private import suppress_interrupt_banner
+from fencepost.findings.accepted import AcceptedGateFinding
 from fencepost.findings.display import Display, Progress
+from fencepost.findings.paths import relative_path
 from fencepost.gate.plugin import known
 from fencepost.gate.plugin.collection import CheckItem, TargetFile, let_keywords_match_paths, target_files
 from fencepost.gate.plugin.scheduler import CheckScheduler
@@ -54,6 +57,7 @@ class GatePlugin:
         self._may_omit_checks = settings.is_filtered
         self._was_aborted = False
         self._errors: list[str] = []
+        self._update = ""  # what --accept has done
         self._is_verbose = False
         self._started = time.monotonic()
 
@@ -136,6 +140,8 @@ class GatePlugin:
         try:
             self._display.write(*self._log.take_unprinted())
             verdict = self._decide()
+            if self._settings.accept:
+                verdict = self._accept(verdict)
             session.exitstatus = verdict.exit_status
             self._report(verdict, session)
         finally:
@@ -219,6 +225,25 @@ class GatePlugin:
                 return Verdict.INVALID
         return verdict
 
+    def _stale_entries(self, verdict: Verdict) -> list[AcceptedGateFinding]:
+        if verdict is Verdict.UNKNOWN or not self._ran_all_checks:
+            return []
+        return self._settings.acceptance.stale_entries(self._outcomes)
+
+    def _accept(self, verdict: Verdict) -> Verdict:
+        """Update the file of accepted findings. Return the verdict, which cannot be ``VALID`` if that fails."""
+        acceptance = self._settings.acceptance
+        name = relative_path(acceptance.path)
+        if self._was_aborted or self._pending:
+            self._update = f"{name} is unchanged, because the run is incomplete"
+            return verdict
+        try:
+            self._update = acceptance.update(self._outcomes, self._stale_entries(verdict))
+        except (ConfigError, OSError) as error:
+            self._errors.append(f"cannot update {name}: {error}")
+            return Verdict.UNKNOWN if verdict is Verdict.VALID else verdict
+        return verdict
+
     def _report(self, verdict: Verdict, session: pytest.Session) -> None:
         settings = self._settings
         positions = {item.nodeid: position for position, item in enumerate(session.items)}
@@ -235,6 +260,8 @@ class GatePlugin:
             errors=self._errors,
             unfinished=[(item.file.label, item.check) for item in self._pending.values()],
             earlier_failures=self._failures_not_retried(),
+            stale=[] if settings.accept else [messages.stale_entry(entry) for entry in self._stale_entries(verdict)],
+            update=self._update,
         )
         terminal.report(run, self._display, verbose=self._is_verbose)
         if settings.print_pins:

@@ -29,7 +29,9 @@ def unexpectedly_passing(known: Iterable[str], outcomes: Sequence[Outcome]) -> l
 
 def names_to_pin(outcomes: Iterable[Outcome]) -> list[str]:
     """Return the names of these failures for ``[tool.fencepost.known]``."""
-    return sorted({outcome.known_name for outcome in outcomes if _can_be_known(outcome.result)})
+    return sorted(
+        {outcome.known_name for outcome in outcomes if _can_be_known(outcome.result) and not outcome.is_accepted}
+    )
 
 
 def _can_be_known(result: Result) -> bool:

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.settings import RunSettings
 from fencepost.storage.guard.policy import Policy
 
@@ -29,6 +30,9 @@ class GateSettings:
     """The test ids that failed in the previous run."""
     known: Sequence[str]
     """The known failures, each as ``FILE::TECHNIQUE``."""
+    acceptance: Acceptance
+    accept: bool
+    """Whether to accept the failures of this run."""
     project: str
     """The directory that contains pyproject.toml."""
     print_pins: bool

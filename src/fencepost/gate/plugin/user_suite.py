@@ -12,10 +12,12 @@ from fencepost.base.notices import Notice, Topic
 from fencepost.base.text import one_line
 from fencepost.findings.paths import relative_path
 from fencepost.gate.report import messages
+from fencepost.gate.report.acceptance import Acceptance
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.report.presentation import outcome_text
 from fencepost.gate.results import Check, Status, random_seed
 from fencepost.gate.runner import Runner, RunnerContext
+from fencepost.gate.settings import RunSettings
 from fencepost.storage.guard.policy import Policy
 
 
@@ -24,7 +26,10 @@ def make_test(
 ) -> Callable[..., None]:
     """Load the file in a runner, and return a test function that is parametrized with its checks."""
     policy = Policy.of(allow_hosts, block_network=block_network)
-    runner = Runner(file, context=RunnerContext(policy=policy, on_notice=_show_notice))
+    acceptance = Acceptance()
+    runner = Runner(
+        file, acceptance.added_to(RunSettings(), file), RunnerContext(policy=policy, on_notice=_show_notice)
+    )
     atexit.register(runner.close)  # the checks are needed during collection, when no fixture can own the runner
     chosen_seed = random_seed() if seed is None else seed
 
@@ -32,7 +37,7 @@ def make_test(
     def test(check: Check, pytestconfig: pytest.Config) -> None:
         check = replace(check, seed=chosen_seed, effort=effort)
         outcome = Outcome(f"{relative_path(file)}::{check.name}", check, runner.run(check), arguments=policy.arguments)
-        _report_to_pytest(outcome, verbose=pytestconfig.get_verbosity() > 0)
+        _report_to_pytest(acceptance.judge(outcome, file), verbose=pytestconfig.get_verbosity() > 0)
 
     return test
 
@@ -47,6 +52,8 @@ def _report_to_pytest(outcome: Outcome, *, verbose: bool) -> None:
         _warn(outcome_text(outcome, verbose=verbose))
     if result.unseen_drivers:
         pytest.fail(f"error: {messages.unseen_drivers(result.unseen_drivers)}", pytrace=False)
+    if outcome.is_accepted:
+        pytest.xfail(f"accepted: {result.message}")
     if result.status is Status.TIMED_OUT:
         pytest.skip(f"incomplete: timed out {result.message}")
     if result.status is Status.SKIPPED and not result.stats.tried_anything:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from fencepost.base.text import counted
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Trigger
+from fencepost.gate.report.keys import WORKER_KINDS, merged_kind
 from fencepost.gate.report.outcomes import Outcome
 from fencepost.gate.results import Finding, Reproduction, Status
 
@@ -16,16 +17,6 @@ from fencepost.gate.results import Finding, Reproduction, Status
 _STATUS_ORDER = (Status.FAILED, Status.ERROR, Status.WARNING, Status.KNOWN)
 _NOUNS = {Status.FAILED: "bug", Status.ERROR: "error", Status.WARNING: "warning", Status.KNOWN: "known failure"}
 _REPRODUCTION_ORDER = (Reproduction.CONFIRMED, Reproduction.NOT_RUN, Reproduction.NOT_SHOWN)
-
-# The location of these findings is where the fault struck, and a fault at many points shows the same bug.
-_WORKER_KINDS = (
-    Kind.JOB_LOST,
-    Kind.JOB_DUPLICATED,
-    Kind.JOB_DELAYED,
-    Kind.SLOW_SHUTDOWN,
-    Kind.WORKER_STALLED,
-    Kind.LEFTOVER_DATA,
-)
 
 _SortKey = tuple[int | str, ...]
 
@@ -83,12 +74,10 @@ def _cause(outcome: Outcome) -> Hashable:
     diagnostic = result.finding.diagnostic
     if result.finding.framework:
         return outcome.file, result.finding.framework
-    if diagnostic.kind in _WORKER_KINDS:
+    if diagnostic.kind in WORKER_KINDS:
         return outcome.file, diagnostic.kind
     if diagnostic.location:
-        # Both kinds come from acting on a stale read. Which of them shows depends on the scenario.
-        kind = Kind.LOST_UPDATE if diagnostic.kind is Kind.CHECK_THEN_ACT else diagnostic.kind
-        return outcome.file, kind, _function(diagnostic)
+        return outcome.file, merged_kind(diagnostic.kind), _function(diagnostic)
     # A bug without a trigger has nothing to do with the technique that happened to run into it.
     technique = None if diagnostic.trigger is Trigger.NONE else outcome.check.technique
     return outcome.file, diagnostic.kind, diagnostic.trigger, tuple(result.finding.clauses) or technique

@@ -5,7 +5,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from fencepost.base.notices import Notice
-from fencepost.base.text import counted, printable_lines
+from fencepost.base.text import counted, one_line, printable_lines
+from fencepost.findings.accepted import AcceptedGateFinding
 
 RUNNER_ENDED = "the process that runs the checks of this file exited unexpectedly"
 FILE_CHANGED = "a check file changed during the run, so the results may be out of date; run the checks again"
@@ -55,3 +56,7 @@ def unknown_check(file: str, name: str, available: Iterable[str]) -> str:
 
 def known_failure_passes(name: str) -> str:
     return f"{name} passed unexpectedly; remove it from [tool.fencepost.known] or --known"
+
+
+def stale_entry(entry: AcceptedGateFinding) -> str:
+    return one_line(f"{entry.file}::{entry.check} no longer shows {entry.key.subject} in {entry.key.place}")

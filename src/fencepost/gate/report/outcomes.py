@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from fencepost.findings.accepted import Key
 from fencepost.findings.kinds import Kind
 from fencepost.gate.reproducer.standalone import standalone
 from fencepost.gate.results import Check, Result, Status
@@ -28,6 +29,9 @@ class Outcome:
     technique_summary: str = ""
     known_name: str = ""
     """The key in ``[tool.fencepost.known]`` for this result. Empty if the command ignores that table."""
+    key: Key | None = None
+    """Present if the result is a failure that can be accepted."""
+    is_accepted: bool = False
 
     @property
     def path(self) -> Path:

@@ -175,8 +175,10 @@ def _reproducer_lines(finding: Finding, path: str, code: Sequence[str], width: i
 
 
 def _acceptance_lines(outcome: Outcome, width: int | None = None) -> list[Text]:
-    """Return how to accept a weakness of a framework. The line to copy is never wrapped."""
+    """Return how to accept a bug, or a weakness of a framework. The line to copy is never wrapped."""
     finding = outcome.result.finding
+    if outcome.key and outcome.result.status is Status.FAILED:
+        return Remark("accept", f"{outcome.rerun_command} --accept").lines()
     if not (finding and finding.framework and outcome.known_name) or outcome.result.status is Status.KNOWN:
         return []
     advice = "add this line under [tool.fencepost.known] in pyproject.toml; it hides no bug in your own code"

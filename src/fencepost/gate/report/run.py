@@ -34,6 +34,10 @@ class Run:
     """The selected checks that have no outcome, each with the name of its file."""
     earlier_failures: Sequence[str] = ()
     """The test ids that failed in an earlier run, and that this run did not try again."""
+    stale: Sequence[str] = ()
+    """A line about each accepted finding that the run has looked for in vain."""
+    update: str = ""
+    """What ``--accept`` has done."""
 
     @cached_property
     def groups(self) -> list[Group]:

@@ -43,6 +43,8 @@ class Row:
     unseen_drivers: list[str] = field(default_factory=list)
     unfinished: int = 0
     """The number of selected checks that have no outcome, because the run was stopped."""
+    stopped_at_accepted: int = 0
+    """The number of checks that ended at an accepted finding, and so may have missed others."""
 
     def add(self, outcome: Outcome) -> None:
         result = outcome.result
@@ -50,6 +52,8 @@ class Row:
         self.checks += 1
         if result.failed:
             self.failures += 1
+        if outcome.is_accepted and result.stopped_at_finding:
+            self.stopped_at_accepted += 1
         self.seconds += result.seconds
         self.stats.update(result.stats)
         self.explored += result.explored
@@ -79,6 +83,8 @@ class Row:
     @property
     def has_gap(self) -> bool:
         """Whether something that could go wrong was not tried."""
+        if self.stopped_at_accepted:
+            return True
         return self.has_skipped_work or (self.status is Status.SKIPPED and not self.skipped)
 
     @property
@@ -100,6 +106,8 @@ class Row:
             phrases += [stat.explanation for stat, count in self.stats.items() if count and stat.explanation]
             phrases += describe_explored(self.explored)
             phrases += self._describe_skips(is_whole_row=not phrases)
+        if self.stopped_at_accepted:
+            phrases.append(f"{counted(self.stopped_at_accepted, 'check')} stopped at an accepted finding")
         phrases += self._describe_timeouts()
         if self.unfinished:
             phrases.append(f"{counted(self.unfinished, 'check')} did not finish")

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from rich.text import Text
 
 from fencepost.findings import styles
+from fencepost.findings.accepted import FILE_NAME
 from fencepost.findings.display import Display
 from fencepost.findings.layout import error_lines
 from fencepost.findings.paths import relative_path
@@ -44,6 +45,12 @@ def report(run: Run, display: Display, *, verbose: bool = False) -> None:
     if run.unchecked:
         label = Text("warning: ", styles.CAUTION)
         display.write("", *(line for text in run.unchecked for line in styles.hanging(label, text, display.width)))
+    if run.stale:
+        heading = Text(f"stale in {FILE_NAME} (--accept removes these):", styles.STRONG)
+        items = [line for text in run.stale for line in styles.hanging(Text("  - "), text, display.width)]
+        display.write("", heading, *items)
+    if run.update:
+        display.write("", *styles.hanging(Text("accepted: "), run.update, display.width))
     for error in [*run.errors, *write_failures]:
         display.write("", *error_lines(error, display.width))
     display.write("", *_closing_lines(run))

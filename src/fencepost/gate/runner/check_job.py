@@ -2,11 +2,14 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
 from random import Random
 from typing import TypeGuard
 
 from fencepost.base.errors import ConfigError, DeadlineExceeded, Unsupported, exception_chain
 from fencepost.base.notices import post_internal_error
+from fencepost.findings.accepted import Key
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.gate.diagnosis.diagnose import as_reported, diagnose
 from fencepost.gate.engine.activity import Activity
@@ -16,6 +19,7 @@ from fencepost.gate.engine.effect_oracle import UNCOMPARED
 from fencepost.gate.engine.exploration import Exploration
 from fencepost.gate.report import endings
 from fencepost.gate.report.findings import result_of_violation
+from fencepost.gate.report.keys import covers, key_of
 from fencepost.gate.reproducer.draft import Draft
 from fencepost.gate.reproducer.writer import write_reproducer
 from fencepost.gate.results import Check, Result, Status
@@ -56,6 +60,8 @@ class CheckJob(Job[CheckReport]):
     """The context that is running calls. Shrinking may switch to a second context."""
     _technique_stats: Stats = field(default_factory=Stats, init=False)
     """The stats of the first context, which are the ones to report even after that switch."""
+    _passed_over: dict[Key, Violation] = field(default_factory=dict, init=False)
+    """The first violation of each accepted finding that the technique has passed over."""
 
     def run(self, workspace: Workspace) -> CheckReport:
         check = self.check
@@ -70,6 +76,7 @@ class CheckJob(Job[CheckReport]):
             deadline=workspace.deadline,
             may_reuse_handles=self.may_reuse_handles,
             may_use_threads=self.may_use_threads,
+            pass_over=partial(self._pass_over, workspace.deadline),
         )
         self._active_context = context
         self._technique_stats = context.stats
@@ -82,12 +89,33 @@ class CheckJob(Job[CheckReport]):
         workspace.exit_if_stray_fork()
         _count_uncompared_effects(context)
 
-        report = CheckReport(_result_of_return(context)) if error is None else self._report_error(context, error)
+        report = self._report_return(context) if error is None else self._report_error(context, error)
         coverage = context.coverage
         result = replace(
-            report.result, stats=coverage.stats, disturbed=sorted(coverage.disturbed), explored=coverage.explored
+            report.result,
+            stats=coverage.stats,
+            disturbed=sorted(coverage.disturbed),
+            explored=coverage.explored,
+            passed_over=list(self._passed_over),
         )
         return replace(report, result=result)
+
+    def _pass_over(self, deadline: Deadline, violation: Violation) -> bool:
+        if not self.settings.accepted or deadline.may_have_caused(violation):
+            return False
+        key = key_of(diagnose(violation, self.exploration.target), self.check, Path(self.settings.project))
+        accepted = next((each for each in self.settings.accepted if covers(each, key)), None)
+        if accepted is not None:
+            self._passed_over.setdefault(accepted, violation)
+        return accepted is not None
+
+    def _report_return(self, context: CheckContext) -> CheckReport:
+        """Report an accepted finding if there is one, unless that would hide a timeout or a gap."""
+        result = _result_of_return(context)
+        if result.status is not Status.PASSED or not self._passed_over:
+            return CheckReport(result)
+        report = self._report_violation(next(iter(self._passed_over.values())))
+        return replace(report, result=replace(report.result, stopped_at_finding=False))
 
     def describe_hang(self, activity: Activity) -> Hang:
         record_hang()
@@ -190,4 +218,5 @@ def _is_genuine_violation(error: BaseException | None, deadline: Deadline) -> Ty
 
 def _with_new_session_and_coverage(context: CheckContext) -> CheckContext:
     """Return a copy of the context for trials that must not count in the report."""
-    return replace(context, coverage=Coverage())  # ``replace`` resets ``current_session``, an ``init=False`` field
+    # ``replace`` resets ``current_session``, an ``init=False`` field. The violation to simplify may be an accepted one.
+    return replace(context, coverage=Coverage(), pass_over=lambda _violation: False)

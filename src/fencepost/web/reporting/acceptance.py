@@ -2,18 +2,32 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from fencepost.base.text import one_line
-from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint, AcceptedFinding, identity
+from fencepost.findings.accepted import (
+    AcceptedEndpoint,
+    AcceptedFinding,
+    AcceptedGateFinding,
+    Key,
+    PluginEntry,
+    identity,
+    read_accepted,
+)
 from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
-from fencepost.web.reporting.keys import Key, key_of
+from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.results import Finding, Results
 
 
+def read_entries(path: Path) -> list[PluginEntry]:
+    """Return the entries of the file, without those of the gate."""
+    return [entry for entry in read_accepted(path) if not isinstance(entry, AcceptedGateFinding)]
+
+
 class Acceptance:
-    def __init__(self, entries: Iterable[Accepted], results: Results, scope: Scope) -> None:
+    def __init__(self, entries: Iterable[PluginEntry], results: Results, scope: Scope) -> None:
         self._entries = {identity(entry): entry for entry in entries}
         self._results = results
         self._scope = scope
@@ -35,12 +49,12 @@ class Acceptance:
     def accepts_endpoint(self, endpoint: str) -> bool:
         return one_line(endpoint) in self._entries
 
-    def stale_entries(self) -> list[Accepted]:
+    def stale_entries(self) -> list[PluginEntry]:
         if not (self._scope.is_finished and self._results.is_complete):
             return []
         return [entry for entry in self._entries.values() if self._is_stale(entry)]
 
-    def updated_entries(self, *, with_notes: bool) -> list[Accepted]:
+    def updated_entries(self, *, with_notes: bool) -> list[PluginEntry]:
         """Return the entries that accept everything in this run, and keep whatever it has not examined."""
         stale = self.stale_entries()
         entries = {key: entry for key, entry in self._entries.items() if entry not in stale}
@@ -60,7 +74,7 @@ class Acceptance:
         breakdown = find_breakdown(endpoints, {*names, *filter(self.accepts_endpoint, endpoints)})
         return names + breakdown.endpoints if breakdown else names
 
-    def _is_stale(self, entry: Accepted) -> bool:
+    def _is_stale(self, entry: PluginEntry) -> bool:
         if isinstance(entry, AcceptedFinding):
             finding = self._worst.get(entry.key)
             if finding is not None and (finding.is_harmful or entry.is_note):
@@ -72,7 +86,7 @@ class Acceptance:
         endpoint = self._results.endpoints.get(name)
         return endpoint is not None and endpoint.is_examined and not endpoint.obstacles
 
-    def _is_up_to_date(self, finding: Finding, stale: Sequence[Accepted]) -> bool:
+    def _is_up_to_date(self, finding: Finding, stale: Sequence[PluginEntry]) -> bool:
         """Such an entry stays as it is, so that the file does not change with the order of the tests."""
         entry = self.entry_at(finding)
         if entry is None or entry in stale or not self.accepts(finding):
@@ -80,7 +94,7 @@ class Acceptance:
         is_comparable = finding.is_harmful or entry.is_note
         return not (is_comparable and self._scope.is_gone(entry.test))
 
-    def _entry_for(self, finding: Finding, stale: Sequence[Accepted]) -> AcceptedFinding:
+    def _entry_for(self, finding: Finding, stale: Sequence[PluginEntry]) -> AcceptedFinding:
         entry = AcceptedFinding(
             key=key_of(finding, self._scope.root),
             symptom=finding.symptom,
@@ -92,7 +106,7 @@ class Acceptance:
         return replace(entry, reason=earlier.reason) if earlier else entry
 
 
-def _has_moved(old: Accepted, new: AcceptedFinding) -> bool:
+def _has_moved(old: PluginEntry, new: AcceptedFinding) -> bool:
     """Return whether only the place differs, as it does after a function was renamed."""
     if isinstance(old, AcceptedEndpoint):
         return False

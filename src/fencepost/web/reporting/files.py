@@ -6,10 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from fencepost.base.errors import ConfigError
+from fencepost.findings.accepted import update_accepted
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import replace_reproducers
 from fencepost.web.reporting import json_report, page, regression_files
-from fencepost.web.reporting.accepted_file import identity, read_accepted, write_accepted
+from fencepost.web.reporting.acceptance import read_entries
 from fencepost.web.reporting.report import Report
 
 _NOT_OURS = "is not a report of Fencepost; move that file, or give another directory with --fencepost-results"
@@ -44,22 +45,12 @@ def accept_findings(report: Report) -> Report:
     if not report.is_complete:
         return replace(report, update=f"{name} is unchanged, because the run is incomplete")
     try:
-        report = replace(report, entries=read_accepted(path))  # it may have been edited during the run
-        old = {identity(entry): entry for entry in report.entries}
-        new = {identity(entry): entry for entry in report.acceptance.updated_entries(with_notes=report.options.strict)}
-        if new == old:
-            return replace(report, update=f"{name} is unchanged" if old else "nothing")
-        write_accepted(path, new.values())
+        report = replace(report, entries=read_entries(path))  # it may have been edited during the run
+        entries = report.acceptance.updated_entries(with_notes=report.options.strict)
+        update = update_accepted(path, report.entries, entries)
     except (ConfigError, OSError) as error:
         return _with_error(report, f"cannot update {name}: {error}")
-    changes = {
-        "added": len(new.keys() - old.keys()),
-        "updated": sum(new[key] != old[key] for key in new.keys() & old.keys()),
-        "removed": len(old.keys() - new.keys()),
-    }
-    summary = ", ".join(f"{verb} {count:,}" for verb, count in changes.items() if count)
-    update = f"{summary} in {name}" + ("; give each entry a reason, and commit the file" if changes["added"] else "")
-    return replace(report, entries=list(new.values()), update=update)
+    return replace(report, entries=entries, update=update)
 
 
 def _may_replace(path: Path, is_report: Callable[[str], bool]) -> bool:

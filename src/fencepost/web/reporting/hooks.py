@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from fencepost.base.text import counted, one_line
+from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.display import Display, Progress
 from fencepost.web.channel import Channel
 from fencepost.web.configuration import scope_of
 from fencepost.web.jobs import AwaitProgress, Collect, JobCounts
-from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.django_setup import django_setup_advice
 from fencepost.web.reporting.files import accept_findings, write_results
@@ -28,7 +28,9 @@ SERVICE_DIED = "the process that examines requests has died, so this report is i
 
 
 class ReportingHooks:
-    def __init__(self, config: pytest.Config, path: str, options: ReportOptions, entries: Sequence[Accepted]) -> None:
+    def __init__(
+        self, config: pytest.Config, path: str, options: ReportOptions, entries: Sequence[PluginEntry]
+    ) -> None:
         self._config = config
         self._path = path
         self._options = options

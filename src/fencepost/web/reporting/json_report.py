@@ -4,12 +4,12 @@ import json
 from typing import Any
 
 from fencepost.base.text import one_line
+from fencepost.findings.accepted import AcceptedEndpoint, Key, PluginEntry
 from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.paths import relative_path
-from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause
 from fencepost.web.reporting.coverage import EndpointsByReason
-from fencepost.web.reporting.keys import Key, key_of
+from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.report import Report
 from fencepost.web.results import Competition, EndpointResult, Exploration, Finding
 
@@ -97,10 +97,10 @@ def _location(location: Location | None) -> dict[str, Any] | None:
 
 
 def _key(key: Key) -> dict[str, str]:
-    return {"place": key.place, "subject": key.subject, "hazard": key.hazard.value}
+    return {"place": key.place, "subject": key.subject, "hazard": key.hazard}
 
 
-def _entry(entry: Accepted) -> dict[str, Any]:
+def _entry(entry: PluginEntry) -> dict[str, Any]:
     common = {"endpoints": list(entry.endpoints), "test": entry.test, "reason": entry.reason}
     if isinstance(entry, AcceptedEndpoint):
         return {"key": None, "symptom": None, **common}

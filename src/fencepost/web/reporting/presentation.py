@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.base.text import counted, listed, one_line
+from fencepost.findings.accepted import AcceptedEndpoint, PluginEntry
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind
 from fencepost.findings.layout import Remark, describe_location, help_remark
 from fencepost.web.obstacles import Blocked
-from fencepost.web.reporting.accepted_file import Accepted, AcceptedEndpoint
 from fencepost.web.reporting.causes import Cause, Group
 from fencepost.web.reporting.coverage import COMPETITION_NAMES, EndpointsByReason, by_obstacle
 from fencepost.web.reporting.report import Report, abridged
@@ -108,7 +108,7 @@ def describe_settings(report: Report) -> str:
     return f"PostgreSQL, {others}"
 
 
-def describe_entry(entry: Accepted) -> str:
+def describe_entry(entry: PluginEntry) -> str:
     if isinstance(entry, AcceptedEndpoint):
         return one_line(f"{entry.endpoint} can now be examined")
     key = entry.key

@@ -8,11 +8,11 @@ from functools import cached_property
 from pathlib import Path
 
 from fencepost.base.text import counted, listed
+from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
 from fencepost.web.reporting.acceptance import Acceptance
-from fencepost.web.reporting.accepted_file import Accepted
 from fencepost.web.reporting.breakdown import Breakdown, count_replayed, find_breakdown
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
@@ -55,7 +55,7 @@ class Report:
     results: Results
     scope: Scope
     options: ReportOptions
-    entries: Sequence[Accepted] = ()
+    entries: Sequence[PluginEntry] = ()
     """What the file of accepted findings has now."""
     update: str = ""
     """What ``--fencepost-accept`` has done to that file."""

@@ -82,7 +82,7 @@ class Explorer:
 
     def _turns(self, race: Race, limits: Limits) -> Generator[None]:
         """Explore one race, and yield after each schedule."""
-        trials = Trials(self._session, race, self._hosting_for(race))
+        trials = Trials(self._session, race, self._hosting_for(race), self._context.pass_over)
         explored = ExploredRace(workload=race.workload, scenario=digest(race.scenario))
         if trials.hosting is Hosting.REUSED_HANDLES:
             try:

@@ -1,6 +1,6 @@
 """Runs one schedule of a race, and checks it against the model."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -60,6 +60,8 @@ class Trials:
     session: Session
     race: Race
     hosting: Hosting
+    pass_over: Callable[[Violation], bool]
+    """An accepted violation counts as a pass, so that neither the search nor shrinking ends at it."""
 
     def run(self, choose: Chooser) -> Execution:
         """Run and check one execution. Raise ``ScheduleFailed``, ``ThreadsDiffer`` or ``Inconclusive``."""
@@ -74,7 +76,8 @@ class Trials:
             try:
                 _check(trial, execution)
             except Violation as violation:
-                raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
+                if not self.pass_over(violation):
+                    raise ScheduleFailed(self.race, self.hosting, execution, violation) from None
         return execution
 
     def _execute(self, actors: Actors, choose: Chooser) -> Execution:

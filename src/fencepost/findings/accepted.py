@@ -1,24 +1,30 @@
-"""Reads and writes the file of accepted findings. Its format is public."""
+"""Reads and writes the file of accepted findings, which the plugin and the gate share. Its format is public.
+
+``[[gate]]`` belongs to the gate, and the other tables to the plugin. Each keeps the entries of the other.
+"""
 
 import json
 import os
 import shutil
 import tomllib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple
 
 from fencepost.base.errors import ConfigError
+from fencepost.base.text import one_line
+from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
-from fencepost.findings.paths import relative_path
-from fencepost.web.reporting.keys import Hazard, Key
+from fencepost.findings.paths import portable_path, relative_path
 
+FILE_NAME = "fencepost-accepted.toml"
 HEADER = """\
-# What `pytest --fencepost` knows about, and does not fail for. Commit this file.
-# `--fencepost-accept` adds the new findings and removes the stale ones. It keeps each `reason`, but no comments.
-# An entry applies to its place, subject and hazard, as long as the symptom gets no worse.
+# What `pytest --fencepost` and `fencepost gate` know about, and do not fail for. Commit this file.
+# `--fencepost-accept` and `--accept` add new findings and remove stale ones. They keep each `reason`, but no comments.
+# A [[gate]] applies to its file, place, kind and trigger.
+# A [[finding]] applies to its place, subject and hazard, as long as the symptom gets no worse.
 """
 
 _FINDING_TYPES = {
@@ -32,10 +38,31 @@ _FINDING_TYPES = {
     "reason": str,
 }
 _UNSUPPORTED_TYPES = {"endpoint": str, "test": str, "reason": str}
+_GATE_TYPES = {"place": str, "kind": str, "trigger": str, "file": str, "check": str, "reason": str}
 _DEFAULTS = {"note": False, "reason": ""}
 _TYPE_NAMES = {str: "a string", bool: "true or false", list: "a list of strings that is not empty"}
 
-ChoiceT = TypeVar("ChoiceT", bound=StrEnum)
+
+class Hazard(StrEnum):
+    """The hazards of the plugin. The values are public."""
+
+    RACE = "race"
+    CRASH = "crash"
+
+
+class Key(NamedTuple):
+    """What identifies a finding from one run to the next, even if lines shift."""
+
+    place: str
+    """``FILE::FUNCTION``. If no line of the code under test is involved, the endpoint or the check."""
+    subject: str
+    """What is wrong: a table or an effect for the plugin, and a kind of bug for the gate."""
+    hazard: str
+    """What it takes to go wrong: a ``Hazard`` for the plugin, and a trigger for the gate."""
+
+
+def place_of(location: Location, root: Path) -> str:
+    return one_line(f"{portable_path(location.path, root)}::{location.function}")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,7 +90,19 @@ class AcceptedEndpoint:
         return (self.endpoint,)
 
 
-Accepted = AcceptedFinding | AcceptedEndpoint
+@dataclass(frozen=True, kw_only=True)
+class AcceptedGateFinding:
+    key: Key
+    file: str
+    """The check file, relative to the project."""
+    check: str
+    """The check that found it, which tells whether a run has looked for it."""
+    reason: str = ""
+
+
+PluginEntry = AcceptedFinding | AcceptedEndpoint
+Accepted = PluginEntry | AcceptedGateFinding
+Identity = Key | str | tuple[str, Key]
 
 
 def read_accepted(path: Path) -> list[Accepted]:
@@ -95,15 +134,33 @@ def write_accepted(path: Path, entries: Iterable[Accepted]) -> None:
         temporary.unlink(missing_ok=True)
 
 
+def update_accepted(path: Path, old: Iterable[Accepted], new: Iterable[Accepted]) -> str:
+    """Replace the ``old`` entries by the ``new`` ones, keep all others, and describe what has changed."""
+    name = relative_path(path)
+    before = {identity(entry): entry for entry in old}
+    after = {identity(entry): entry for entry in new}
+    if after == before:
+        return f"{name} is unchanged" if path.exists() else "nothing"
+    others = {identity(entry): entry for entry in read_accepted(path) if identity(entry) not in before}
+    write_accepted(path, (others | after).values())
+    changes = {
+        "added": len(after.keys() - before.keys()),
+        "updated": sum(after[key] != before[key] for key in after.keys() & before.keys()),
+        "removed": len(before.keys() - after.keys()),
+    }
+    summary = ", ".join(f"{verb} {count:,}" for verb, count in changes.items() if count)
+    return f"{summary} in {name}" + ("; give each entry a reason, and commit the file" if changes["added"] else "")
+
+
 def parse(text: str) -> list[Accepted]:
     """Raise ``ValueError`` for anything that ``render`` would lose, apart from comments."""
-    entries: dict[Key | str, Accepted] = {}
+    entries: dict[Identity, Accepted] = {}
     for name, tables in tomllib.loads(text).items():
-        if name not in ("finding", "unsupported") or not isinstance(tables, list):
-            raise ValueError(f"expected [[finding]] or [[unsupported]], but found {name!r}")
+        if name not in ("finding", "unsupported", "gate") or not isinstance(tables, list):
+            raise ValueError(f"expected [[finding]], [[unsupported]] or [[gate]], but found {name!r}")
         for number, table in enumerate(tables, start=1):
             try:
-                entry = _finding(table) if name == "finding" else _endpoint(table)
+                entry = _entry(name, table)
             except ValueError as error:
                 raise ValueError(f"[[{name}]] number {number} {error}") from None
             if identity(entry) in entries:
@@ -117,15 +174,29 @@ def render(entries: Iterable[Accepted]) -> str:
     return "\n".join([HEADER, *sorted(map(_table, entries))])
 
 
-def identity(entry: Accepted) -> Key | str:
+def identity(entry: Accepted) -> Identity:
+    if isinstance(entry, AcceptedGateFinding):
+        return entry.file, entry.key
     return entry.key if isinstance(entry, AcceptedFinding) else entry.endpoint
+
+
+def _entry(name: str, table: object) -> Accepted:
+    if name == "finding":
+        return _finding(table)
+    return _gate_finding(table) if name == "gate" else _endpoint(table)
+
+
+def _gate_finding(table: object) -> AcceptedGateFinding:
+    values = _values(table, _GATE_TYPES)
+    key = Key(values["place"], values["kind"], values["trigger"])
+    return AcceptedGateFinding(key=key, file=values["file"], check=values["check"], reason=values["reason"])
 
 
 def _finding(table: object) -> AcceptedFinding:
     values = _values(table, _FINDING_TYPES)
     return AcceptedFinding(
-        key=Key(values["place"], values["subject"], _choice(Hazard, "hazard", values["hazard"])),
-        symptom=_choice(Symptom, "symptom", values["symptom"]),
+        key=Key(values["place"], values["subject"], _choice(list(Hazard), "hazard", values["hazard"])),
+        symptom=Symptom(_choice(list(Symptom), "symptom", values["symptom"])),
         is_note=values["note"],
         endpoints=tuple(values["endpoints"]),
         test=values["test"],
@@ -155,14 +226,17 @@ def _has_type(value: object, expected: type) -> bool:
     return isinstance(value, expected)
 
 
-def _choice(choices: type[ChoiceT], name: str, value: str) -> ChoiceT:
-    try:
-        return choices(value)
-    except ValueError:
-        raise ValueError(f"has the {name} {value!r}, which is not one of {', '.join(choices)}") from None
+def _choice(choices: Collection[str], name: str, value: str) -> str:
+    if value not in choices:
+        raise ValueError(f"has the {name} {value!r}, which is not one of {', '.join(choices)}")
+    return value
 
 
 def _table(entry: Accepted) -> str:
+    if isinstance(entry, AcceptedGateFinding):
+        values = (*entry.key, entry.file, entry.check, entry.reason)
+        lines = [f"{name} = {_string(value)}" for name, value in zip(_GATE_TYPES, values, strict=True)]
+        return "\n".join(["[[gate]]", *lines, ""])
     if isinstance(entry, AcceptedEndpoint):
         lines = ["[[unsupported]]", f"endpoint = {_string(entry.endpoint)}"]
     else:

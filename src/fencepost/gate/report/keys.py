@@ -1,0 +1,38 @@
+"""Identifies a finding of the gate from one run to the next."""
+
+from pathlib import Path
+
+from fencepost.findings.accepted import Key, place_of
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Kind
+from fencepost.gate.results import Check
+
+# The location of these findings is where the fault struck, and a fault at many points shows the same bug.
+WORKER_KINDS = (
+    Kind.JOB_LOST,
+    Kind.JOB_DUPLICATED,
+    Kind.JOB_DELAYED,
+    Kind.SLOW_SHUTDOWN,
+    Kind.WORKER_STALLED,
+    Kind.LEFTOVER_DATA,
+)
+
+
+def key_of(diagnostic: Diagnostic, check: Check, project: Path) -> Key:
+    if diagnostic.kind in WORKER_KINDS:
+        place = check.technique
+    else:
+        place = place_of(diagnostic.location, project) if diagnostic.location else check.name
+    return Key(place, diagnostic.kind.value, diagnostic.trigger.name.lower().replace("_", "-"))
+
+
+def covers(accepted: Key, found: Key) -> bool:
+    """Return whether both are the same bug. A general kind says too little to count as another one."""
+    if (accepted.place, accepted.hazard) != (found.place, found.hazard):
+        return False
+    return Kind(found.subject).is_general or merged_kind(accepted.subject) == merged_kind(found.subject)
+
+
+def merged_kind(kind: str) -> str:
+    """Both kinds come from acting on a stale read. Which of them shows depends on the scenario."""
+    return Kind.LOST_UPDATE if kind == Kind.CHECK_THEN_ACT else kind
