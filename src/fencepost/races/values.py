@@ -1,7 +1,6 @@
 """Takes results and stored values apart, so that one volatile part does not keep the others from being compared."""
 
 import dataclasses
-import inspect
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -9,6 +8,8 @@ from enum import Enum
 from typing import Any, NamedTuple, TypeGuard, cast
 from urllib.parse import parse_qs
 from uuid import UUID
+
+from fencepost.base.values import slots_of
 
 MAX_OBJECT_DEPTH = 4
 """An object that lies within this many others is more likely a connection pool or a logger than a part of a result."""
@@ -146,14 +147,8 @@ def _attributes(value: object) -> list[tuple[str, object]]:
         return [(f".{field.name}", getattr(value, field.name)) for field in dataclasses.fields(value) if field.compare]
     attributes = sorted(getattr(value, "__dict__", {}).items())
     public = [(name, part) for name, part in attributes if not name.startswith("_")]
-    public += _public_slots(value)
+    public += [(name, getattr(value, name)) for name in sorted(slots_of(value)) if not name.startswith("_")]
     return [(f".{name}", part) for name, part in public or attributes]
-
-
-def _public_slots(value: object) -> list[tuple[str, object]]:
-    classes = [cls for cls in type(value).__mro__ if "__slots__" in vars(cls)]
-    slots = {name for cls in classes for name, member in vars(cls).items() if inspect.ismemberdescriptor(member)}
-    return [(name, getattr(value, name)) for name in sorted(slots) if not name.startswith("_") and hasattr(value, name)]
 
 
 def _response_parts(value: object) -> list[tuple[str, object]]:

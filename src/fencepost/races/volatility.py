@@ -13,6 +13,7 @@ from functools import partial
 from typing import NamedTuple
 
 from fencepost.base.text import counted
+from fencepost.base.values import TIMESTAMP, UUID
 
 MIN_TOKEN_LENGTH = 6
 """Two shorter random values are too often equal by chance."""
@@ -27,8 +28,8 @@ ROWID_MARK = "\0"
 _ID = re.compile(rf"(?<![0-9a-f.])(?P<number>7\d{{8}})(?![0-9a-f])|{ROWID_MARK}\d+/-?\d+{ROWID_MARK}")
 _DIGITS = re.compile(r"\d{9,}")
 _DIGITS_OF_ID = 9
-_UUID = re.compile(r"\b[0-9a-f]{8}(?:-?[0-9a-f]{4}){3}-?[0-9a-f]{12}\b")
-_TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
+_UUID = re.compile(UUID)
+_TIMESTAMP = re.compile(TIMESTAMP)
 _UNIX_TIME = re.compile(r"(?<![\w.-])(?P<seconds>[12]\d{9})(?:\d{3}|\d{6}|\d{9}|\.\d+)?(?![\w-])")
 _LONG_WORD = re.compile(rf"""(?<![^\s"'>,;()])[^\s"'<>,;()]{{{MIN_TOKEN_LENGTH},}}""")  # but not <now+30d>
 _SEPARATOR = re.compile(r"[^\w+/=.-]")  # the others occur at random in Base64 and in numbers

@@ -4,6 +4,7 @@ import itertools
 import sqlite3
 from collections.abc import Iterator, Mapping
 
+from fencepost.base.values import slots_of
 from fencepost.model.base import Raised
 from fencepost.model.comparison import Wildcard, same_result
 from fencepost.model.instances import Instance
@@ -46,21 +47,10 @@ def _earlier_form(value: object, attributes: dict[str, object]) -> object:
 
 def _attribute_names(value: object) -> list[str]:
     """Return the slots that are set, beginning with those of the base classes, and then the keys of ``__dict__``."""
-    classes = reversed(value.__class__.__mro__)  # unlike ``type``, this sees through a proxy
-    slots = [name for cls in classes for name in _declared_slots(cls) if hasattr(value, name)]
+    slots = slots_of(value)
     keys = [name for name in getattr(value, "__dict__", ()) if isinstance(name, str)]
     # A long result is shown only in part, so the bookkeeping of a library such as Pydantic goes last.
     return sorted(dict.fromkeys([*slots, *keys]), key=lambda name: name in slots and name.startswith("__"))
-
-
-def _declared_slots(cls: type) -> Iterator[str]:
-    """Yield the attributes for which this class itself has slots."""
-    declared = vars(cls).get("__slots__", ())
-    for name in [declared] if isinstance(declared, str) else declared:
-        if name.startswith("__") and not name.endswith("__"):
-            yield f"_{cls.__name__.lstrip('_')}{name}"  # Python mangles a private name
-        elif name not in ("__dict__", "__weakref__"):
-            yield name
 
 
 def _is_opaque(value: object, names: list[str]) -> bool:

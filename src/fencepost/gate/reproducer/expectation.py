@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fencepost.base.text import shorten
+from fencepost.base.values import TIMESTAMP, UUID
 from fencepost.model.generated import Places
 from fencepost.storage.guard.addresses import SCRATCH_PREFIX
 
@@ -26,8 +27,8 @@ OUTCOME_WIDTH = 120
 
 _VOLATILE = re.compile(
     rf"""/[^\s'"]*/{SCRATCH_PREFIX}[^\s'"]*(?=/)  # a temporary directory
-    |\b[0-9a-f]{{8}}(-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}\b  # a UUID
-    |\b\d{{4}}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?
+    |{UUID}
+    |\b{TIMESTAMP}
     |\bdatetime\(\d[\d, ]*\d
     |\b(1[5-9]|2\d)\d{{8}}(\d{{3}}){{0,3}}(\.\d+)?\b  # a Unix time, in seconds or a fraction of them
     |\b(?=\d*[a-f])[0-9a-f]{{16,}}\b  # a random token

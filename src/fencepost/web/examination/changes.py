@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from fencepost.base.values import TIMESTAMP
 from fencepost.races.normalization import MaskedRow, State
 from fencepost.storage.sql.catalog import Catalog, Table
 from fencepost.web.records import SESSION_TABLES
@@ -14,7 +15,7 @@ TIME = "<time>"
 NULL = "NULL"
 NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
-_TIME = re.compile(r"<now[^>]*>|\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d(?::?\d\d)?)?")
+_TIME = re.compile(rf"<now[^>]*>|{TIMESTAMP}")
 _RANDOM = re.compile(r"<new>|<volatile>")
 
 
