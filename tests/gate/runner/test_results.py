@@ -21,7 +21,7 @@ BREAK_FUNCTION = "\nimport fencepost.{0}\nfencepost.{0}.{1} = None\n"
         ("gate.target.target", "Target.clauses_on", 2),
         ("gate.reproducer.writer", "_write", 1),
         ("findings.formatting", "_with_wrapped_comments", 1),
-        ("gate.runner.confirmation", "Recording", 1),
+        ("gate.runner.confirmation", "RecorderSettings", 1),
         ("gate.runner.check_job", "without_faults", 1),
         ("gate.inference.inferred", "InferredModel.require_useful_calls", 2),
     ],

@@ -14,7 +14,7 @@ The settings are a message and not arguments, because every user of the machine 
 
 import json
 from dataclasses import asdict, dataclass, field
-from typing import Self, TypeVar
+from typing import Self, TypeVar, get_args
 
 from fencepost.gate.results import Check, JsonObject, Result
 from fencepost.gate.settings import RunSettings
@@ -71,13 +71,7 @@ class LoadFailure:
 Message = RunSettings | Ready | Check | Result | LoadFailure
 MessageT = TypeVar("MessageT", bound=Message)
 
-_MESSAGE_TYPES: dict[str, type[Message]] = {
-    "RunSettings": RunSettings,
-    "Ready": Ready,
-    "Check": Check,
-    "Result": Result,
-    "Refusal": LoadFailure,
-}
+_MESSAGE_TYPES: dict[str, type[Message]] = {cls.__name__: cls for cls in get_args(Message)}
 
 
 def encode(message: Message) -> str:
