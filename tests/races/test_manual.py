@@ -52,7 +52,7 @@ def test_plain_sql_and_sqlalchemy(tmp_path):
         "test_stock": "PASSED",
         "test_unlocked_stock": "FAILED",
     }, output
-    assert output.count("E       fencepost.RaceFound: error[lost-update]") == 2
+    assert output.count("E       fencepost.RaceFound: error[check-then-act]") == 2
 
     (shown,) = re.findall(r"```text\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE)
     printed = "".join(f"{line[8:]}\n" for line in output.splitlines() if line.startswith("E  "))

@@ -35,7 +35,7 @@ error[accepted-twice]: POST /buy shows accepted-twice
                                        UPDATE product  views.py:17
 
   note: the same function is also reached from POST /cart
-  help: lock the row
+  help: lock the row (fencepost explain lost-update)
   regression test: results/regression_buy_accepted_twice.py
   reproduce: pytest --fencepost test_shop.py::test_buy
 

@@ -19,7 +19,7 @@ def race(function, **options):
 def test_both_verdicts():
     coupon = Coupon.objects.create(uses=1)
     settings = copy.deepcopy(connection.settings_dict)
-    with pytest.raises(fencepost.RaceFound, match=r"(?s)lost update.*models\.py:"):
+    with pytest.raises(fencepost.RaceFound, match=r"(?s)check-then-act.*models\.py:"):
         race(redeem)
     assert race(redeem_with_lock, check=lambda: Redemption.objects.count() == 1).complete
 
