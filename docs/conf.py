@@ -19,5 +19,6 @@ toc_object_entries_show_parents = "hide"
 nitpick_ignore_regex = [
     ("py:class", r"(asyncio|collections\.abc|contextlib|os)\.\w[\w.]*"),
     # These internal types occur in public signatures.
-    ("py:class", r"fencepost\.declarations\.(DeclaredEffect|FunctionT)|fencepost\.diagnostics\.Diagnostic"),
+    ("py:class", r"fencepost\.base\.declarations\.(DeclaredEffect|FunctionT)"),
+    ("py:class", r"fencepost\.findings\.diagnostics\.Diagnostic"),
 ]

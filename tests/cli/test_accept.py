@@ -1,13 +1,14 @@
 """``fencepost gate --accept``, and the findings that it has accepted."""
 
 import shlex
+import sys
 import tomllib
 
 import pytest
 
 from fencepost.findings.accepted import update_accepted
 from fencepost.web.reporting.acceptance import read_entries
-from tests.cli.helpers import fencepost, gate, written
+from tests.cli.helpers import fencepost, gate, run, written
 from tests.web.reporting.test_acceptance import ENTRY
 
 pytestmark = pytest.mark.slow
@@ -107,3 +108,23 @@ def test_the_gate_and_the_plugin_keep_the_entries_of_each_other(tmp_path):
     update_accepted(tmp_path / ACCEPTED, read_entries(tmp_path / ACCEPTED), [])
     assert ENTRY not in (tmp_path / ACCEPTED).read_text()
     assert entries(tmp_path) == before != []
+
+
+def test_an_entry_is_stale_once_its_bug_is_fixed_and_accept_removes_it(tmp_path):
+    (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks"))
+    gate(tmp_path, RACES, "--seed", 1, "--accept")
+    (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks", "views"))
+    stale = f"{RACES} no longer shows {entries(tmp_path)[0]['kind']} in {FILE}::count_view"
+    assert stale not in gate(tmp_path, FILE, "-k", "replay").stdout  # that run has not looked for it
+    assert stale in gate(tmp_path, FILE, "--effort", 0.1, "--seed", 1).stdout
+    gate(tmp_path, FILE, "--effort", 0.1, "--seed", 1, "--accept")
+    assert "count_view" not in (tmp_path / ACCEPTED).read_text()
+
+
+def test_an_accepted_finding_is_an_xfail_in_a_test_suite(tmp_path):
+    (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks"))
+    (tmp_path / "test_counters.py").write_text(f"import fencepost\ntest_it = fencepost.checks({FILE!r}, seed=1)\n")
+    command = [sys.executable, "-m", "pytest", "-k", "interleave and visit"]
+    assert "1 failed" in run(tmp_path, *command).stdout
+    gate(tmp_path, RACES, "--seed", 1, "--accept")
+    assert "1 xfailed" in run(tmp_path, *command).stdout

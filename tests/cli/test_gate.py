@@ -81,7 +81,8 @@ def test_junit_xml_has_the_diagnostic(tmp_path, broken_inbox):
     (failure,) = ET.fromstring(result_file(tmp_path, "junit.xml")).iter("failure")  # noqa: S314 - our own file
     lines = failure.text.splitlines()
     assert lines[0].startswith("error[wrong-result]: ")
-    assert lines[-1].startswith("  reproduce: fencepost gate 'wrong.py::replay[2-of-12]' --seed ")
+    assert lines[-2].startswith("  reproduce: fencepost gate 'wrong.py::replay[2-of-12]' --seed ")
+    assert lines[-1].startswith("  accept: ")
     assert set(lines) <= set(output.splitlines())
 
 

@@ -43,6 +43,7 @@ def from_the_gate(directory, function):
     return [kind, help_line.removeprefix("  help: ").removesuffix(f" (fencepost explain {kind})")]
 
 
+@pytest.mark.timeout(900)  # it starts PostgreSQL nine times
 def test_the_three_ways_in_agree(tmp_path):
     directory = shutil.copytree(PROJECTS / "three_ways", tmp_path / "project")
     by_plugin = from_the_plugin(directory)

@@ -53,6 +53,7 @@ def test_plain_sql_and_sqlalchemy(tmp_path):
         "test_unlocked_stock": "FAILED",
     }, output
     assert output.count("E       fencepost.RaceFound: error[check-then-act]") == 2
+    assert output.count("help: read what the check depends on with select(...).with_for_update()") >= 1
 
     (shown,) = re.findall(r"```text\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE)
     printed = "".join(f"{line[8:]}\n" for line in output.splitlines() if line.startswith("E  "))

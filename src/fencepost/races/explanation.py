@@ -50,6 +50,7 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
             notes.append(f"masked as volatile: {', '.join(oracle.masked)}")
 
     layer = DataLayer.SQLITE if catalog.dialect is SQLITE else DataLayer.POSTGRESQL
+    stack = conclusion.evidence[0].request.stack if conclusion.evidence else ()
     diagnostic = Diagnostic(
         kind=conclusion.kind,
         trigger=_SERIAL_TRIGGERS.get(anomaly, Trigger.CONCURRENCY),
@@ -59,7 +60,7 @@ def explain(observation: Observation, oracle: Oracle, seed: Seed, *, is_retry: b
         timeline=timeline.entries(evidence),
         difference=difference,
         notes=notes,
-        help=remedy_for(conclusion.kind, layer.with_orm(), anomaly=anomaly),
+        help=remedy_for(conclusion.kind, layer.with_orm(stack), anomaly=anomaly),
     )
     diagnostic = Secrets.of(seed, [observation, *serial]).conceal_in(diagnostic)
     if anomaly not in _SERIAL_TRIGGERS:  # only now, since a long schedule looks like a token

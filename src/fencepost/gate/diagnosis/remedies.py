@@ -101,7 +101,7 @@ def _layer_of(steps: Sequence[TracedStep]) -> DataLayer | None:
         case FileOperation():
             return DataLayer.FILES
         case Statement(_, database):
-            return database.with_orm()
+            return database.with_orm(steps[-1].event.stack)
         case Command():
             return DataLayer.REDIS
         case None:
