@@ -98,4 +98,4 @@ def test_a_finding_is_kept_if_its_test_cannot_be_written():
     assert Writer(mock.Mock(), Options(), results).for_crash(finding(), crash) == finding()
     (caveat,) = results.caveats
     assert caveat.startswith("a finding at POST /buy has no regression test, because writing that test has failed")
-    crash.run.stage.seed.restore.assert_called_once()
+    crash.run.testbed.seed.restore.assert_called_once()
