@@ -114,11 +114,12 @@ def test_an_entry_is_stale_once_its_bug_is_fixed_and_accept_removes_it(tmp_path)
     (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks"))
     gate(tmp_path, RACES, "--seed", 1, "--accept")
     (tmp_path / FILE).write_text(fixed(COUNTERS, "clicks", "views"))
-    stale = f"{RACES} no longer shows {entries(tmp_path)[0]['kind']} in {FILE}::count_view"
+    (entry,) = entries(tmp_path)
+    stale = f"{RACES} no longer shows {entry['kind']} in {FILE}::count_view"
     assert stale not in gate(tmp_path, FILE, "-k", "replay").stdout  # that run has not looked for it
     assert stale in gate(tmp_path, FILE, "--effort", 0.1, "--seed", 1).stdout
     gate(tmp_path, FILE, "--effort", 0.1, "--seed", 1, "--accept")
-    assert "count_view" not in (tmp_path / ACCEPTED).read_text()
+    assert entry not in entries(tmp_path)
 
 
 def test_an_accepted_finding_is_an_xfail_in_a_test_suite(tmp_path):
