@@ -4,6 +4,8 @@ import re
 
 _STRING_WIDTH = 20
 """A longer string is mostly a time, a hash or a token, so only its start is shown."""
+_SHOWN_OF_LONG_STRING = 12
+"""Enough for the date of a timestamp."""
 
 _STRING = r"(?P<string>'[^']*')"
 """The first alternative of a pattern that must not match within a string."""
@@ -40,4 +42,4 @@ def _only_strings(match: re.Match[str]) -> str:
 
 def _shortened_string(match: re.Match[str]) -> str:
     value = match["string"][1:-1]
-    return f"'{value[:12]}...'" if len(value) > _STRING_WIDTH else match["string"]
+    return f"'{value[:_SHOWN_OF_LONG_STRING]}...'" if len(value) > _STRING_WIDTH else match["string"]

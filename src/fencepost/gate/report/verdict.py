@@ -27,6 +27,7 @@ def decide(outcomes: Sequence[Outcome], *, is_finished: bool, strict: bool) -> V
     # A check that stops at a warning may not have counted anything yet, but it clearly tried something.
     if Status.WARNING in statuses or any(outcome.result.stats.tried_anything for outcome in outcomes):
         return Verdict.VALID
+    # A check that stops at an accepted finding may have counted nothing. Its row says that not all was tried.
     return Verdict.VALID if any(outcome.is_accepted for outcome in outcomes) else Verdict.UNKNOWN
 
 

@@ -101,6 +101,7 @@ class CheckJob(Job[CheckReport]):
         return replace(report, result=result)
 
     def _pass_over(self, deadline: Deadline, violation: Violation) -> bool:
+        """Return whether the user has accepted this violation, and if so, remember it for the report."""
         if not self.settings.accepted or deadline.may_have_caused(violation):
             return False
         key = key_of(diagnose(violation, self.exploration.target), self.check, Path(self.settings.project))
