@@ -9,12 +9,13 @@ import pytest
 
 from fencepost.findings.diagnostics import Diagnostic
 from fencepost.findings.kinds import Kind, Symptom, Trigger
+from fencepost.web.findings import Finding, Scenario
 from fencepost.web.options import Options
 from fencepost.web.records import OrmName, RecordedRequest, Snapshot
 from fencepost.web.regression.probes import Probe
 from fencepost.web.regression.source import Source
 from fencepost.web.regression.writer import Writer
-from fencepost.web.results import Finding, Results, Scenario
+from fencepost.web.results import Results
 from fencepost.web.rules import Rule
 
 BUYING = "checks/sales/test_sales.py::Buying::test_needs_a_login"

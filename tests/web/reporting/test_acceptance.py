@@ -11,10 +11,11 @@ from fencepost.base.errors import ConfigError
 from fencepost.findings.accepted import AcceptedEndpoint, parse, read_accepted, render, write_accepted
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import portable_path
+from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import Blocked, NotExamined, UnsupportedStack
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of
-from fencepost.web.results import EndpointResult, Results, Scenario
+from fencepost.web.results import EndpointResult, Results
 from fencepost.web.rules import Rule
 from tests.web.reporting.samples import (
     TEST,

@@ -7,9 +7,10 @@ from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, ActorPart
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.crashes import CrashRuns, judge_crash
 from fencepost.web.examination.triage.harm import Harm
+from fencepost.web.findings import Scenario
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.replay.messages import Effect, EffectKind
-from fencepost.web.results import Exploration, Scenario
+from fencepost.web.results import Exploration
 from fencepost.web.rules import Rule
 
 LEASE_S = 3600

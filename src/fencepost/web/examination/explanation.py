@@ -21,9 +21,9 @@ from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
 from fencepost.web.examination.triage.harm import THE_CACHE, Harm
+from fencepost.web.findings import Finding, Scenario
 from fencepost.web.records import SESSION_TABLES, OrmName, RecordedRequest
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.results import Finding, Scenario
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",

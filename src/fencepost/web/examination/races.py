@@ -15,8 +15,9 @@ from fencepost.web.examination.triage.answers import usual_answer
 from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.examination.triage.harm import Harm, as_broken, is_broken
 from fencepost.web.examination.triage.races import judge_race
+from fencepost.web.findings import Scenario
 from fencepost.web.records import SESSION_TABLES
-from fencepost.web.results import Exploration, Scenario
+from fencepost.web.results import Exploration
 from fencepost.web.rules import Rule
 
 

@@ -19,10 +19,11 @@ from fencepost.web.examination.rivals.contentions import Contention, UnfitConten
 from fencepost.web.examination.rivals.worklist import Worklist
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.baseline import Baseline
+from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
 from fencepost.web.regression.writer import Participants, Writer
-from fencepost.web.results import Exploration, Results, Scenario
+from fencepost.web.results import Exploration, Results
 
 
 class Examination:

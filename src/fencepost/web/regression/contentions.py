@@ -14,7 +14,7 @@ from fencepost.web.examination.rivals.contentions import (
 )
 from fencepost.web.examination.rivals.worklist import refuses_second
 from fencepost.web.examination.testbed import RequestRun
-from fencepost.web.results import Scenario
+from fencepost.web.findings import Scenario
 
 
 def scarce_column(contention: Contention) -> str | None:

@@ -14,13 +14,13 @@ from fencepost.web.examination.preparation import obstacle_of, usual_testbed
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.workspace import Workspace
+from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
 from fencepost.web.regression.contentions import contention_again
 from fencepost.web.regression.measures import count_effects, value_of
 from fencepost.web.regression.runs import OriginalRun
 from fencepost.web.replay.checkpoint import Checkpoint
-from fencepost.web.results import Scenario
 
 
 class ReplayFixture:

@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 
 from fencepost.findings.formatting import docstring_lines, formatted
 from fencepost.findings.kinds import Symptom
+from fencepost.web.findings import Finding, Scenario
 from fencepost.web.records import RecordedRequest
 from fencepost.web.regression.probes import Probe
-from fencepost.web.results import Finding, Scenario
 from fencepost.web.settings import is_secret
 
 FIXTURE = "fencepost_replay"

@@ -13,12 +13,13 @@ from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.contentions import Contention
 from fencepost.web.examination.testbed import Testbed
+from fencepost.web.findings import Finding
 from fencepost.web.options import Options
 from fencepost.web.regression.contentions import scarce_column
 from fencepost.web.regression.measures import count_effects, has_committed_all
 from fencepost.web.regression.probes import RunPlan, find_probe
 from fencepost.web.regression.source import FIXTURE, INDENT, Source
-from fencepost.web.results import Finding, Results
+from fencepost.web.results import Results
 
 BUDGET = 100
 """Each schedule costs two processes, so the default of ``race`` would take too long."""

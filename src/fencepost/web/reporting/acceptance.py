@@ -14,11 +14,12 @@ from fencepost.findings.accepted import (
     identity,
     read_accepted,
 )
+from fencepost.web.findings import Finding
 from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import key_of
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import Finding, Results
+from fencepost.web.results import Results
 
 
 def read_entries(path: Path) -> list[PluginEntry]:

@@ -5,8 +5,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from fencepost.base.text import counted, listed
+from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.results import Competition, EndpointResult, Exploration, Results, Scenario
+from fencepost.web.results import Competition, EndpointResult, Exploration, Results
 from fencepost.web.rules import Rule
 
 EndpointsByReason = Mapping[str, list[str]]

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from fencepost.base.text import one_line
 from fencepost.findings.accepted import Hazard, Key, place_of
-from fencepost.web.results import Finding, Scenario
+from fencepost.web.findings import Finding, Scenario
 
 
 def key_of(finding: Finding, root: Path) -> Key:

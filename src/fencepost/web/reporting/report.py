@@ -11,6 +11,7 @@ from fencepost.base.text import counted, listed
 from fencepost.findings.accepted import PluginEntry
 from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile
+from fencepost.web.findings import Finding
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.breakdown import Breakdown, count_replayed, find_breakdown
@@ -18,7 +19,7 @@ from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
 from fencepost.web.reporting.coverage import Coverage, by_obstacle, coverage_of
 from fencepost.web.reporting.regression_files import regression_files
 from fencepost.web.reporting.scope import Scope
-from fencepost.web.results import Finding, Results
+from fencepost.web.results import Results
 
 MAX_NAMES = 3
 

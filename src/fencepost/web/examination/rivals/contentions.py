@@ -13,8 +13,9 @@ from fencepost.web.examination.rivals.scarcity import Scarcity, guess_scarcities
 from fencepost.web.examination.rivals.twins import Twin, make_twin
 from fencepost.web.examination.rivals.users import evidently_owns, is_loaded_first, presumably_owns, requesting_user
 from fencepost.web.examination.testbed import RequestRun, Testbed
+from fencepost.web.findings import Finding, Scenario
 from fencepost.web.obstacles import NotExamined
-from fencepost.web.results import Competition, Finding, Scenario
+from fencepost.web.results import Competition
 
 NO_USER = "no user or cart was recognized in the queries"
 PRESUMED_PRIVATE = "the rows that it writes refer to the test's user, so they were taken to be private, perhaps wrongly"

@@ -14,7 +14,8 @@ from fencepost.web.examination.rivals.contentions import (
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.baseline import Baseline, write_differently
 from fencepost.web.examination.triage.harm import Harm
-from fencepost.web.results import Competition, Scenario, Skip
+from fencepost.web.findings import Scenario
+from fencepost.web.results import Competition, Skip
 from fencepost.web.rules import Rule
 
 NO_LIMIT = "no stock, balance or limit was found that can be lowered until it is enough for only one request"

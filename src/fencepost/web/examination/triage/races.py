@@ -19,8 +19,8 @@ from fencepost.web.examination.triage.harm import (
     worst,
 )
 from fencepost.web.examination.triage.ranking import ranked, rule_for_claim
+from fencepost.web.findings import Scenario
 from fencepost.web.replay.messages import EffectKind
-from fencepost.web.results import Scenario
 from fencepost.web.rules import Rank, Rule
 
 

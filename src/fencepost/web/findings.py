@@ -1,0 +1,47 @@
+"""A race or a crash that does harm, as an examiner hands it to the reports."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.kinds import Symptom
+from fencepost.schedules.executions import Schedule
+from fencepost.web.rules import Rank, Rule
+
+
+class Scenario(Enum):
+    """What happens to a request."""
+
+    DOUBLE_SUBMIT = auto()
+    """The same request is made twice at once."""
+    TWO_USERS = auto()
+    """Two users make it at once."""
+    PAIR = auto()
+    """It is made at the same time as another request of its test."""
+    CRASH = auto()
+    """The server process dies in the middle of it, and the client tries again."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Finding:
+    symptom: Symptom
+    scenario: Scenario
+    subject: str
+    """The table or the effect that is wrong."""
+    rule: Rule
+    endpoints: Sequence[str]
+    """That of the request, and for ``Scenario.PAIR`` also that of the other one."""
+    test: str
+    diagnostic: Diagnostic
+    """Its location is the request's first write of the subject, so it does not depend on the schedule."""
+    schedule: Schedule
+    contention: str = ""
+    """If the rows of the test were changed so that the requests compete, how: ``two users with t.stock set to 1``."""
+    regression_test: str = ""
+    """The source of a module with a test that fails until this is fixed, if there is one."""
+
+    @property
+    def is_harmful(self) -> bool:
+        """Whether it is shown by default, and fails the run. Otherwise it is a note."""
+        return self.rule.rank is Rank.ERROR
