@@ -15,8 +15,18 @@ SESSION_TABLES = frozenset({"django_session", "usersessions_usersession", "user_
 """Almost any request may write these, and the last one to do so wins by design."""
 
 _VARIABLE_SEGMENT = re.compile(r"[^/]*\d[^/]*|[^/]{20,}")
+_ENDPOINT_WITH_OPERATION = re.compile(r"(\S+ /.*) \([^()]+\)")
+
+WITH_ERRORS = " with errors"
+"""Follows the status in the outline of a response whose body reports errors."""
 
 Value = str | bytes | int | float | None
+
+
+def without_operation(endpoint: str) -> str:
+    """Return ``POST /graphql`` for ``POST /graphql (pay)``. That is how release 0.6 names the endpoint."""
+    match = _ENDPOINT_WITH_OPERATION.fullmatch(endpoint)
+    return match[1] if match else endpoint
 
 
 class OrmName(StrEnum):
@@ -44,11 +54,15 @@ class RecordedRequest:
     """A request that a test has made, and that has written to the database."""
 
     endpoint: str
-    """The method and the route, such as ``POST /orders/<id>/pay``."""
+    """The method, the route and any operation, such as ``POST /orders/<id>/pay`` or ``POST /graphql (pay)``."""
     test: str
     """The node id of the test."""
     ordinal: int = 1
     """Its number among the requests of that test to the same endpoint."""
+    ordinal_at_route: int = 1
+    """The same, whatever their operations are."""
+    is_query: bool = False
+    """Whether it is a query of GraphQL."""
     status: int
     orm: OrmName
     snapshot: Snapshot
@@ -61,7 +75,8 @@ class RecordedRequest:
 
     @property
     def is_get(self) -> bool:
-        return self.method == "GET"
+        """A query counts as one, since it is not meant to write either."""
+        return self.method == "GET" or self.is_query
 
 
 @dataclass(frozen=True)
@@ -74,6 +89,8 @@ class HttpResponse:
     error: str = ""
     """The exception that the application did not handle, if any."""
     error_stack: CallStack = ()
+    error_codes: frozenset[str] = frozenset()
+    """Of the errors that GraphQL or JSON-RPC reports despite the status. An error without a code has an empty one."""
 
     @classmethod
     def of(cls, status: int, headers: Mapping[str, str], body: bytes) -> Self:
@@ -90,7 +107,10 @@ class HttpResponse:
 
     @property
     def outline(self) -> str:
-        """What tells an accepted request from a refused one: the status, and where a redirect leads."""
+        """What tells an accepted request from a refused one: the status, any errors, and where a redirect leads."""
+        if self.error_codes:
+            codes = ", ".join(sorted(self.error_codes - {""}))
+            return f"{self.status}{WITH_ERRORS} ({codes})" if codes else f"{self.status}{WITH_ERRORS}"
         if not self.location:
             return str(self.status)
         return f"{self.status} to {_VARIABLE_SEGMENT.sub('*', urlsplit(self.location).path)}"

@@ -10,6 +10,7 @@ from typing import Any, Protocol, TypeVar
 
 from fencepost.program.call_sites import raising_stack
 from fencepost.races.values import error_text
+from fencepost.web.frameworks.operations import Operation
 from fencepost.web.records import HttpResponse
 
 NO_ROUTE = "(no route)"
@@ -32,10 +33,11 @@ class IncomingRequest(Protocol):
 
     status: int | None
     """The hook sets this once the application has responded to the test."""
+    operation: Operation | None
 
     @property
     def endpoint(self) -> str:
-        """The method and the route. It is known once the request has been served."""
+        """The method, the route and any operation. It is known once the request has been served."""
 
     def replay(self, production: Production) -> HttpResponse:
         """Serve the request. This is called in a fork that was made before the application saw it."""
@@ -43,6 +45,12 @@ class IncomingRequest(Protocol):
 
 Record = Callable[[IncomingRequest], AbstractContextManager[None]]
 """A hook lets the application serve each request within this context."""
+
+
+def endpoint_name(method: str, route: str, operation: Operation | None) -> str:
+    if operation is None or route == NO_ROUTE:
+        return f"{method} {route}"
+    return f"{method} {route} ({operation})"
 
 
 def server_error(error: BaseException) -> HttpResponse:

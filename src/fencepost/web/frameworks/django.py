@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
+from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, run_in_new_loop, server_error
+from fencepost.web.frameworks.operations import Operation, operation_of, peek, with_error_codes
 from fencepost.web.records import HttpResponse
 from fencepost.web.stacks import tracking_awaits
 
@@ -27,7 +28,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
 
     @functools.wraps(get_response)
     def recording(handler: Any, request: Any) -> Any:
-        recorded = _Request(request, functools.partial(get_response, handler, request))
+        recorded = _Request(request, _operation_of(request), functools.partial(get_response, handler, request))
         with record(recorded):
             response = get_response(handler, request)
             recorded.status = response.status_code
@@ -39,7 +40,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
             async with importlib.import_module("asgiref.sync").ThreadSensitiveContext():  # as under ASGI
                 return await get_response_async(handler, request)
 
-        recorded = _Request(request, lambda: run_in_new_loop(serve()))
+        recorded = _Request(request, _operation_of(request), lambda: run_in_new_loop(serve()))
         with record(recorded):
             response = await get_response_async(handler, request)
             recorded.status = response.status_code
@@ -52,19 +53,33 @@ def hook(record: Record, module: Any) -> Iterator[None]:
         yield
 
 
+def _operation_of(request: Any) -> Operation | None:
+    content_type = request.META.get("CONTENT_TYPE", "")
+    return operation_of(content_type, request.META.get("QUERY_STRING", ""), lambda: _peek_body(request))
+
+
+def _peek_body(request: Any) -> bytes:
+    """``request.body`` would change how uploads are parsed and limited, and no public attribute leads to the source."""
+    stream = request._stream  # noqa: SLF001 - see above
+    if limited_read := getattr(stream, "_read", None):  # a LimitedStream
+        stream = limited_read.__self__
+    if payload := getattr(stream, "_FakePayload__content", None):  # of the test client, which cannot be rewound
+        return bytes(payload.getvalue())
+    return peek(stream, request.META.get("CONTENT_LENGTH"))
+
+
 @dataclass
 class _Request:
     request: Any
+    operation: Operation | None
     serve: Callable[[], Any]
     status: int | None = None
 
     @property
     def endpoint(self) -> str:
         match = self.request.resolver_match
-        if match is None:
-            return f"{self.request.method} {NO_ROUTE}"
-        route = _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
-        return f"{self.request.method} /{route}"
+        route = NO_ROUTE if match is None else "/" + _REGEX_SYNTAX.sub("", _NAMED_GROUP.sub(r"\1", match.route))
+        return endpoint_name(self.request.method, route, self.operation)
 
     def replay(self, _production: Production) -> HttpResponse:
         """The settings have been applied along with those of the database."""
@@ -79,4 +94,5 @@ class _Request:
             response = self.serve()
         if errors:
             return errors[0]
-        return HttpResponse.of(response.status_code, response.headers, b"" if response.streaming else response.content)
+        body = b"" if response.streaming else response.content
+        return with_error_codes(HttpResponse.of(response.status_code, response.headers, body), self.operation)

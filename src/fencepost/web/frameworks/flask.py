@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, server_error
+from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, server_error
+from fencepost.web.frameworks.operations import Operation, operation_of, peek, with_error_codes
 from fencepost.web.records import HttpResponse
 
 MODULE = "flask"
@@ -33,7 +34,7 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
     def recording(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
         if current.get() is not None:  # a mounted application
             return call(app, environ, start_response)
-        recorded = _Request(functools.partial(call, app), app.config, environ)
+        recorded = _Request(functools.partial(call, app), app.config, environ, _operation_of(environ))
 
         def note_status(status: str, *arguments: Any, **options: Any) -> Any:
             recorded.status = int(status.split(maxsplit=1)[0])
@@ -50,17 +51,25 @@ def hook(record: Record, flask: Any) -> Iterator[None]:
         yield
 
 
+def _operation_of(environ: dict[str, Any]) -> Operation | None:
+    def peek_body() -> bytes:
+        return peek(environ["wsgi.input"], environ.get("CONTENT_LENGTH"))
+
+    return operation_of(environ.get("CONTENT_TYPE", ""), environ.get("QUERY_STRING", ""), peek_body)
+
+
 @dataclass
 class _Request:
     application: Callable[..., Any]
     config: dict[str, object]
     environ: dict[str, Any]
+    operation: Operation | None
     route: str | None = None
     status: int | None = None
 
     @property
     def endpoint(self) -> str:
-        return f"{self.environ['REQUEST_METHOD']} {self.route or NO_ROUTE}"
+        return endpoint_name(self.environ["REQUEST_METHOD"], self.route or NO_ROUTE, self.operation)
 
     def replay(self, production: Production) -> HttpResponse:
         self.config.update({name: value for name, value in production.settings.items() if name.isupper()})
@@ -78,4 +87,4 @@ class _Request:
             chunks, status, headers = run_wsgi_app(self.application, self.environ, buffered=True)
         if errors:
             return errors[0]
-        return HttpResponse.of(int(status.split()[0]), headers, b"".join(chunks))
+        return with_error_codes(HttpResponse.of(int(status.split()[0]), headers, b"".join(chunks)), self.operation)

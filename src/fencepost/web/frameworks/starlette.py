@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fencepost.base.patching import patched
-from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, run_in_new_loop, server_error
+from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, run_in_new_loop, server_error
+from fencepost.web.frameworks.operations import Operation, operation_of, with_error_codes
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.records import HttpResponse
 
@@ -43,7 +44,7 @@ def hook(record: Record, module: Any) -> Iterator[None]:
             await call(app, scope, receive, send)
             return
         body = await _fetch_body(scope, receive)
-        recorded = _Request(functools.partial(call, app), scope, scope["path"], body)
+        recorded = _Request(functools.partial(call, app), scope, scope["path"], body, _operation_of(scope, body or []))
 
         async def note_status(message: Message) -> None:
             if message["type"] == "http.response.start":
@@ -74,6 +75,15 @@ async def _fetch_body(scope: Scope, receive: Receive) -> list[Message] | None:
     return messages
 
 
+def _operation_of(scope: Scope, body: list[Message]) -> Operation | None:
+    headers = {name.lower(): value for name, value in scope.get("headers", ())}
+    return operation_of(
+        headers.get(b"content-type", b""),
+        scope.get("query_string", b""),
+        lambda: b"".join(message.get("body", b"") for message in body),
+    )
+
+
 def _beginning_with(messages: list[Message], receive: Receive) -> Receive:
     unread = list(messages)
 
@@ -89,12 +99,13 @@ class _Request:
     scope: Scope
     path: str
     body: list[Message] | None
+    operation: Operation | None
     routed_scope: Scope = field(default_factory=dict)
     status: int | None = None
 
     @property
     def endpoint(self) -> str:
-        return f"{self.scope['method']} {route_template(self.path, self.routed_scope)}"
+        return endpoint_name(self.scope["method"], route_template(self.path, self.routed_scope), self.operation)
 
     def replay(self, production: Production) -> HttpResponse:
         if self.body is None:
@@ -106,7 +117,7 @@ class _Request:
             if not client.is_complete.is_set():
                 raise
             return replace(server_error(error), status=client.response().status)  # as after a background task
-        return client.response()
+        return with_error_codes(client.response(), self.operation)
 
 
 class _Client:

@@ -22,7 +22,7 @@ from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
 from fencepost.web.orms.sqlalchemy_sessions import noticing_set_up
 from fencepost.web.recording.traces import RequestTrace
-from fencepost.web.records import RecordedRequest
+from fencepost.web.records import RecordedRequest, without_operation
 from fencepost.web.replay.checkpoint import Checkpoint
 from fencepost.web.results import Results
 
@@ -142,9 +142,9 @@ class Recorder:
 
     def _keep(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
-        self._ordinals[endpoint] += 1
+        self._ordinals.update({endpoint, without_operation(endpoint)})
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
-            if endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405):
+            if _is_meant_to_write(request):
                 self.results.endpoint(endpoint).writes_sessions |= trace.writes_sessions
             return False
         result = self.results.endpoint(endpoint)
@@ -172,6 +172,8 @@ class Recorder:
             endpoint=request.endpoint,
             test=self.test,
             ordinal=self._ordinals[request.endpoint],
+            ordinal_at_route=self._ordinals[without_operation(request.endpoint)],
+            is_query=request.operation is not None and request.operation.is_query,
             status=int(request.status),  # the service could not unpickle an enum of the application
             orm=trace.orm,
             snapshot=trace.snapshot,
@@ -182,3 +184,9 @@ class Recorder:
             # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
             features.add((recording.endpoint, recording.written_tables))
         return Candidate(recording, frozenset(features), trace.updated_tables, checkpoint)
+
+
+def _is_meant_to_write(request: IncomingRequest) -> bool:
+    if request.operation is not None and not request.operation.is_mutation:
+        return False
+    return request.endpoint.startswith(WRITING_METHODS) and request.status not in (404, 405)

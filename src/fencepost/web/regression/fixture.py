@@ -2,7 +2,7 @@
 
 import contextlib
 import warnings
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fencepost.races.current import using
 from fencepost.races.public import RaceWarning
@@ -16,6 +16,8 @@ from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.workspace import Workspace
 from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import NotExamined
+from fencepost.web.recording.recorder import Candidate
+from fencepost.web.records import WITH_ERRORS, without_operation
 from fencepost.web.regression.actors import Dispatcher, Query, RequestActor, Result, inconclusive
 from fencepost.web.regression.contentions import contention_again
 from fencepost.web.regression.measures import count_effects, value_of
@@ -36,6 +38,7 @@ class ReplayFixture:
         self._replayers: dict[Checkpoint, Replayer] = {}
         self._prepared: tuple[Copy, Testbed] | None = None
         self._usual_effects: set[str] = set()
+        self._actor_type = RequestActor
         self._resources = contextlib.ExitStack()
 
     def close(self) -> None:
@@ -45,7 +48,8 @@ class ReplayFixture:
         """Return a request of the original test. The first call fills the copy with the rows that its request found.
 
         Args:
-            endpoint: The method and the route, as ``pytest --fencepost`` prints them.
+            endpoint: The method, the route and any operation, as ``pytest --fencepost`` prints them. Without the
+                operation, it stands for all requests to the route.
             status: The status that it must get by itself. A request that is refused would pass any race.
             ordinal: Its number among the requests to that endpoint, from 1.
             scarce: A ``table.column`` with a stock or a limit, which is set so that it is enough for only one request.
@@ -86,8 +90,17 @@ class ReplayFixture:
             warnings.warn(f"no request has the effect {name!r} when it runs by itself", RaceWarning, stacklevel=2)
         return count_effects(name, [result.effects for result in results])
 
+    def _candidate(self, endpoint: str, status: int, ordinal: int) -> Candidate:
+        for candidate in self._original.candidates:
+            recording = candidate.recording
+            if (without_operation(recording.endpoint), recording.ordinal_at_route) == (endpoint, ordinal):
+                if recording.endpoint != endpoint:
+                    self._actor_type = _RequestByRoute
+                return self._original.candidate(recording.endpoint, status, recording.ordinal)
+        return self._original.candidate(endpoint, status, ordinal)
+
     def _part(self, endpoint: str, status: int, ordinal: int) -> ActorPart:
-        candidate = self._original.candidate(endpoint, status, ordinal)
+        candidate = self._candidate(endpoint, status, ordinal)
         checkpoint = candidate.checkpoint
         if checkpoint not in self._replayers:
             self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.channel)
@@ -125,7 +138,7 @@ class ReplayFixture:
 
     def _request(self, part: ActorPart, alone: RequestRun) -> RequestActor:
         self._usual_effects.update(call.name for call in alone.effect_calls[0])
-        request = RequestActor(part, alone, self.dispatcher)
+        request = self._actor_type(part, alone, self.dispatcher)
         self.dispatcher.introduce(request)
         return request
 
@@ -137,6 +150,14 @@ class ReplayFixture:
         if self._prepared is None:
             raise Inconclusive("there is no database yet: call fencepost_replay.request() first")
         return self._prepared
+
+
+class _RequestByRoute(RequestActor):
+    """For a test that leaves out the operation, as those of release 0.6 do. It expects no errors after a status."""
+
+    def __call__(self) -> Result:
+        result = super().__call__()
+        return replace(result, response=result.response.partition(WITH_ERRORS)[0])
 
 
 @dataclass(frozen=True)
