@@ -37,7 +37,30 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="replay with this production setting, such as ATOMIC_REQUESTS=True; can be repeated",
     )
     group.addoption(
-        "--fencepost-budget", type=int, metavar="N", help="explore up to N schedules of each race (default: 24)"
+        "--fencepost-only",
+        action="append",
+        default=[],
+        metavar="ENDPOINT",
+        help="examine only the endpoints that match this pattern, such as 'POST /orders/*'; can be repeated",
+    )
+    group.addoption(
+        "--fencepost-exclude",
+        action="append",
+        default=[],
+        metavar="ENDPOINT",
+        help="do not examine the endpoints that match this pattern; can be repeated",
+    )
+    group.addoption(
+        "--fencepost-budget",
+        type=int,
+        metavar="N",
+        help="run up to N schedules of each race, and N crashes of each request (default: 4 to 12)",
+    )
+    group.addoption(
+        "--fencepost-max-time",
+        type=float,
+        metavar="SECONDS",
+        help="wait at most this long for the examination, and report what is left (default: no limit)",
     )
     group.addoption(
         "--fencepost-processes", type=int, metavar="N", help="examine N requests at a time (default: one for each CPU)"
@@ -62,6 +85,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(
         "fencepost_effects", "functions that --fencepost stubs and counts as effects, as PATH[=RESULT]", type="linelist"
     )
+    parser.addini("fencepost_exclude", "patterns of endpoints that --fencepost does not examine", type="linelist")
     parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
     parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")

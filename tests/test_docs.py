@@ -25,7 +25,7 @@ CODE_BLOCK = re.compile(
 TRAILING_FILE_NAME = re.compile(r"`([\w./]+)`:$")
 COMMAND_LINE = re.compile(r"^\$ (.*)$", re.MULTILINE)
 PROGRESS_LINE = re.compile(
-    r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: examined the requests).*\n", re.MULTILINE
+    r"^(\d+ of \d+ checks, |loading the check files|so far: |fencepost: examined ).*\n", re.MULTILINE
 )
 OPTIONAL_COUNTER = re.compile(r", 0 (kills?|repeated via a longer path)(?=[,;\n])|0 of 0 scenarios?, ")
 EXPLORED_RACES = re.compile(r"(?<=; all schedules: ).*")  # which they are depends on the effort

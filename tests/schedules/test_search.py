@@ -199,14 +199,3 @@ def test_equal_actors_lose_no_outcome_but_its_mirror_image(memory):
             assert halved.coverage.complete
             saved += plain.coverage.schedules - halved.coverage.schedules
     assert saved > 80
-
-
-def test_the_required_preemptions_are_explored_past_the_budget(memory):
-    def function():
-        for key in "abcdef":
-            increment(memory, key)
-
-    with memory.running(function, function) as run:
-        search = Search(run, Independence(), budget=4, required_preemptions=1)
-        assert len(list(search)) > 4
-        assert search.coverage.preemption_bound == 1

@@ -9,71 +9,22 @@ from fencepost.schedules.executions import Stalled
 from fencepost.storage.postgres.server import SERVER_VARIABLE, choose_server
 from fencepost.web.channel import Channel
 from fencepost.web.examination.examiner import Examiner
-from fencepost.web.examination.ledger import MAX_ATTEMPTS, PASSED_OVER, Ledger
 from fencepost.web.examination.replayer import receive
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
-from fencepost.web.jobs import Claim, Done, Job, Task
+from fencepost.web.jobs import JobState
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
-from fencepost.web.records import OrmName, RecordedRequest, Snapshot
 from fencepost.web.replay.server import ForkServer
 from tests.web.replays import in_replay
-
-
-def job_for(*endpoints, features=()):
-    recordings = [
-        RecordedRequest(endpoint=name, test="", status=200, orm=OrmName.DJANGO, snapshot=Snapshot({}))
-        for name in endpoints
-    ]
-    return Job(dict(enumerate(recordings)), [Task(tuple(range(len(endpoints))), frozenset(features))])
-
-
-def claim(ledger, endpoint, features):
-    return ledger.claim(Claim(frozenset(features), endpoint))
-
-
-def finish(ledger, endpoint, features, obstacle=None):
-    job, done = job_for(endpoint, features=features), Done()
-    if obstacle:
-        done.fail(job, job.tasks[0], NotExamined(obstacle))
-    ledger.begin_job()
-    ledger.end_job(job, done)
-
-
-def obstacles(results):
-    return {name: list(map(str, endpoint.obstacles)) for name, endpoint in results.endpoints.items()}
-
-
-def test_an_endpoint_is_not_covered_by_a_request_that_was_not_examined():
-    ledger = Ledger()
-    assert claim(ledger, "POST /a", "xy")
-    assert not claim(ledger, "POST /a", "xy")
-    assert not claim(ledger, "GET /b", "x")
-    finish(ledger, "POST /a", "xy", "fails")
-    assert obstacles(ledger.results()) == {"POST /a": ["fails"], "GET /b": [PASSED_OVER]}
-
-    assert claim(ledger, "GET /c", "x")
-    finish(ledger, "GET /c", "x")
-    assert obstacles(ledger.results()) == {"POST /a": ["fails"]}
-
-
-def test_a_failure_releases_only_what_nobody_has_examined_and_not_forever():
-    ledger = Ledger()
-    assert claim(ledger, "GET /a", "x")
-    finish(ledger, "GET /a", "x")
-    for _ in range(MAX_ATTEMPTS):
-        assert claim(ledger, "GET /b", "xy")
-        finish(ledger, "GET /b", "xy", "fails")
-        assert not claim(ledger, "GET /a", "x")
-    assert not claim(ledger, "GET /b", "xy")
+from tests.web.test_backlog import job_for, obstacles
 
 
 @pytest.mark.parametrize(("error", "kind"), [(KeyError(), InternalFailure), (Stalled(), Aborted)])
 def test_a_bug_or_a_timeout_in_the_race_of_a_pair_keeps_the_run_from_passing(error, kind):
-    job, done = job_for("POST /a", "POST /b"), Done()
-    done.fail(job, job.tasks[0], as_obstacle(error))
-    assert list(map(type, done.results.endpoints["POST /a"].obstacles)) == [kind]
+    state = JobState()
+    state.fail(job_for("POST /a", "POST /b"), as_obstacle(error))
+    assert list(map(type, state.results.endpoints["POST /a"].obstacles)) == [kind]
 
 
 def test_a_replay_that_gets_killed_is_aborted():
@@ -93,7 +44,8 @@ def test_the_loss_of_the_server_is_not_blamed_on_a_request(monkeypatch, tmp_path
         monkeypatch.setenv(SERVER_VARIABLE, f"postgresql://user@/postgres?host={tmp_path}")
     ours, theirs = Channel.pair()
     theirs.close()
-    results = Examiner(choose_server(None), tmp_path, Options())._examine(job_for("POST /a"), [ours], None).results
+    (state,) = Examiner(choose_server(None), tmp_path, Options()).examine(job_for("POST /a"), [ours], None)
+    results = state.results
     reason = "has odd rows" if is_reachable else "cannot be replayed without the PostgreSQL server"
     assert obstacles(results) == {"POST /a": [reason]}
     assert bool(results.failures) != is_reachable
@@ -114,8 +66,8 @@ def test_a_pair_that_does_not_race_is_left_to_another_test(monkeypatch, tmp_path
     monkeypatch.setattr(Workspace, "prepare", lambda *_: None)
     monkeypatch.setattr(Examination, "examine_pair", lambda *_: False)
     job = job_for("POST /a", "POST /b")
-    done = Examiner(None, tmp_path, Options())._examine(job, list(Channel.pair()), None)
-    assert (done.unexamined, obstacles(done.results)) == (job.tasks, {})
+    (state,) = Examiner(None, tmp_path, Options()).examine(job, list(Channel.pair()), None)
+    assert (state.is_examined, obstacles(state.results)) == (False, {})
 
 
 def test_replays_that_do_less_than_their_tests(project):

@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from fencepost.web.examination.backlog import NOT_REACHED
 from tests.web.conftest import Project
 
 
@@ -45,6 +46,26 @@ def test_ctrl_c_gives_an_incomplete_report_and_accepts_nothing(counter):
     assert "error: the run stopped early, so this report is incomplete" in outcome.output
     assert (outcome.exit_status, outcome.report["complete"]) == (pytest.ExitCode.INTERRUPTED, False)
     assert not (counter.directory / "ci").exists()
+
+
+def test_endpoints_are_selected_and_a_finding_is_announced_before_the_report(project):
+    patterns = ["--fencepost-only=POST */buy", "--fencepost-only=/typo", "-o", "fencepost_exclude=/right/*"]
+    outcome = project("django_shop").run(*patterns)
+    assert list(outcome.report["endpoints"]) == ["POST /wrong/buy"]
+    assert "excluded: 12 endpoints: POST /right/buy, " in outcome.output
+    assert outcome.report["caveats"] == ["--fencepost-only /typo matches no endpoint that the tests write through"]
+    before, _, _ = outcome.output.partition("= fencepost =")
+    assert before.count("\nso far: if POST /wrong/buy is sent twice at once, an update of shop_product is lost") == 1
+
+
+def test_pytest_does_not_wait_for_a_replay_that_hangs_once_the_time_has_run_out(counter):
+    counter.edit(
+        [("counter.py", "    with Session", "    while os.getpid() != TESTS:\n        pass\n    with Session")]
+    )
+    counter.edit([("counter.py", "import flask\n", "import os\nimport flask\nTESTS = os.getpid()\n")])
+    outcome = counter.run("-k", "counting", "--fencepost-max-time=1")
+    assert outcome.report["errors"] == ["nothing was examined: the time has run out; raise --fencepost-max-time"]
+    assert outcome.report["not_examined"] == {NOT_REACHED: ["POST /count"]}
 
 
 def test_the_status_of_pytest_comes_first(counter):

@@ -34,7 +34,7 @@ class Progress:
 
 
 class Display:
-    """The output of a command. Only the main thread may use it.
+    """The output of a command. Only one thread at a time may use it.
 
     ``rich`` only renders, and this class does the writing. Left to itself, ``rich`` would exit with status 1 on a
     broken pipe, which would mean that a bug was found, and would leave the cursor hidden if the process is killed.
@@ -72,19 +72,20 @@ class Display:
             line.append("; ")
             line.append(f"found {progress.found}", styles.CAUTION)
         if self._has_bar:
-            self._announce_new_bugs(progress)
+            self.announce(progress.headlines)
             self._draw_bar(line, progress.fraction)
         elif time.monotonic() - self._last_progress >= LOG_PROGRESS_INTERVAL_S:
             self._last_progress = time.monotonic()
-            self._announce_new_bugs(progress)
+            self.announce(progress.headlines)
             self.write(line)
 
     def clear_progress(self) -> None:
         """Erase the progress bar, so that other code can print."""
         self._emit("")
 
-    def _announce_new_bugs(self, progress: Progress) -> None:
-        for cause, headline in progress.headlines.items():
+    def announce(self, headlines: Mapping[Hashable, str]) -> None:
+        """Print the headlines of the causes that are new."""
+        for cause, headline in headlines.items():
             if cause not in self._announced:
                 hint = "" if self._announced else f"; {HOW_TO_SEE_MORE}"
                 self._announced.add(cause)

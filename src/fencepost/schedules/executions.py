@@ -134,6 +134,8 @@ class Execution:
     """The first request at which a loop was taken for a wait, so that its further rounds were not interleaved."""
     gaps: dict[Gap, Action] = field(default_factory=dict)
     """Each with the first action that showed it."""
+    is_recalled: bool = False
+    """Whether this is only the record of an earlier execution; see ``recall``."""
 
     @property
     def schedule(self) -> Schedule:

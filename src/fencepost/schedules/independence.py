@@ -48,7 +48,9 @@ class Independence:
         return frozenset(access._replace(region=self._without_volatile_values(access.region)) for access in footprint)
 
     def learn_from(self, execution: Execution) -> None:
-        """Take account of an execution. Repeating one is harmless, as long as it really ran again."""
+        """Take account of an execution that has just run."""
+        if execution.is_recalled:  # its random values would seem to be stable
+            return
         footprints = [step.footprint for step in execution.steps]
         self.learn(footprints)
 

@@ -43,8 +43,6 @@ class Search:
     independence: Independence
     budget: int = field(kw_only=True)
     max_preemptions: int | None = field(default=None, kw_only=True)
-    required_preemptions: int | None = field(default=None, kw_only=True)
-    """The schedules with up to this many preemptions are explored even if that exceeds the budget."""
     each_alone: Execution | None = field(default=None, kw_only=True)
     """If there are two actors that do the same: an execution of one by itself. Mirror images are then left out."""
     coverage: Coverage = field(default_factory=Coverage, init=False)
@@ -65,33 +63,26 @@ class Search:
         run = learning(self.run, self.independence)
         half = (self.budget + 1) // 2
         dpor = Dpor(without_mirror_images(run, self.each_alone) if self.each_alone else run, self.independence)
-        if (yield from self._take(dpor, lambda: self.coverage.schedules >= half)):
+        if (yield from self._take(dpor, half)):
             self.coverage.complete = True
             return
 
         is_symmetric = self.each_alone is not None
         bounding = PreemptionBounding(run, self.independence, self.max_preemptions, symmetric=is_symmetric)
         try:
-            yield from self._take(bounding, lambda: self._may_end(bounding))
+            yield from self._take(bounding, self.budget)
         finally:  # the caller may stop early
             self.coverage.complete = bounding.is_complete
             self.coverage.preemption_bound = None if bounding.is_complete else bounding.completed_bound
 
-    def _may_end(self, bounding: PreemptionBounding) -> bool:
-        if self.coverage.schedules < self.budget:
-            return False
-        if self.required_preemptions is None:
-            return True
-        return bounding.completed_bound is not None and bounding.completed_bound >= self.required_preemptions
-
-    def _take(self, executions: Iterable[Execution], is_enough: Callable[[], bool]) -> Generator[Execution, None, bool]:
-        """Yield executions until there have been enough. Return whether none is left."""
+    def _take(self, executions: Iterable[Execution], limit: int) -> Generator[Execution, None, bool]:
+        """Yield executions until the search has had this many. Return whether none is left."""
         for execution in executions:
             self.coverage.schedules += 1
             self.coverage.polled = self.coverage.polled or execution.polled
             self.coverage.gaps = execution.gaps | self.coverage.gaps
             yield execution
-            if is_enough():
+            if self.coverage.schedules >= limit:
                 return False
         return True
 
@@ -114,10 +105,11 @@ def simplest(
     fails: Callable[[Execution], bool],
     *,
     min_preemptions: int = 0,
+    budget: int = SHRINK_BUDGET,
 ) -> Execution:
     """Return the failing execution with the fewest preemptions, and then with the fewest waits.
 
-    ``fails`` is called right after each candidate has run. The search ends after ``SHRINK_BUDGET`` candidates. If the
+    ``fails`` is called right after each candidate has run. The search ends after ``budget`` candidates. If the
     serial orders are known to pass, ``min_preemptions`` can be 1.
     """
     if complexity(failing) <= (min_preemptions, 0):
@@ -125,7 +117,7 @@ def simplest(
     run = learning(run, independence)
     candidates = PreemptionBounding(run, independence, failing.preemptions, min_preemptions=min_preemptions)
     with contextlib.suppress(HiddenWait):  # the failure stands, although it may not be the simplest
-        for execution in islice(candidates, SHRINK_BUDGET):
+        for execution in islice(candidates, budget):
             if complexity(execution) < complexity(failing) and fails(execution):
                 failing = execution
             if complexity(failing) <= (execution.preemptions, 0):

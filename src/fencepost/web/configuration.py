@@ -1,5 +1,6 @@
 """Reads the options that ``_fencepost_pytest`` declares. Each function raises ``ConfigError`` for an invalid one."""
 
+import math
 from collections.abc import Iterator
 from itertools import pairwise
 
@@ -8,7 +9,7 @@ import pytest
 from fencepost.base.errors import ConfigError
 from fencepost.base.host import usable_cpus
 from fencepost.findings.paths import DEFAULT_RESULTS
-from fencepost.web.options import DEFAULT_BUDGET, Declarations, Options, parse_effects
+from fencepost.web.options import Budget, Declarations, EndpointFilter, Options, parse_effects
 from fencepost.web.reporting.report import ReportOptions
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.settings import add_secret_settings, parse_settings, shown_value
@@ -21,9 +22,15 @@ _FILTERS = ("keyword", "markexpr", "deselect", "lf", "stepwise")
 def options_of(config: pytest.Config) -> Options:
     settings = parse_settings([*config.getini("fencepost_settings"), *config.getoption("fencepost_settings")])
     add_secret_settings(settings)
+    budget = _positive(config, "--fencepost-budget")
     return Options(
         processes=_positive(config, "--fencepost-processes") or usable_cpus(),
-        budget=_positive(config, "--fencepost-budget") or DEFAULT_BUDGET,
+        budget=Budget(budget, budget) if budget else Budget(),
+        max_time_s=_max_time(config),
+        endpoints=EndpointFilter(
+            only=config.getoption("fencepost_only"),
+            excluded=[*config.getini("fencepost_exclude"), *config.getoption("fencepost_exclude")],
+        ),
         settings=settings,
         effects=parse_effects(config.getini("fencepost_effects")),
         declarations=Declarations(
@@ -43,6 +50,7 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         strict=config.getoption("fencepost_strict"),
         verbose=config.getoption("verbose", default=0) > 0,
         settings={name: shown_value(name, value) for name, value in options.settings.items()},
+        endpoints=options.endpoints,
         arguments=list(_arguments_for_rerun(config)),
     )
 
@@ -64,6 +72,13 @@ def _positive(config: pytest.Config, option: str) -> int | None:
     if value is not None and value < 1:
         raise ConfigError(f"{option} must be at least 1")
     return value
+
+
+def _max_time(config: pytest.Config) -> float:
+    seconds: float | None = config.getoption("fencepost_max_time")
+    if seconds is not None and not seconds > 0:
+        raise ConfigError("--fencepost-max-time must be a positive number of seconds")
+    return seconds or math.inf
 
 
 def _arguments_for_rerun(config: pytest.Config) -> Iterator[str]:

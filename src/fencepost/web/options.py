@@ -1,13 +1,23 @@
 """The options that affect how requests are examined."""
 
 import ast
-from collections.abc import Iterable, Mapping, Sequence
+import math
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
 from fencepost.base.errors import ConfigError
+from fencepost.web.records import without_operation
 
-DEFAULT_BUDGET = 24
+
+@dataclass(frozen=True)
+class Budget:
+    """These are counts, so that a run can be repeated. The serial orders are not included."""
+
+    total: int = 12
+    """The most schedules of one race, and the most crash points of one request."""
+    systematic: int = 4
+    """Once each window has had its schedule, the search goes on only until this many have run. It seldom finds more."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,11 +55,37 @@ class Declarations:
 
 
 @dataclass(frozen=True, kw_only=True)
+class EndpointFilter:
+    """Its patterns may have the wildcards of a shell, and may leave out the method and the operation."""
+
+    only: Sequence[str] = ()
+    excluded: Sequence[str] = ()
+
+    def admits(self, endpoint: str) -> bool:
+        is_wanted = not self.only or any(_matches(endpoint, pattern) for pattern in self.only)
+        return is_wanted and not any(_matches(endpoint, pattern) for pattern in self.excluded)
+
+    def unmatched(self, endpoints: Collection[str]) -> list[str]:
+        """Return a caveat for each pattern that was to select endpoints, but matches none of these."""
+        patterns = [pattern for pattern in self.only if not any(_matches(name, pattern) for name in endpoints)]
+        return [f"--fencepost-only {pattern} matches no endpoint that the tests write through" for pattern in patterns]
+
+
+def _matches(endpoint: str, pattern: str) -> bool:
+    """A route may itself have brackets, so a pattern also matches literally."""
+    names = [endpoint, without_operation(endpoint)]
+    names += [name.partition(" ")[2] for name in names]
+    return any(name == pattern or fnmatchcase(name, pattern) for name in names)
+
+
+@dataclass(frozen=True, kw_only=True)
 class Options:
     processes: int = 1
     """How many requests are examined at the same time."""
-    budget: int = DEFAULT_BUDGET
-    """The most schedules of one race. Those with a single preemption are explored in any case."""
+    budget: Budget = field(default_factory=Budget)
+    max_time_s: float = math.inf
+    """How long pytest may wait for the examination, in total."""
+    endpoints: EndpointFilter = field(default_factory=EndpointFilter)
     settings: Mapping[str, object] = field(default_factory=dict)
     """What production has but the tests do not, such as ``ATOMIC_REQUESTS``. It applies only to replays."""
     effects: Mapping[str, object] = field(default_factory=dict)

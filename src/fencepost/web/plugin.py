@@ -23,23 +23,23 @@ def register(config: pytest.Config) -> None:
     try:
         options = options_of(config)
         if worker_input := getattr(config, "workerinput", None):
-            path = worker_input[SOCKET_KEY]
+            recording = RecordingHooks(worker_input[SOCKET_KEY], options)
         else:
-            path = _register_main_process(config, options, resources)
+            recording = _register_main_process(config, options, resources)
     except ConfigError as error:
         raise pytest.UsageError(str(error)) from None
-    recording = resources.enter_context(contextlib.closing(RecordingHooks(path, options)))
+    resources.callback(recording.close)
     config.pluginmanager.register(recording, "fencepost-recording")
 
 
-def _register_main_process(config: pytest.Config, options: Options, resources: contextlib.ExitStack) -> str:
-    """Return the path of the service's socket."""
+def _register_main_process(config: pytest.Config, options: Options, resources: contextlib.ExitStack) -> RecordingHooks:
     report_options = report_options_of(config, options)
     entries = read_entries(report_options.accepted_path)
     path = resources.enter_context(running_service(options))
-    config.pluginmanager.register(ReportingHooks(config, path, report_options, entries), "fencepost-reporting")
+    reporting = ReportingHooks(config, path, report_options, entries)
+    config.pluginmanager.register(reporting, "fencepost-reporting")
     config.pluginmanager.register(_Workers(path), "fencepost-workers")
-    return path
+    return RecordingHooks(path, options, reporting.wait_for_room)
 
 
 class _Workers:

@@ -20,6 +20,8 @@ class Exploration:
     is_complete: bool = True
     preemption_bound: int | None = None
     """If it is not complete: all schedules with up to this many preemptions were explored."""
+    covers_windows: bool = False
+    """Whether a switch was tried between each read and the write that follows it."""
 
 
 class Competition(StrEnum):
@@ -90,10 +92,13 @@ class Results:
     caveats: set[str] = field(default_factory=set)
     """Sentences about the run as a whole, such as how the copy may differ from the production database."""
     unfinished: int = 0
-    """How many tests still had requests to examine when the run was interrupted."""
+    """How many requests, or pairs of them, were not examined to the end when the run was interrupted or out of time."""
+    is_out_of_time: bool = False
     failures: list[str] = field(default_factory=list)
     """Failures of Fencepost itself that concern no single endpoint."""
     has_deselected_tests: bool = False
+    excluded: set[str] = field(default_factory=set)
+    """The endpoints that the user does not want examined. They are not among the others."""
 
     @property
     def is_complete(self) -> bool:
@@ -115,5 +120,7 @@ class Results:
         self.findings += other.findings
         self.caveats |= other.caveats
         self.unfinished += other.unfinished
+        self.is_out_of_time |= other.is_out_of_time
         self.failures += [failure for failure in other.failures if failure not in self.failures]
         self.has_deselected_tests |= other.has_deselected_tests
+        self.excluded |= other.excluded

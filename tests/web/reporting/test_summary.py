@@ -169,7 +169,9 @@ def test_the_summary_counts_the_races_that_were_skipped_and_says_why_on_request(
         (results_of(endpoints={"PUT /a": examined(InternalFailure("has hit a bug"))}), "PUT /a has hit a bug; please"),
         (results_of(endpoints={"PUT /a": examined(Aborted("hangs"))}), "PUT /a hangs; if the machine is overloaded"),
         (results_of(failures=["the service has died"]), "the service has died"),
-        (results_of(unfinished=2), "the run stopped early, so this report is incomplete; the requests of 2 tests"),
+        (results_of(unfinished=2), "the run stopped early, so this report is incomplete; the examination of 2"),
+        (Results(4, unfinished=1, is_out_of_time=True), "nothing was examined: the time has run out"),
+        (Results(4, excluded={"POST /a"}), "nothing was examined: all endpoints that write are excluded"),
     ],
 )
 def test_a_run_that_cannot_tell_has_one_error_and_does_not_pass(results, error):
@@ -191,6 +193,17 @@ def test_an_interrupted_run_does_not_claim_that_a_waiting_request_was_covered():
     assert "was not reached before the run ended: PUT /a" in text
     assert "error[lost-update]" in text
     assert "--fencepost-accept" not in text
+
+
+def test_a_run_that_is_out_of_time_passes_and_says_what_is_left():
+    report = report_of(results_of(unfinished=2, is_out_of_time=True))
+    assert "left:     --fencepost-max-time has run out before the examination of 2 requests" in text_of(report)
+    assert (report.status.exit_status, report.is_complete) == (0, False)
+
+
+def test_a_limit_on_the_time_does_not_hide_that_most_replays_fail():
+    failed = {name: blocked(NotExamined("fails")) for name in ("PUT /a", "PUT /b")}
+    assert report_of(results_of(endpoints=failed, unfinished=2, is_out_of_time=True)).status.exit_status == 2
 
 
 def test_the_command_works_from_the_directory_of_the_run(tmp_path):

@@ -1,6 +1,6 @@
 """Kills a replay after each of its commits and effects, and lets the client try again."""
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Container, Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, CRASHED, ActorPart
@@ -29,24 +29,26 @@ class HarmfulCrash:
 
 
 def explore_crashes(
-    testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun
+    testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun, budget: int
 ) -> tuple[list[HarmfulCrash], Exploration]:
     """``once`` and ``twice`` are serial runs of the request. Return the first crash for each symptom."""
     crashes = 0
     found: dict[Hashable, HarmfulCrash] = {}
+    points = list(crash_points(once))
     with testbed.surviving_obstacle([part]):
-        for steps in crash_points(once):
+        for steps in _spread(points, budget):
             crashing = replace(part, crashes_after=steps)
             crashed = testbed.run(crashing)
             if crashed.outlines != [CRASHED]:
                 continue
-            crash = _retry(crashing, crashed, once, twice)
+            crash = _retry(crashing, crashed, once, twice, known=found)
             if isinstance(crash, Rule):
                 testbed.dismissals[crash] += 1
             elif crash is not None:
-                found.setdefault((crash.harm.symptom, crash.harm.rule), crash)
+                found.setdefault(_kind_of(crash.harm), crash)
             crashes += 1
-    return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete=not testbed.obstacles)
+    is_complete = len(points) <= budget and not testbed.obstacles
+    return list(found.values()), Exploration(Scenario.CRASH, crashes, is_complete)
 
 
 def crash_points(run: RequestRun) -> Iterator[int]:
@@ -74,8 +76,21 @@ def crash_points(run: RequestRun) -> Iterator[int]:
             yield index + 1
 
 
-def _retry(crashing: ActorPart, crashed: RequestRun, once: RequestRun, twice: RequestRun) -> HarmfulCrash | Rule | None:
-    """Return None if the retry leaves a correct outcome."""
+def _spread(points: Sequence[int], count: int) -> Sequence[int]:
+    """Choose at most so many, at even distances. The last one is among them, since it leaves the most behind."""
+    if len(points) <= count:
+        return points
+    return [points[number * len(points) // count - 1] for number in range(1, count + 1)]
+
+
+def _kind_of(harm: Harm) -> Hashable:
+    return harm.symptom, harm.rule
+
+
+def _retry(
+    crashing: ActorPart, crashed: RequestRun, once: RequestRun, twice: RequestRun, known: Container[Hashable]
+) -> HarmfulCrash | Rule | None:
+    """Return None if the retry leaves a correct outcome, or a kind of harm that is known already."""
     testbed = crashed.testbed
     retry = replace(crashing, crashes_after=None)
     method = crashing.replayer.recording.method
@@ -83,6 +98,8 @@ def _retry(crashing: ActorPart, crashed: RequestRun, once: RequestRun, twice: Re
     judgment = judge_crash(runs)
     if not isinstance(judgment, Harm):
         return judgment
+    if _kind_of(judgment) in known:
+        return None
     testbed.learn(runs.retried, testbed.run(crashing, retry))  # a branch that only a retry takes may have random values
 
     if runs.retried.outlines[-1] != once.outlines[0]:

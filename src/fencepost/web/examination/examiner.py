@@ -1,10 +1,10 @@
-"""The process that examines one job after the other."""
+"""The process that runs the stages of jobs, one after the other."""
 
 import contextlib
 import signal
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Generator, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -20,7 +20,7 @@ from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.scenarios import Examination, as_obstacle
 from fencepost.web.examination.workspace import Workspace
-from fencepost.web.jobs import Done, Job
+from fencepost.web.jobs import Abandon, Advance, Job, JobState
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Options
 from fencepost.web.replay import kernel
@@ -38,45 +38,57 @@ class Examiner:
         """Raise ``EOFError`` when the channel is closed."""
         add_secret(self.server.url.password)
         add_secret_settings(self.options.settings)
+        jobs: dict[int, Generator[JobState]] = {}
         with contextlib.closing(Copies(self.server, self.directory)) as copies:
             while True:
-                job, checkpoints = channel.receive_with_attachments()
-                channel.send(self._examine(job, checkpoints, copies))
+                message, checkpoints = channel.receive_with_attachments()
+                state = None
+                if isinstance(message, Advance) and message.job is not None:
+                    jobs[message.number] = self.examine(message.job, checkpoints, copies)
+                if message.number in jobs:
+                    state = None if isinstance(message, Abandon) else next(jobs[message.number])
+                    if state is None or state.is_finished:
+                        jobs.pop(message.number).close()
+                channel.send(state)
 
-    def _examine(self, job: Job, checkpoints: list[Channel], copies: Copies) -> Done:
-        recordings = job.recordings.items()
-        replayers = {key: Replayer(each, channel) for (key, each), channel in zip(recordings, checkpoints, strict=True)}
-        done = Done()
+    def examine(self, job: Job, checkpoints: Sequence[Channel], copies: Copies) -> Generator[JobState]:
+        """Yield after each stage. Closing this ends the checkpoints."""
+        state = JobState()
+        replayers = [Replayer(*each) for each in zip(job.requests, checkpoints, strict=True)]
         with contextlib.ExitStack() as resources:
             scratch = tempfile.mkdtemp(dir=self.directory)
             resources.callback(remove_tree, Path(scratch))  # replays exit without removing their temporary files
-            for replayer in replayers.values():
+            for replayer in replayers:
                 resources.callback(replayer.close)
-            workspace = Workspace(copies, scratch, self.options)
-            for task in job.tasks:
-                try:
-                    if not self._run([replayers[key] for key in task.requests], workspace, done.results):
-                        done.unexamined.append(task)
-                except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
-                    done.fail(job, task, as_obstacle(error))
-        if any(endpoint.obstacles for endpoint in done.results.endpoints.values()):
-            _conceal_secrets(done.results, job)
-            if outage := self._outage():
-                _blame_server(done.results, outage)
-        return done
+            try:
+                for _ in self._stages(replayers, Workspace(copies, scratch, self.options), state):
+                    yield self._presentable(state, job)
+            except Exception as error:  # noqa: BLE001 - whatever goes wrong, the other requests are still examined
+                state.fail(job, as_obstacle(error))
+        state.is_finished = True
+        yield self._presentable(state, job)
 
-    def _run(self, replayers: Sequence[Replayer], workspace: Workspace, results: Results) -> bool:
-        """Return False for a pair that does not race on the rows of this test."""
+    def _stages(self, replayers: Sequence[Replayer], workspace: Workspace, state: JobState) -> Iterator[None]:
         first, *others = replayers
         copy = workspace.copy_for(first)
-        results.caveats.update(copy.caveats, kernel.caveats())
+        state.results.caveats.update(copy.caveats, kernel.caveats())
         for replayer in replayers:
             workspace.prepare(replayer, copy)
-        examination = Examination(copy, self.options, results)
+        examination = Examination(copy, self.options, state.results)
         if others:
-            return examination.examine_pair(first, *others)
-        examination.examine(first)
-        return True
+            state.is_examined = examination.examine_pair(first, *others)
+            return
+        for _ in examination.examine(first):
+            state.is_examined = True
+            yield
+            workspace.copy_for(first)  # another job may have chosen another isolation level
+
+    def _presentable(self, state: JobState, job: Job) -> JobState:
+        if any(endpoint.obstacles for endpoint in state.results.endpoints.values()):
+            _conceal_secrets(state.results, job)
+            if outage := self._outage():
+                _blame_server(state.results, outage)
+        return state
 
     def _outage(self) -> str | None:
         """Return why the server cannot be reached, if so."""
@@ -90,7 +102,7 @@ class Examiner:
 
 def _conceal_secrets(results: Results, job: Job) -> None:
     """An obstacle may quote an error, and that a row."""
-    snapshots = [recording.snapshot for recording in job.recordings.values()]
+    snapshots = [recording.snapshot for recording in job.requests]
     secrets = Secrets((name, *table) for snapshot in snapshots for name, table in snapshot.tables.items())
     for endpoint in results.endpoints.values():
         for obstacle in endpoint.obstacles:

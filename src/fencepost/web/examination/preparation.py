@@ -18,7 +18,15 @@ from fencepost.web.replay.messages import EffectKind
 def testbed_with(copy: Copy, rows: Mapping[str, TableRows], declarations: Declarations) -> Iterator[Testbed]:
     copy.load(rows)
     with copy.database.seed() as seed:
-        yield Testbed(seed, declarations)
+        yield Testbed(seed, rows, declarations)
+
+
+@contextlib.contextmanager
+def resuming(copy: Copy, testbed: Testbed) -> Iterator[None]:
+    """Go on with a testbed whose context has ended, although the copy has had other rows since."""
+    copy.load(testbed.rows)
+    with copy.database.seed() as testbed.seed:
+        yield
 
 
 @contextlib.contextmanager

@@ -1,14 +1,18 @@
 """Explores the schedules of two requests, and keeps the simplest one for each kind of harm."""
 
-from collections.abc import Hashable, Sequence
+import contextlib
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fencepost.races.calibration import Calibration
-from fencepost.races.executor import Executor
-from fencepost.races.observations import mirrored
-from fencepost.races.oracle import SerialOracle
+from fencepost.races.observations import Observation, mirrored
+from fencepost.races.oracle import Order, SerialOracle
 from fencepost.schedules.executions import Execution
-from fencepost.schedules.search import Search, complexity, simplest
+from fencepost.schedules.independence import Independence
+from fencepost.schedules.recall import Recall
+from fencepost.schedules.search import Coverage, Search, complexity, learning, simplest
+from fencepost.schedules.strategies import Chooser
+from fencepost.schedules.windows import find_windows, through_windows
 from fencepost.web.examination.actors import ActorPart
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.answers import usual_answer
@@ -16,6 +20,7 @@ from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.examination.triage.harm import Harm, as_broken, is_broken
 from fencepost.web.examination.triage.races import judge_race
 from fencepost.web.findings import Scenario
+from fencepost.web.options import Budget
 from fencepost.web.records import SESSION_TABLES
 from fencepost.web.results import Exploration
 from fencepost.web.rules import Rule
@@ -31,29 +36,102 @@ class HarmfulRace:
     """If the endpoint is broken, the same three requests without a race."""
 
 
+class _BudgetUsed(Exception):
+    """Ends a search. That cannot count by itself, since it does not know which schedules are only recalled."""
+
+
 class RequestRace:
-    """Use it within ``Testbed.executor`` for the same two parts."""
+    """Creating it runs the serial orders. The testbed must be set for that, and for each call of ``explore``."""
 
-    def __init__(self, testbed: Testbed, parts: Sequence[ActorPart], executor: Executor, scenario: Scenario) -> None:
-        self._testbed = testbed
+    def __init__(
+        self,
+        testbed: Testbed,
+        parts: Sequence[ActorPart],
+        alone: Sequence[RequestRun],
+        scenario: Scenario,
+        budget: Budget,
+    ) -> None:
+        """``alone`` has a run of each request by itself."""
+        self.testbed = testbed
+        self.scenario = scenario
+        self.found: list[HarmfulRace] = []
+        self.is_finished = False
         self._parts = parts
-        self._executor = executor
-        self._scenario = scenario
+        self._budget = budget
         self._is_symmetric = parts[0] == parts[1]
-        self._oracle = SerialOracle(testbed.normalizer, executor.observe_serially, tolerated=())
+        self._independence = Independence()
+        self._oracle = SerialOracle(testbed.normalizer, self._observe_serially, tolerated=())
+        self._recall = Recall()
+        self._schedules = 0
+        """How many have run, apart from the serial orders."""
+        self._confirmed_causes: set[Hashable] = set()
+        self._covers_windows = False
+        self._coverage = Coverage()
+        with self._executing():
+            self.baseline = self._calibrate(alone)
+        self._executions = self._search()
 
-    def calibrate(self, alone: Sequence[RequestRun]) -> Baseline:
-        """Run the serial orders. ``alone`` has a run of each request by itself."""
+    @property
+    def exploration(self) -> Exploration:
+        coverage = Coverage() if self._coverage.gaps else self._coverage
+        return Exploration(
+            self.scenario,
+            runs=self._schedules + len(self._serial_executions),
+            is_complete=coverage.complete,
+            preemption_bound=coverage.preemption_bound,
+            covers_windows=self._covers_windows and not self._coverage.gaps,
+        )
+
+    def explore(self, limit: int | None = None) -> list[HarmfulRace]:
+        """Go on until ``limit`` schedules have run, or else to the end. Return the harm that is new.
+
+        An obstacle ends the search, and is added to those of the testbed.
+        """
+        testbed = self.testbed
+        suspects: dict[Hashable, HarmfulRace] = {}
+        with self._executing():
+            with testbed.surviving_obstacle(self._parts):
+                self._find_suspects(suspects, limit)
+            if testbed.obstacles:
+                self.is_finished = True
+            new = []
+            for race in suspects.values():
+                result: HarmfulRace | Rule = Rule.UNCONFIRMED
+                with testbed.surviving_obstacle(self._parts):
+                    result = self._confirmed(race if testbed.obstacles else self._simplest(race))
+                if isinstance(result, Rule):
+                    testbed.dismissals[result] += 1
+                else:
+                    new.append(result)
+                    self._confirmed_causes.add(race.harm.cause)
+        self.found += new
+        return new
+
+    @contextlib.contextmanager
+    def _executing(self) -> Iterator[None]:
+        with self.testbed.executor(self._parts, independence=self._independence) as self._executor:
+            yield
+
+    def _observe_serially(self, order: Order) -> Observation:
+        return self._executor.observe_serially(order)
+
+    @property
+    def _serial_executions(self) -> list[Execution]:
+        """A mirror image has not run."""
+        serial = self.baseline.serial[:1] if self._is_symmetric else self.baseline.serial
+        return [run.execution for run in serial]
+
+    def _calibrate(self, alone: Sequence[RequestRun]) -> Baseline:
         calibration = Calibration(self._executor)
         calibration.run(symmetric=self._is_symmetric)
         serial = []
         for order, (one, other) in calibration.pairs.items():
             self._oracle.calibrate(order, one, other)
-            serial.append(RequestRun(self._testbed, one))
-            self._testbed.learn(serial[-1], RequestRun(self._testbed, other))
+            serial.append(RequestRun(self.testbed, one))
+            self.testbed.learn(serial[-1], RequestRun(self.testbed, other))
         # Left to itself, the oracle would run each request twice more.
-        first = self._testbed.run(self._parts[0])
-        second = first if self._is_symmetric else self._testbed.run(self._parts[1])
+        first = self.testbed.run(self._parts[0])
+        second = first if self._is_symmetric else self.testbed.run(self._parts[1])
         self._oracle.calibrate((0,), alone[0].observation, first.observation)
         self._oracle.calibrate((1,), mirrored(alone[1].observation), mirrored(second.observation))
         answers = [
@@ -62,47 +140,53 @@ class RequestRace:
         ]
         return Baseline(self._parts[0].replayer.recording.method, alone, serial, answers)
 
-    def explore(self, baseline: Baseline, budget: int) -> tuple[list[HarmfulRace], Exploration]:
-        """An obstacle ends the search, and is added to those of the testbed."""
-        testbed, executor = self._testbed, self._executor
+    def _search(self) -> Iterator[Execution]:
+        """The schedules through the windows go first. Yield each execution right after it has run or was recalled."""
+        for execution in self._serial_executions:
+            self._recall.add(execution)
+        windows = find_windows(self._serial_executions, self._independence, SESSION_TABLES)
         # Two users are no mirror images, even if they take the same steps: one may own a row that both use.
-        each_alone = baseline.alone[0].execution if self._is_symmetric else None
-        search = Search(
-            executor.run, executor.independence, budget=budget, required_preemptions=1, each_alone=each_alone
-        )
-        found: dict[Hashable, HarmfulRace] = {}
-        with testbed.surviving_obstacle(self._parts):
-            for execution in search:
-                race = self._judge_latest(baseline)
-                if isinstance(race, Rule):
-                    testbed.dismissals[race] += 1
-                elif race is not None:
-                    known = found.setdefault(race.harm.cause, race)
-                    if complexity(execution) < complexity(known.run.execution):
-                        found[race.harm.cause] = race
-        coverage = search.coverage
-        if testbed.obstacles or coverage.gaps:
-            exploration = Exploration(self._scenario, coverage.schedules, is_complete=False)
-        else:
-            exploration = Exploration(self._scenario, coverage.schedules, coverage.complete, coverage.preemption_bound)
-        confirmed = []
-        for race in found.values():
-            result: HarmfulRace | Rule = Rule.UNCONFIRMED
-            with testbed.surviving_obstacle(self._parts):
-                result = self._confirmed(race if testbed.obstacles else self._simplest(race))
-            if isinstance(result, Rule):
-                testbed.dismissals[result] += 1
-            else:
-                confirmed.append(result)
-        return confirmed, exploration
+        each_alone = self.baseline.alone[0].execution if self._is_symmetric else None
+        search = Search(self._run, self._independence, budget=self._budget.total, each_alone=each_alone)
+        with contextlib.suppress(_BudgetUsed):
+            yield from through_windows(learning(self._run, self._independence), windows)
+            self._covers_windows = True
+            yield from search
+        self._coverage = replace(search.coverage, gaps=self._coverage.gaps)
 
-    def _judge_latest(self, baseline: Baseline) -> HarmfulRace | Rule | None:
+    def _run(self, choose: Chooser) -> Execution:
+        if known := self._recall.find(choose):
+            return known
+        if self._schedules >= (self._budget.systematic if self._covers_windows else self._budget.total):
+            raise _BudgetUsed
+        execution = self._executor.run(choose)
+        self._schedules += 1
+        self._coverage.gaps |= execution.gaps
+        self._recall.add(execution)
+        return execution
+
+    def _find_suspects(self, suspects: dict[Hashable, HarmfulRace], limit: int | None) -> None:
+        """Keep the simplest schedule for each cause."""
+        for execution in self._executions:
+            race = None if execution.is_recalled else self._judge_latest()
+            if isinstance(race, Rule):
+                self.testbed.dismissals[race] += 1
+            elif race is not None and race.harm.cause not in self._confirmed_causes:
+                known = suspects.setdefault(race.harm.cause, race)
+                if complexity(execution) < complexity(known.run.execution):
+                    suspects[race.harm.cause] = race
+            if limit is not None and self._schedules >= limit:
+                return
+        self.is_finished = True
+
+    def _judge_latest(self) -> HarmfulRace | Rule | None:
         """Return None if a serial order explains the execution."""
-        run = RequestRun(self._testbed, self._executor.latest)
+        baseline = self.baseline
+        run = RequestRun(self.testbed, self._executor.latest)
         # The oracle compares no bodies, so it cannot see that a quiet refusal is missing.
         if self._oracle.verdict(run.observation).problem is None and not baseline.accepts_too_many(run):
             return None
-        judgment = judge_race(run, baseline, self._scenario)
+        judgment = judge_race(run, baseline, self.scenario)
         return HarmfulRace(judgment, run, baseline) if isinstance(judgment, Harm) else judgment
 
     def _simplest(self, race: HarmfulRace) -> HarmfulRace:
@@ -112,29 +196,36 @@ class RequestRace:
 
         def does_same_harm(_execution: Execution) -> bool:
             nonlocal best
-            candidate = self._judge_latest(race.baseline)
+            candidate = self._judge_latest()
             if not isinstance(candidate, HarmfulRace) or candidate.harm.cause != race.harm.cause:
                 return False
             best = candidate
             return True
 
-        simplest(self._executor.run, self._executor.independence, race.run.execution, does_same_harm, min_preemptions=1)
+        simplest(
+            self._executor.run,
+            self._independence,
+            race.run.execution,
+            does_same_harm,
+            min_preemptions=1,
+            budget=self._budget.total,
+        )
         return best
 
     def _confirmed(self, race: HarmfulRace) -> HarmfulRace | Rule:
         """Return the race if it does the same harm again, and with what it does to a later request."""
-        testbed = self._testbed
+        testbed = self.testbed
         schedule = race.run.execution.schedule
         again = testbed.run(*self._parts, schedule=schedule)
         testbed.learn(race.run, again)  # a branch that only a race takes may have random values
-        harm, repeated = (judge_race(run, race.baseline, self._scenario) for run in (race.run, again))
+        harm, repeated = (judge_race(run, race.baseline, self.scenario) for run in (race.run, again))
         if isinstance(harm, Rule):
             return harm
         if isinstance(repeated, Rule) or harm.cause != repeated.cause:
             return Rule.UNCONFIRMED
         if (
             harm.is_only_in_responses
-            and self._scenario is Scenario.DOUBLE_SUBMIT
+            and self.scenario is Scenario.DOUBLE_SUBMIT
             and self._is_guarded_by_session(race.baseline)
         ):
             return Rule.SHARED_SESSION
@@ -144,12 +235,12 @@ class RequestRace:
     def _with_later_request(self, race: HarmfulRace) -> HarmfulRace:
         """Make the first request once more. The endpoint is broken if no serial order explains its response."""
         first, second = self._parts
-        afterwards = self._testbed.run(first, second, first, schedule=race.run.execution.schedule)
+        afterwards = self.testbed.run(first, second, first, schedule=race.run.execution.schedule)
         if not is_broken(afterwards, race.baseline.serial):
             return race
-        references = [self._testbed.run(first, second, first)]
+        references = [self.testbed.run(first, second, first)]
         if not self._is_symmetric:
-            references.append(self._testbed.run(second, first, first))
+            references.append(self.testbed.run(second, first, first))
         if not is_broken(afterwards, references):
             return race
         return replace(race, harm=as_broken(race.harm, race.run), run=afterwards, reference=references[0])
@@ -166,6 +257,6 @@ class RequestRace:
             if tables & changed:
                 return False
             if tables & SESSION_TABLES:  # once A has loaded the session, it is as if each request had its own
-                run = self._testbed.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
+                run = self.testbed.run(*self._parts, schedule=(0,) * (statement.ended + 1) + (1,))
                 return all(baseline.accepted(run))
         return False

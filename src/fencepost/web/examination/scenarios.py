@@ -1,4 +1,8 @@
-"""Takes one request through all scenarios, or races two requests of a test."""
+"""Takes one request through all scenarios, or races two requests of a test.
+
+That is done in stages, between which the examiner turns to other requests. The copy then has other rows, so a stage
+never ends within the context of a testbed.
+"""
 
 import contextlib
 from collections.abc import Iterator, Sequence
@@ -12,18 +16,27 @@ from fencepost.web.examination.changes import ChangeType
 from fencepost.web.examination.copies import Copy
 from fencepost.web.examination.crashes import explore_crashes
 from fencepost.web.examination.explanation import explain_crash, explain_race
-from fencepost.web.examination.preparation import obstacle_of, omission_of, testbed_with, usual_testbed, wrong_types_of
+from fencepost.web.examination.preparation import (
+    obstacle_of,
+    omission_of,
+    resuming,
+    testbed_with,
+    usual_testbed,
+    wrong_types_of,
+)
 from fencepost.web.examination.races import HarmfulRace, RequestRace
 from fencepost.web.examination.replayer import Replayer
 from fencepost.web.examination.rivals.contentions import Contention, UnfitContention, prepared_contention
 from fencepost.web.examination.rivals.worklist import Worklist
 from fencepost.web.examination.testbed import RequestRun, Testbed
-from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.findings import Scenario
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined
 from fencepost.web.options import Options
 from fencepost.web.regression.writer import Participants, Writer
-from fencepost.web.results import Exploration, Results
+from fencepost.web.results import EndpointResult, Exploration, Results
+
+FIRST_SCHEDULES = 3
+"""How many schedules a request gets before the others have had theirs."""
 
 
 class Examination:
@@ -35,22 +48,27 @@ class Examination:
         self._results = results
         self._tests = Writer(copy, options, results)
 
-    def examine(self, replayer: Replayer) -> None:
+    def examine(self, replayer: Replayer) -> Iterator[None]:
+        """Yield between the stages."""
         part = ActorPart(replayer)
+        participants = Participants([part, part], replayer)
+        result = self._result_of(part)
         with usual_testbed(self._copy, part, self._options.declarations) as (testbed, once):
-            columns = {name: table.stored_columns for name, table in testbed.seed.catalog.tables.items()}
-            self._results.caveats.update(testbed.declarations.unmatched(columns))
-            if omission := omission_of(once, part):
-                self._add_obstacle(part, omission)
-            if wrong_types := wrong_types_of(once, self._copy):
-                self._add_obstacle(part, wrong_types)
-            baseline, races = self._race(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT)
-            self._report(races, Scenario.DOUBLE_SUBMIT, Participants([part, part], replayer))
-            self._crash(testbed, part, once, baseline.serial[0])
-        result = self._results.endpoint(replayer.recording.endpoint)
+            self._note_shortcomings(part, once)
+            race = RequestRace(testbed, [part, part], [once, once], Scenario.DOUBLE_SUBMIT, self._options.budget)
+            self._report(self._explore(race, part, FIRST_SCHEDULES), race.scenario, participants)
         result.examined_requests += 1
-        worklist = Worklist(baseline, races)
+        yield
+
+        with resuming(self._copy, testbed):
+            if not race.is_finished:
+                result.explorations.pop()  # that of the first stage
+                self._report(self._explore(race, part), race.scenario, participants)
+            self._crash(testbed, part, once, race.baseline.serial[0])
+
+        worklist = Worklist(race.baseline, race.found)
         for contention in worklist.contentions():
+            yield
             with self._noting_obstacle(part):
                 self._compete(part, contention, worklist)
         result.skips |= worklist.skips
@@ -69,10 +87,22 @@ class Examination:
                     continue
                 if not _may_overwrite(*alone) and not _may_overwrite(*reversed(alone)):
                     return False
-                _, races = self._race(testbed, parts, alone, Scenario.PAIR)
-                self._report(races, Scenario.PAIR, Participants(parts, replayer))
+                race = RequestRace(testbed, parts, alone, Scenario.PAIR, self._options.budget)
+                self._report(self._explore(race, parts[0]), race.scenario, Participants(parts, replayer))
                 return True
         return False
+
+    def _result_of(self, part: ActorPart) -> EndpointResult:
+        return self._results.endpoint(part.replayer.recording.endpoint)
+
+    def _note_shortcomings(self, part: ActorPart, once: RequestRun) -> None:
+        testbed = once.testbed
+        columns = {name: table.stored_columns for name, table in testbed.seed.catalog.tables.items()}
+        self._results.caveats.update(testbed.declarations.unmatched(columns))
+        if omission := omission_of(once, part):
+            self._add_obstacle(part, omission)
+        if wrong_types := wrong_types_of(once, self._copy):
+            self._add_obstacle(part, wrong_types)
 
     @contextlib.contextmanager
     def _noting_obstacle(self, part: ActorPart) -> Iterator[None]:
@@ -83,16 +113,15 @@ class Examination:
             self._add_obstacle(part, as_obstacle(error))
 
     def _add_obstacle(self, part: ActorPart, obstacle: NotExamined) -> None:
-        recording = part.replayer.recording
-        self._results.endpoint(recording.endpoint).add_obstacle(obstacle)
-        self._results.attribute_to(recording.test)
+        self._result_of(part).add_obstacle(obstacle)
+        self._results.attribute_to(part.replayer.recording.test)
 
     def _compete(self, part: ActorPart, contention: Contention, worklist: Worklist) -> None:
         """Let two users make the request, or let there be enough for only one request."""
         try:
             with prepared_contention(self._copy, part, contention) as prepared:
                 if worklist.admits(contention, prepared):
-                    _, races = self._race(*prepared, contention.scenario)
+                    races = self._explore(RequestRace(*prepared, contention.scenario, self._options.budget), part)
                     participants = Participants(prepared.parts, part.replayer, contention)
                     self._report(worklist.record(contention, races), contention.scenario, participants)
         except UnfitContention as reason:
@@ -101,18 +130,13 @@ class Examination:
             if not contention.is_guess:
                 self._add_obstacle(part, NotExamined(f"was not tried with two users, because {reason}"))
 
-    def _race(
-        self, testbed: Testbed, parts: Sequence[ActorPart], alone: Sequence[RequestRun], scenario: Scenario
-    ) -> tuple[Baseline, list[HarmfulRace]]:
-        with testbed.executor(parts) as executor:
-            race = RequestRace(testbed, parts, executor, scenario)
-            baseline = race.calibrate(alone)
-            found, exploration = race.explore(baseline, self._options.budget)
-        self._add_exploration(testbed, parts[0], exploration)
-        return baseline, found
+    def _explore(self, race: RequestRace, part: ActorPart, limit: int | None = None) -> list[HarmfulRace]:
+        found = race.explore(limit)
+        self._add_exploration(race.testbed, part, race.exploration)
+        return found
 
     def _add_exploration(self, testbed: Testbed, part: ActorPart, exploration: Exploration) -> None:
-        result = self._results.endpoint(part.replayer.recording.endpoint)
+        result = self._result_of(part)
         result.explorations.append(exploration)
         result.dismissals += testbed.dismissals
         testbed.dismissals.clear()
@@ -128,7 +152,7 @@ class Examination:
 
     def _crash(self, testbed: Testbed, part: ActorPart, once: RequestRun, twice: RequestRun) -> None:
         recording = part.replayer.recording
-        found, exploration = explore_crashes(testbed, part, once, twice)
+        found, exploration = explore_crashes(testbed, part, once, twice, self._options.budget.total)
         self._add_exploration(testbed, part, exploration)
         self._results.findings += [self._tests.for_crash(explain_crash(each, recording), each) for each in found]
 

@@ -1,11 +1,11 @@
-"""The process that owns the PostgreSQL server and the examiners, and hands each job to one of them.
+"""The process that owns the PostgreSQL server and the examiners, and hands the jobs to those.
 
 It ends, and leaves nothing behind, when the pytest process that has started it says so, or has ended.
 """
 
 import contextlib
+import copy
 import os
-import queue
 import signal
 import socket
 import subprocess
@@ -21,24 +21,22 @@ from fencepost.storage.files.directory import remove_tree
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import Databases, Server, choose_server
 from fencepost.web.channel import Channel
-from fencepost.web.examination.ledger import Ledger
+from fencepost.web.examination.backlog import Backlog, OpenJob
 from fencepost.web.examination.processes import start_module
-from fencepost.web.jobs import AwaitProgress, Claim, Collect, Done, Job
+from fencepost.web.jobs import Abandon, Advance, Await, Claim, Collect, Job, JobState
 from fencepost.web.obstacles import InternalFailure, NotExamined, UnsupportedStack
 from fencepost.web.options import Options
 from fencepost.web.replay.checkpoint import NICENESS
 from fencepost.web.results import Results
 
-MAX_WAITING_JOBS = 8
-"""Each has a fork of the test process, so the tests wait when there are this many."""
+EXAMINER_DIED = "was being examined by a process that has died"
 
 
 class Service:
     def __init__(self, directory: Path, options: Options) -> None:
         self._directory = directory
         self._options = options
-        self._ledger = Ledger()
-        self._jobs: queue.Queue[tuple[Job, list[Channel]]] = queue.Queue(MAX_WAITING_JOBS)
+        self._backlog = Backlog(options)
         self._examiners: list[subprocess.Popen[bytes]] = []
         self._server: Server | None = None
         self._is_stopping = False
@@ -46,8 +44,8 @@ class Service:
 
     @contextlib.contextmanager
     def running(self, listener: socket.socket) -> Iterator[None]:
-        for _ in range(self._options.processes):
-            threading.Thread(target=self._feed_examiner, daemon=True).start()
+        for number in range(self._options.processes):
+            threading.Thread(target=self._feed_examiner, args=(number,), daemon=True).start()
         threading.Thread(target=self._accept_clients, args=(listener,), daemon=True).start()
         try:
             yield
@@ -67,37 +65,35 @@ class Service:
     def _reply(self, message: object, checkpoints: list[Channel]) -> object:
         match message:
             case Claim():
-                return self._ledger.claim(message)
+                return self._backlog.claim(message)
             case Job():
-                self._ledger.begin_job()
-                self._jobs.put((message, checkpoints))
+                self._backlog.add(message, checkpoints)
             case Results():
-                self._ledger.add(message)
-            case AwaitProgress():
-                return self._ledger.await_progress(message.done)
+                self._backlog.add_results(message)
+            case Await():
+                return self._backlog.wait(message)
             case Collect():
-                return self._ledger.results()
+                return self._backlog.results()
         return None
 
-    def _feed_examiner(self) -> None:
+    def _feed_examiner(self, number: int) -> None:
         examiner = None
         while True:
-            job, checkpoints = self._jobs.get()
+            taken = self._backlog.take(number)
             try:
                 examiner = examiner or self._start_examiner()
-                done = examiner.ask(job, checkpoints)
+                state = _next_stage(examiner, taken)
             except ConfigError as error:
-                done = _failure(job, UnsupportedStack(f"cannot be replayed without a PostgreSQL server ({error})"))
+                state = _failure(taken, UnsupportedStack(f"cannot be replayed without a PostgreSQL server ({error})"))
             except (EOFError, OSError):
                 if examiner is not None:
                     examiner.close()
                 examiner = None
-                done = _failure(job, InternalFailure("was being examined by a process that has died"))
+                state = _failure(taken, InternalFailure(EXAMINER_DIED))
             except Exception as error:  # noqa: BLE001 - pytest would wait for this job forever
-                done = _failure(job, InternalFailure.of(error))
-            for checkpoint in checkpoints:
-                checkpoint.close()
-            self._ledger.end_job(job, done)
+                state = _failure(taken, InternalFailure.of(error))
+            taken.close_checkpoints()
+            self._backlog.put_back(taken, state)
 
     def _start_examiner(self) -> Channel:
         """The server and the examiners start only when they are needed."""
@@ -122,11 +118,20 @@ class Service:
                 Databases(self._server).drop_all()
 
 
-def _failure(job: Job, obstacle: NotExamined) -> Done:
-    done = Done()
-    for task in job.tasks:
-        done.fail(job, task, obstacle)
-    return done
+def _next_stage(examiner: Channel, taken: OpenJob) -> JobState:
+    if taken.is_dropped:
+        examiner.ask(Abandon(taken.number))
+        return taken.state
+    message = Advance(taken.number, None if taken.stages else taken.job)
+    state: JobState | None = examiner.ask(message, taken.checkpoints)
+    return state or _failure(taken, InternalFailure(EXAMINER_DIED))  # this is its successor
+
+
+def _failure(taken: OpenJob, obstacle: NotExamined) -> JobState:
+    """Keep what the earlier stages have found. Other threads may be reading their state."""
+    state = copy.deepcopy(taken.state)
+    state.fail(taken.job, obstacle)
+    return state
 
 
 def main() -> None:

@@ -2,7 +2,7 @@
 
 import contextlib
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import Self, cast
@@ -26,7 +26,7 @@ from fencepost.web.examination.changes import Change, Changes, ChangeType, chang
 from fencepost.web.examination.names import is_named_like_log
 from fencepost.web.obstacles import NotExamined
 from fencepost.web.options import Declarations
-from fencepost.web.records import SESSION_TABLES
+from fencepost.web.records import SESSION_TABLES, TableRows
 from fencepost.web.replay.messages import Effect
 from fencepost.web.rules import Rule
 
@@ -34,8 +34,10 @@ from fencepost.web.rules import Rule
 class Testbed:
     """All runs on it begin with the same rows, so what it learns about volatile values holds for all of them."""
 
-    def __init__(self, seed: Seed, declarations: Declarations) -> None:
+    def __init__(self, seed: Seed, rows: Mapping[str, TableRows], declarations: Declarations) -> None:
         self.seed = seed
+        self.rows = rows
+        """What was loaded into the copy."""
         self.declarations = declarations
         self.normalizer = Normalizer(seed)
         self.effect_rules = EffectRules()
@@ -49,9 +51,11 @@ class Testbed:
         """The tables that a request reads before it inserts into them, if it does that at all."""
 
     @contextlib.contextmanager
-    def executor(self, parts: Sequence[ActorPart], invariant: Invariant | None = None) -> Iterator[Executor]:
+    def executor(
+        self, parts: Sequence[ActorPart], invariant: Invariant | None = None, independence: Independence | None = None
+    ) -> Iterator[Executor]:
         """Its methods raise ``NotExamined`` if a replay gives up."""
-        executor = _ReplayExecutor(self.seed, parts, invariant)
+        executor = _ReplayExecutor(self.seed, parts, invariant, independence or Independence())
         try:
             yield executor
         finally:
@@ -178,10 +182,12 @@ def _read_before_inserting(statements: Sequence[Statement]) -> set[str]:
 
 
 class _ReplayExecutor(Executor):
-    def __init__(self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None) -> None:
+    def __init__(
+        self, seed: Seed, parts: Sequence[ActorPart], invariant: Invariant | None, independence: Independence
+    ) -> None:
         self._shared = SharedState()
         self._thread_hosts = [ThreadHost(partial(self._act, part)) for part in parts]
-        super().__init__(seed, self._thread_hosts, Independence(), invariant=invariant)
+        super().__init__(seed, self._thread_hosts, independence, invariant=invariant)
 
     def close(self) -> None:
         for host in self._thread_hosts:

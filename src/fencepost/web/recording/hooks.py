@@ -1,12 +1,13 @@
 """The hooks of each process that runs tests. Whatever happens to the service, the tests keep their own results."""
 
 import contextlib
-from collections.abc import Generator, Sequence
+from collections.abc import Callable, Generator, Sequence
 
 import pytest
 
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
+from fencepost.web.jobs import Await, Goal
 from fencepost.web.options import Options
 from fencepost.web.recording.recorder import Recorder
 from fencepost.web.recording.selection import submit_new
@@ -14,12 +15,16 @@ from fencepost.web.regression.originals import own_node_id
 from fencepost.web.results import Results
 from fencepost.web.settings import ineffective_settings
 
+SILENT_WAIT_S = 60
+
 
 class RecordingHooks:
-    def __init__(self, path: str, options: Options) -> None:
+    def __init__(self, path: str, options: Options, wait_for_room: Callable[[], object] | None = None) -> None:
+        """``wait_for_room`` shows the progress while it waits. By default, this waits in silence."""
         self._path = path
         self._options = options
-        self._recorder = Recorder()
+        self._wait_for_room = wait_for_room or self._wait_in_silence
+        self._recorder = Recorder(options.endpoints)
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
@@ -37,6 +42,7 @@ class RecordingHooks:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
         self._recorder.test = own_node_id(item)
+        self._recorder.is_in_fixture = True
         result = yield
         if self._service is None:
             self._discard_candidates()
@@ -46,6 +52,14 @@ class RecordingHooks:
         except Exception as error:  # noqa: BLE001 - the other tests must still run
             self._give_up(f"the requests of {item.nodeid} and later tests were not examined ({error_text(error)})")
         return result
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self) -> Generator[None, object, object]:
+        self._recorder.is_in_fixture = False
+        try:
+            return (yield)
+        finally:
+            self._recorder.is_in_fixture = True
 
     def pytest_sessionfinish(self) -> None:
         self._discard_candidates()  # of a test that was interrupted
@@ -60,6 +74,12 @@ class RecordingHooks:
             recorder.results.attribute_to(recorder.test)
             service.ask(recorder.results)
             recorder.results = Results()
+        if candidates:
+            self._wait_for_room()
+
+    def _wait_in_silence(self) -> None:
+        while self._service is not None and not self._service.ask(Await(Goal.ROOM, SILENT_WAIT_S)).may_go_on:
+            pass
 
     def _give_up(self, failure: str) -> None:
         """The channel may be in the middle of a message, so this needs a new one."""

@@ -17,6 +17,7 @@ from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import flask, starlette
 from fencepost.web.frameworks.base import IncomingRequest
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, Unsuitable, UnsupportedStack
+from fencepost.web.options import EndpointFilter
 from fencepost.web.orms import django as django_orm
 from fencepost.web.orms import sqlalchemy
 from fencepost.web.orms.base import OrmStatement
@@ -40,15 +41,18 @@ class Candidate:
     """It is worth examining if no earlier request had one of these."""
     updated_tables: set[str]
     checkpoint: Checkpoint
+    is_of_fixture: bool
 
 
 class Recorder:
-    def __init__(self, *, max_alike: int = 1) -> None:
+    def __init__(self, endpoints: EndpointFilter | None = None, *, max_alike: int = 1) -> None:
         """``max_alike`` is how many requests of one test are kept if they have the same features."""
+        self._endpoints = endpoints or EndpointFilter()
         self._max_alike = max_alike
         self.results = Results()
         self.test = ""
         """The node id of the test that is running."""
+        self.is_in_fixture = False
         self._pid = getpid()
         self._lock = threading.Lock()
         self._active: list[RequestTrace] = []
@@ -143,6 +147,10 @@ class Recorder:
     def _keep(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals.update({endpoint, without_operation(endpoint)})
+        if not self._endpoints.admits(endpoint):
+            if trace.writes or _is_meant_to_write(request):
+                self.results.excluded.add(endpoint)
+            return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if _is_meant_to_write(request):
                 self.results.endpoint(endpoint).writes_sessions |= trace.writes_sessions
@@ -183,7 +191,7 @@ class Recorder:
         if not recording.is_get:  # what writes during a GET is mostly a middleware, and the same at every endpoint
             # A request that writes more tables cannot stand in: its coupon, say, may stop the race for the last seat.
             features.add((recording.endpoint, recording.written_tables))
-        return Candidate(recording, frozenset(features), trace.updated_tables, checkpoint)
+        return Candidate(recording, frozenset(features), trace.updated_tables, checkpoint, self.is_in_fixture)
 
 
 def _is_meant_to_write(request: IncomingRequest) -> bool:

@@ -1,37 +1,48 @@
 """Chooses which requests of a test to examine, and hands them over."""
 
+import contextlib
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 
+import psutil
+
 from fencepost.web.channel import Channel
-from fencepost.web.jobs import Claim, Job, Task
+from fencepost.web.jobs import Claim, Features, Job
 from fencepost.web.recording.recorder import Candidate
 
 
 def submit_new(candidates: Sequence[Candidate], service: Channel) -> None:
-    """Submit the requests that do something new, and close all checkpoints. Wait while the service is too busy."""
+    """Submit the requests that do something new, and close all checkpoints."""
     try:
-        tasks = [task for task in _tasks(candidates) if service.ask(_claim(task, candidates))]
-        needed = {index: candidates[index] for task in tasks for index in task.requests}
-        if needed:
-            job = Job({index: candidate.recording for index, candidate in needed.items()}, tasks)
-            service.ask(job, [candidate.checkpoint.channel for candidate in needed.values()])
+        # A request that does more may make a smaller one redundant.
+        for candidate in sorted(candidates, key=lambda each: (each.is_of_fixture, -len(each.features))):
+            if service.ask(Claim(candidate.features, candidate.recording.endpoint)):
+                _submit([candidate], candidate.features, service)
+        for pair in _pairs(candidates):
+            features: Features = frozenset({frozenset(each.recording.endpoint for each in pair)})
+            if service.ask(Claim(features)):
+                _submit(pair, features, service)
     finally:
         for candidate in candidates:
             candidate.checkpoint.close()
 
 
-def _claim(task: Task, candidates: Sequence[Candidate]) -> Claim:
-    first, *others = task.requests
-    return Claim(task.features, None if others else candidates[first].recording.endpoint)
-
-
-def _tasks(candidates: Sequence[Candidate]) -> Iterator[Task]:
-    # A request that does more may make a smaller one redundant.
-    for index in sorted(range(len(candidates)), key=lambda index: -len(candidates[index].features)):
-        yield Task((index,), candidates[index].features)
-    for (first, earlier), (second, later) in combinations(enumerate(candidates), 2):
-        endpoints = frozenset({earlier.recording.endpoint, later.recording.endpoint})
+def _pairs(candidates: Sequence[Candidate]) -> Iterator[tuple[Candidate, Candidate]]:
+    """The later request comes first."""
+    for earlier, later in combinations(candidates, 2):
+        are_different = earlier.recording.endpoint != later.recording.endpoint
         may_overwrite = earlier.updated_tables & later.updated_tables
-        if len(endpoints) == 2 and may_overwrite and not (earlier.recording.is_get or later.recording.is_get):
-            yield Task((second, first), frozenset({endpoints}))
+        if are_different and may_overwrite and not (earlier.recording.is_get or later.recording.is_get):
+            yield later, earlier
+
+
+def _submit(candidates: Sequence[Candidate], features: Features, service: Channel) -> None:
+    job = Job(
+        requests=[candidate.recording for candidate in candidates],
+        features=features,
+        is_of_fixture=any(candidate.is_of_fixture for candidate in candidates),
+        memory_bytes=len(candidates) * psutil.Process().memory_info().rss,
+    )
+    with contextlib.ExitStack() as stack:
+        branches = [stack.enter_context(contextlib.closing(each.checkpoint.branch())) for each in candidates]
+        service.ask(job, branches)

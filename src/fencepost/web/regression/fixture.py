@@ -103,7 +103,7 @@ class ReplayFixture:
         candidate = self._candidate(endpoint, status, ordinal)
         checkpoint = candidate.checkpoint
         if checkpoint not in self._replayers:
-            self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.channel)
+            self._replayers[checkpoint] = Replayer(candidate.recording, checkpoint.branch())
             self._resources.callback(self._replayers[checkpoint].close)
         return ActorPart(self._replayers[checkpoint])
 

@@ -30,24 +30,24 @@ _INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGALRM)
 class Checkpoint:
     """The test process's side of a checkpoint. Call ``close`` in any case.
 
-    Once it is detached, ``channel`` can be passed to an examiner. It then ends when all copies of that are closed.
+    Once it is detached, it can ``branch`` any number of times. The checkpoint itself stays as the test has left it.
     """
 
     def __init__(self, request: IncomingRequest) -> None:
         self._pid = 0
         positions = file_positions()
-        self.channel, theirs = Channel.pair()
+        self._channel, theirs = Channel.pair()
         # An exception from a signal handler would let the fork return into the test.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, _INTERRUPTS)
         try:
             self._pid = _fork_quietly()
             if self._pid == 0:
                 try:
-                    _wait_for_examiner(request, theirs, positions)
+                    _be_checkpoint(request, theirs, positions)
                 finally:
                     _exit(0)  # run no finalizer
         except OSError:
-            self.channel.close()
+            self._channel.close()
             raise
         finally:
             theirs.close()
@@ -56,16 +56,23 @@ class Checkpoint:
     def wait_until_detached(self) -> None:
         """Return once the checkpoint holds no lock and no connection of the test, and is no longer its child."""
         try:
-            self.channel.send(None)
-            if not self.channel.is_ready(DETACH_TIMEOUT_S):
+            self._channel.send(None)
+            if not self._channel.is_ready(DETACH_TIMEOUT_S):
                 raise Aborted("cannot be replayed: the fork of its test hangs, perhaps on a lock of another thread")
-            self.channel.receive()
+            self._channel.receive()
         except (EOFError, OSError):
             raise Aborted("cannot be replayed: the fork of its test has exited") from None
         self._reap()
 
+    def branch(self) -> Channel:
+        """Return a channel to a new fork, for one job. The fork ends when all copies of that channel are closed."""
+        ours, theirs = Channel.pair()
+        with contextlib.closing(theirs), contextlib.suppress(OSError):  # the examiner finds out that it has died
+            self._channel.send(None, [theirs])
+        return ours
+
     def close(self) -> None:
-        self.channel.close()
+        self._channel.close()
         if self._pid:
             for target in (self._pid, -self._pid):  # the group may not exist yet, and the process no longer
                 with contextlib.suppress(ProcessLookupError, PermissionError):  # the latter for zombies on macOS
@@ -83,7 +90,7 @@ def _fork_quietly() -> int:
         return fork()
 
 
-def _wait_for_examiner(request: IncomingRequest, channel: Channel, positions: Mapping[int, int]) -> None:
+def _be_checkpoint(request: IncomingRequest, channel: Channel, positions: Mapping[int, int]) -> None:
     gc.disable()  # a collection would copy every page, and might close a connection of the test
     setsid()
     request_time = time()
@@ -92,9 +99,21 @@ def _wait_for_examiner(request: IncomingRequest, channel: Channel, positions: Ma
     if _fork_quietly() != 0:  # a test that waits for all of its children must not wait for this one
         return
     channel.send(None)
+    channel = _branch(channel)
     _, (lifeline,) = channel.receive_with_attachments()
     tether(lifeline, -getpgrp())
     nice(NICENESS)
     limit_resources()
     signal.pthread_sigmask(signal.SIG_UNBLOCK, _INTERRUPTS)
     ForkServer(request, request_time, channel, inherited).serve()
+
+
+def _branch(channel: Channel) -> Channel:
+    """Fork for each channel that arrives, and return it in that fork. Raise ``EOFError`` when no more will come."""
+    while True:
+        _, (attached,) = channel.receive_with_attachments()
+        if _fork_quietly() == 0:
+            channel.close()
+            setsid()
+            return attached
+        attached.close()

@@ -1,7 +1,7 @@
 """Says how much a run has examined, and why it has not examined the rest."""
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from fencepost.base.text import counted, listed
@@ -69,24 +69,30 @@ def coverage_of(results: Results) -> Coverage:
     )
 
 
-def describe_explorations(explorations: Iterable[Exploration]) -> str:
-    """Return a phrase such as "3 races completely and 1 up to 2 preemptions (57 schedules); 4 crashes"."""
-    depths: Counter[tuple[bool, int]] = Counter()
-    schedules = crashes = 0
-    for exploration in explorations:
-        if exploration.scenario is Scenario.CRASH:
-            crashes += exploration.runs
-        else:
-            schedules += exploration.runs
-            depths[exploration.is_complete, 0 if exploration.is_complete else exploration.preemption_bound or 0] += 1
-    races = [f"{counted(count, 'race')} {_depth(*depth)}" for depth, count in sorted(depths.items(), reverse=True)]
-    return f"{listed(races) or '0 races'} ({counted(schedules, 'schedule')}); {counted(crashes, 'crash point')}"
+def describe_explorations(explorations: Sequence[Exploration]) -> str:
+    """Return a phrase such as "3 races completely and 1 up to 2 preemptions (57 schedules); 4 crash points"."""
+    races = sorted((each for each in explorations if each.scenario is not Scenario.CRASH), key=_depth, reverse=True)
+    crashes = [each for each in explorations if each.scenario is Scenario.CRASH]
+    depths = [f"{counted(count, 'race')} {depth}" for depth, count in Counter(map(_describe_depth, races)).items()]
+    schedules = counted(sum(each.runs for each in races), "schedule")
+    phrase = (
+        f"{listed(depths) or '0 races'} ({schedules}); {counted(sum(each.runs for each in crashes), 'crash point')}"
+    )
+    if partial := sum(not each.is_complete for each in crashes):
+        phrase += f", but not all of {counted(partial, 'request')}"
+    return phrase
 
 
-def _depth(is_complete: bool, preemption_bound: int) -> str:  # noqa: FBT001 - it is data
-    if is_complete:
+def _depth(exploration: Exploration) -> tuple[bool, int, bool]:
+    return exploration.is_complete, exploration.preemption_bound or 0, exploration.covers_windows
+
+
+def _describe_depth(exploration: Exploration) -> str:
+    if exploration.is_complete:
         return "completely"
-    return f"up to {counted(preemption_bound, 'preemption')}" if preemption_bound else "in part"
+    if exploration.preemption_bound:
+        return f"up to {counted(exploration.preemption_bound, 'preemption')}"
+    return "between reads and writes" if exploration.covers_windows else "in part"
 
 
 def by_obstacle(endpoints: Mapping[str, EndpointResult], kind: type[NotExamined] = NotExamined) -> dict[str, list[str]]:

@@ -1,29 +1,27 @@
 """The hooks of the main pytest process, which waits for the examination and reports on it."""
 
 import contextlib
-import time
 from collections.abc import Generator, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import Any
 
 import pytest
 
-from fencepost.base.text import counted, one_line
+from fencepost.base.text import one_line
 from fencepost.findings.accepted import PluginEntry
-from fencepost.findings.display import Display, Progress
 from fencepost.web.channel import Channel
 from fencepost.web.configuration import scope_of
-from fencepost.web.jobs import AwaitProgress, Collect, JobCounts
+from fencepost.web.jobs import Collect, Goal
 from fencepost.web.reporting.annotations import annotations
 from fencepost.web.reporting.django_setup import django_setup_advice
 from fencepost.web.reporting.files import accept_findings, write_results
+from fencepost.web.reporting.monitor import Monitor
 from fencepost.web.reporting.pytest_terminal import amended_last_line, display_for
 from fencepost.web.reporting.report import Report, ReportOptions
 from fencepost.web.reporting.terminal import summary_lines
 from fencepost.web.results import Results
 
-REDRAW_INTERVAL_S = 1
-LOG_INTERVAL_S = 30
 SERVICE_DIED = "the process that examines requests has died, so this report is incomplete; the tests were not affected"
 
 
@@ -36,21 +34,34 @@ class ReportingHooks:
         self._options = options
         self._entries = entries
         self._scope = scope_of(config)
-        self._results = Results()
         self._report: Report | None = None
 
-    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+    def wait_for_room(self) -> None:
+        self._monitor.wait(Goal.ROOM)
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None]:
         if report.when == "call" or not report.passed:
             test = one_line(report.nodeid)
             outcomes = self._scope.outcomes
             outcomes[test] = report.passed and outcomes.get(test, True)  # a test may have subtests
+        with self._monitor.making_way():
+            yield
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self) -> Generator[None, object, object]:
+        result = yield
+        self._monitor.look()
+        return result
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtestloop(self) -> Generator[None, object, object]:
         """If the loop raises, as it does for Ctrl-C and ``-x``, the user does not want to wait."""
-        result = yield
-        with contextlib.suppress(EOFError, OSError):  # the end of the session finds out that the service has died
-            self._await_examination()
+        has_workers = self._config.pluginmanager.has_plugin("dsession")  # of pytest-xdist
+        monitor = self._monitor
+        with monitor.in_background() if has_workers else contextlib.nullcontext():
+            result = yield
+        monitor.wait(Goal.END)
         self._scope.is_finished = True
         return result
 
@@ -78,46 +89,26 @@ class ReportingHooks:
     def _terminal(self) -> Any:
         return self._config.pluginmanager.get_plugin("terminalreporter")
 
-    def _current_report(self) -> Report:
-        return Report(results=self._results, scope=self._scope, options=self._options, entries=self._entries)
-
-    def _await_examination(self) -> None:
+    @cached_property
+    def _monitor(self) -> Monitor:
+        """The terminal is not set up before the tests begin."""
         display = display_for(self._config, self._terminal) if self._terminal is not None else None
-        started = time.monotonic()
-        with contextlib.ExitStack() as stack:
-            service = stack.enter_context(contextlib.closing(Channel.connect(self._path)))
-            if display is not None:
-                stack.callback(display.clear_progress)
-            jobs = service.ask(AwaitProgress(-1))
-            while jobs.done < jobs.total:
-                self._results = service.ask(Collect())  # these are kept even if the service dies
-                service.send(AwaitProgress(jobs.done))
-                if display is not None:
-                    self._show_progress_until_readable(service, display, jobs, started)
-                jobs = service.receive()
+        return Monitor(self._path, display, self._report_on)
 
-    def _show_progress_until_readable(
-        self, service: Channel, display: Display, jobs: JobCounts, started: float
-    ) -> None:
-        failing = self._current_report().failing
-        found = counted(len(failing), "new finding") if failing else ""
-        interval_s = LOG_INTERVAL_S if display.width is None else REDRAW_INTERVAL_S
-        while True:
-            elapsed_s = time.monotonic() - started
-            text = f"fencepost: examined the requests of {jobs.done} of {jobs.total} tests ({elapsed_s:.0f} s)"
-            display.show_progress(Progress(text, jobs.done / jobs.total, found))
-            if service.is_ready(interval_s):
-                return
+    def _report_on(self, results: Results) -> Report:
+        return Report(results=results, scope=self._scope, options=self._options, entries=self._entries)
 
     def _finish(self) -> Report:
         try:
             with contextlib.closing(Channel.connect(self._path)) as service:
-                self._results = service.ask(Collect())
+                results = service.ask(Collect())
         except (EOFError, OSError):
-            self._results.failures.append(SERVICE_DIED)
-        if self._results.has_deselected_tests:
+            results = self._monitor.results
+            results.failures.append(SERVICE_DIED)
+        if results.has_deselected_tests:
             self._scope.has_whole_files = False
-        report = self._current_report()
+        results.caveats.update(self._options.endpoints.unmatched({*results.endpoints, *results.excluded}))
+        report = self._report_on(results)
         if not self._scope.outcomes:
             report = replace(report, setup_advice=django_setup_advice(self._config))
         if self._options.accept:

@@ -41,6 +41,8 @@ def render(report: Report) -> str:
         "endpoints": {one_line(name): _endpoint(endpoint) for name, endpoint in sorted(results.endpoints.items())},
         "not_examined": _reasons(report.coverage.not_examined),
         "partly_examined": _reasons(report.coverage.partly_examined),
+        "excluded": sorted(map(one_line, results.excluded)),
+        "unfinished": results.unfinished,
         "skipped": {each.value: _reasons(report.coverage.skipped.get(each, {})) for each in Competition},
         "caveats": sorted(map(one_line, results.caveats)),
     }
@@ -123,6 +125,7 @@ def _exploration(exploration: Exploration) -> dict[str, Any]:
         "runs": exploration.runs,
         "complete": exploration.is_complete,
         "preemption_bound": exploration.preemption_bound,
+        "covers_windows": exploration.covers_windows,
     }
 
 

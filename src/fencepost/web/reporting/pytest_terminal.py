@@ -17,7 +17,8 @@ class _Stream:
     def __init__(self, config: pytest.Config, reporter: Any) -> None:
         self._writer = config.get_terminal_writer()
         self._is_terminal = bool(reporter.isatty)
-        self._has_written = False
+        self._end_column = 0
+        """Where pytest takes the last text of this stream to have ended."""
 
     def isatty(self) -> bool:
         return self._is_terminal
@@ -25,10 +26,10 @@ class _Stream:
     def write(self, text: str) -> None:
         if not text:
             return
-        if not self._has_written and self._writer.width_of_current_line:  # it has the dots of the last tests
+        if self._writer.width_of_current_line not in (0, self._end_column):  # it has the dots of the last tests
             self._writer.line()
-        self._has_written = True
         self._writer.write(text)
+        self._end_column = self._writer.width_of_current_line
 
     def flush(self) -> None:
         self._writer.flush()

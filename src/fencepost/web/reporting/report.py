@@ -13,6 +13,7 @@ from fencepost.findings.paths import relative_path
 from fencepost.findings.reproducer_files import ReproducerFile
 from fencepost.web.findings import Finding
 from fencepost.web.obstacles import Aborted, InternalFailure, NotExamined, UnsupportedStack, WrongTypes
+from fencepost.web.options import EndpointFilter
 from fencepost.web.reporting.acceptance import Acceptance
 from fencepost.web.reporting.breakdown import Breakdown, count_replayed, find_breakdown
 from fencepost.web.reporting.causes import Cause, Group, find_causes, fold
@@ -49,6 +50,7 @@ class ReportOptions:
     """The production settings, as they may be shown."""
     arguments: Sequence[str] = ()
     """Those on the command line that a rerun needs, too."""
+    endpoints: EndpointFilter = field(default_factory=EndpointFilter)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -110,7 +112,7 @@ class Report:
 
     @cached_property
     def breakdown(self) -> Breakdown | None:
-        if not self.scope.is_finished or self.results.unfinished:
+        if self._was_interrupted:
             return None  # it is not known how the other replays would have gone
         endpoints = self.results.endpoints
         accepted = set(filter(self.acceptance.accepts_endpoint, endpoints)) if self.coverage.examined else set()
@@ -123,7 +125,7 @@ class Report:
         if self.breakdown:
             problems.append(self._describe(self.breakdown))  # a failure, such as a lost server, is the deeper cause
         problems += self.errors
-        if not self.scope.is_finished or self.results.unfinished:
+        if self._was_interrupted:
             problems.append(self._incomplete())
         for obstacle, names in self._further_obstacles(InternalFailure).items():
             problems.append(f"{_subject(names)} {obstacle}; {InternalFailure.remedy}")
@@ -142,6 +144,11 @@ class Report:
         return shlex.join([*command, test])
 
     @property
+    def _was_interrupted(self) -> bool:
+        """A limit on the time does not count. Like the budget, it is the user's choice of how far to look."""
+        return not self.scope.is_finished or (self.results.unfinished > 0 and not self.results.is_out_of_time)
+
+    @property
     def _new(self) -> list[Cause]:
         return [cause for cause in self.causes if not self.acceptance.accepts(cause.worst)]
 
@@ -150,7 +157,7 @@ class Report:
             return f"nothing was examined: {self._why_nothing()}"
         message = "the run stopped early, so this report is incomplete"
         if self.results.unfinished:
-            message += f"; the requests of {counted(self.results.unfinished, 'test')} were still being examined"
+            message += f"; the examination of {counted(self.results.unfinished, 'request')} had not ended"
         return message
 
     def _describe(self, breakdown: Breakdown) -> str:
@@ -190,7 +197,11 @@ class Report:
                 "no test made a request to Django, Flask, FastAPI or Starlette; "
                 "use their test clients, since requests to a live server cannot be replayed"
             )
+        if results.is_out_of_time:
+            return "the time has run out; raise --fencepost-max-time"
         if not any(endpoint.writing_requests for endpoint in results.endpoints.values()):
+            if results.excluded:
+                return "all endpoints that write are excluded"
             return (
                 f"the tests made {counted(results.requests, 'request')}, "
                 "but none wrote to a database through Django's ORM or SQLAlchemy"

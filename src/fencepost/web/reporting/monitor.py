@@ -1,0 +1,114 @@
+"""Follows the examination from the main pytest process: it shows each finding as it comes, and the progress."""
+
+import contextlib
+import threading
+import time
+from collections.abc import Callable, Hashable, Iterator
+
+from fencepost.base.text import counted, one_line
+from fencepost.findings.display import Display, Progress
+from fencepost.findings.layout import describe_location
+from fencepost.web.channel import Channel
+from fencepost.web.jobs import Await, Collect, Goal, Status
+from fencepost.web.reporting.keys import key_of
+from fencepost.web.reporting.report import Report
+from fencepost.web.results import Results
+
+REDRAW_INTERVAL_S = 1.0
+
+
+class Monitor:
+    """If the service has died, the methods do nothing. The end of the session finds that out and reports it."""
+
+    def __init__(self, path: str, display: Display | None, report_on: Callable[[Results], Report]) -> None:
+        self.results = Results()
+        """The latest ones. They are kept even if the service dies."""
+        self._path = path
+        self._display = display
+        self._report_on = report_on
+        self._started = self._last_look = time.monotonic()
+        self._stages = 0
+        self._found = ""
+        self._terminal = threading.RLock()
+
+    def look(self) -> None:
+        """Show what has been found since the last time, unless that was a moment ago."""
+        if abs(time.monotonic() - self._last_look) >= REDRAW_INTERVAL_S:  # the tests may have turned back the clock
+            self._last_look = time.monotonic()
+            self._update(Await(Goal.END, timeout_s=0))
+
+    def wait(self, goal: Goal) -> None:
+        try:
+            while status := self._update(Await(goal, REDRAW_INTERVAL_S)):
+                self._show_progress(status, goal)
+        finally:
+            self._clear_progress()
+
+    @contextlib.contextmanager
+    def in_background(self) -> Iterator[None]:
+        """For a process that runs no tests, and gets no call of a hook while its workers wait for the examination."""
+        is_over = threading.Event()
+
+        def watch() -> None:
+            while not is_over.wait(REDRAW_INTERVAL_S):
+                if status := self._update(Await(Goal.ROOM, timeout_s=0)):
+                    self._show_progress(status, Goal.ROOM)
+
+        thread = threading.Thread(target=watch, name="fencepost monitor", daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            is_over.set()
+            thread.join()
+            self._clear_progress()
+
+    @contextlib.contextmanager
+    def making_way(self) -> Iterator[None]:
+        """Let pytest write to the terminal."""
+        with self._terminal:
+            self._clear_progress()
+            yield
+
+    def _update(self, question: Await) -> Status | None:
+        """Return None if there is no reason to wait."""
+        try:
+            with contextlib.closing(Channel.connect(self._path)) as service:  # Ctrl-C could leave an old one unusable
+                status: Status = service.ask(question)
+                results = service.ask(Collect()) if status.stages != self._stages else None
+        except (EOFError, OSError):
+            return None
+        if results is not None:
+            self._stages = status.stages
+            self.results = results
+            self._announce(self._report_on(results))
+        return None if status.may_go_on else status
+
+    def _announce(self, report: Report) -> None:
+        self._found = counted(len(report.failing), "new finding") if report.failing else ""
+        headlines: dict[Hashable, str] = {}
+        for cause in report.failing:
+            diagnostic = cause.worst.diagnostic
+            place = f" ({describe_location(diagnostic.location)})" if diagnostic.location else ""
+            headlines[key_of(cause.worst, report.scope.root)] = f"{one_line(diagnostic.message)}{place}"
+        if self._display is not None:
+            with self._terminal:
+                self._display.announce(headlines)
+
+    def _show_progress(self, status: Status, goal: Goal) -> None:
+        text = f"fencepost: examined {status.finished} of {counted(status.jobs, 'request')}"
+        if goal is Goal.ROOM:
+            text += " so far"
+        if status.begun > status.finished:
+            text += f", and {status.begun - status.finished} in part"
+        runs = sum(each.runs for endpoint in self.results.endpoints.values() for each in endpoint.explorations)
+        text += f" ({counted(runs, 'run')}, {time.monotonic() - self._started:.0f} s)"
+        fraction = (status.begun + status.finished) / max(2 * status.jobs, 1)
+        if self._display is not None:
+            with self._terminal:
+                self._display.show_progress(Progress(text, fraction, self._found))
+
+    def _clear_progress(self) -> None:
+        if self._display is not None:
+            with self._terminal:
+                self._display.clear_progress()
