@@ -51,6 +51,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="do not examine the endpoints that match this pattern; can be repeated",
     )
     group.addoption(
+        "--fencepost-changed",
+        metavar="REF",
+        help="examine only the requests that run code which differs from this Git revision",
+    )
+    group.addoption(
         "--fencepost-budget",
         type=int,
         metavar="N",
@@ -89,6 +94,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("fencepost_logs", "tables whose rows --fencepost does not compare", type="linelist")
     parser.addini("fencepost_statistics", "columns that --fencepost does not compare, as TABLE.COLUMN", type="linelist")
     parser.addini("fencepost_settings", "production settings for --fencepost, as NAME=VALUE", type="linelist")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """This comes before the project is imported."""
+    arguments = early_config.known_args_namespace
+    if arguments.fencepost and arguments.fencepost_changed is not None and not _platform_problem():
+        from fencepost.web.edits.plugin import start_watching  # noqa: PLC0415 - see above
+
+        start_watching(early_config, arguments.fencepost_changed)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -51,6 +51,7 @@ def report_options_of(config: pytest.Config, options: Options) -> ReportOptions:
         verbose=config.getoption("verbose", default=0) > 0,
         settings={name: shown_value(name, value) for name, value in options.settings.items()},
         endpoints=options.endpoints,
+        revision=config.getoption("fencepost_changed"),
         arguments=list(_arguments_for_rerun(config)),
     )
 

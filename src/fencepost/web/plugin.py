@@ -7,6 +7,7 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.web.configuration import options_of, report_options_of
+from fencepost.web.edits.plugin import WATCH
 from fencepost.web.examination.client import running_service
 from fencepost.web.options import Options
 from fencepost.web.recording.hooks import RecordingHooks
@@ -23,7 +24,7 @@ def register(config: pytest.Config) -> None:
     try:
         options = options_of(config)
         if worker_input := getattr(config, "workerinput", None):
-            recording = RecordingHooks(worker_input[SOCKET_KEY], options)
+            recording = RecordingHooks(worker_input[SOCKET_KEY], options, config.stash.get(WATCH, None))
         else:
             recording = _register_main_process(config, options, resources)
     except ConfigError as error:
@@ -39,7 +40,7 @@ def _register_main_process(config: pytest.Config, options: Options, resources: c
     reporting = ReportingHooks(config, path, report_options, entries)
     config.pluginmanager.register(reporting, "fencepost-reporting")
     config.pluginmanager.register(_Workers(path), "fencepost-workers")
-    return RecordingHooks(path, options, reporting.wait_for_room)
+    return RecordingHooks(path, options, config.stash.get(WATCH, None), reporting.wait_for_room)
 
 
 class _Workers:

@@ -82,6 +82,26 @@ class EndpointResult:
 
 
 @dataclass
+class Edits:
+    """What ``--fencepost-changed`` has seen."""
+
+    functions: set[str] = field(default_factory=set)
+    """Those that differ from the revision, as ``file::function``."""
+    reached: set[str] = field(default_factory=set)
+    """Those of them that a writing request has run."""
+    unaffected: set[str] = field(default_factory=set)
+    """The endpoints with a writing request that has run none."""
+    reasons_for_all: set[str] = field(default_factory=set)
+    """If there are any, requests were examined whatever they ran."""
+
+    def add(self, other: "Edits") -> None:
+        self.functions |= other.functions
+        self.reached |= other.reached
+        self.unaffected |= other.unaffected
+        self.reasons_for_all |= other.reasons_for_all
+
+
+@dataclass
 class Results:
     """Those of one process, of one test, or of the whole run."""
 
@@ -99,6 +119,7 @@ class Results:
     has_deselected_tests: bool = False
     excluded: set[str] = field(default_factory=set)
     """The endpoints that the user does not want examined. They are not among the others."""
+    edits: Edits = field(default_factory=Edits)
 
     @property
     def is_complete(self) -> bool:
@@ -124,3 +145,4 @@ class Results:
         self.failures += [failure for failure in other.failures if failure not in self.failures]
         self.has_deselected_tests |= other.has_deselected_tests
         self.excluded |= other.excluded
+        self.edits.add(other.edits)

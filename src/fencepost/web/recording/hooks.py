@@ -7,6 +7,7 @@ import pytest
 
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
+from fencepost.web.edits.watch import Watch
 from fencepost.web.jobs import Await, Goal
 from fencepost.web.options import Options
 from fencepost.web.recording.recorder import Recorder
@@ -19,12 +20,15 @@ SILENT_WAIT_S = 60
 
 
 class RecordingHooks:
-    def __init__(self, path: str, options: Options, wait_for_room: Callable[[], object] | None = None) -> None:
+    def __init__(
+        self, path: str, options: Options, watch: Watch | None, wait_for_room: Callable[[], object] | None = None
+    ) -> None:
         """``wait_for_room`` shows the progress while it waits. By default, this waits in silence."""
         self._path = path
         self._options = options
+        self._watch = watch
         self._wait_for_room = wait_for_room or self._wait_in_silence
-        self._recorder = Recorder(options.endpoints)
+        self._recorder = Recorder(options.endpoints, watch)
         self._resources = contextlib.ExitStack()
         self._service: Channel | None = None
         with contextlib.suppress(OSError):  # the main process reports a service that has died
@@ -43,6 +47,8 @@ class RecordingHooks:
         """Hand requests over only after their test, and outside of its timeout, since that may have to wait."""
         self._recorder.test = own_node_id(item)
         self._recorder.is_in_fixture = True
+        if self._watch is not None:
+            self._watch.test = item.path.resolve()
         result = yield
         if self._service is None:
             self._discard_candidates()

@@ -13,6 +13,7 @@ from types import ModuleType
 from fencepost.base.private import UnsupportedRelease
 from fencepost.program.imports import when_imported
 from fencepost.races.values import error_text
+from fencepost.web.edits.watch import Watch
 from fencepost.web.frameworks import django as django_requests
 from fencepost.web.frameworks import flask, starlette
 from fencepost.web.frameworks.base import IncomingRequest
@@ -45,9 +46,12 @@ class Candidate:
 
 
 class Recorder:
-    def __init__(self, endpoints: EndpointFilter | None = None, *, max_alike: int = 1) -> None:
+    def __init__(
+        self, endpoints: EndpointFilter | None = None, watch: Watch | None = None, *, max_alike: int = 1
+    ) -> None:
         """``max_alike`` is how many requests of one test are kept if they have the same features."""
         self._endpoints = endpoints or EndpointFilter()
+        self._watch = watch
         self._max_alike = max_alike
         self.results = Results()
         self.test = ""
@@ -101,6 +105,8 @@ class Recorder:
             yield
             return
         trace = RequestTrace()
+        if self._watch is not None:
+            trace.earlier_calls = self._watch.calls.copy()
         checkpoint = self._begin(request, trace)
         self._own_trace.set(trace)
         try:
@@ -147,9 +153,7 @@ class Recorder:
     def _keep(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> bool:
         endpoint = request.endpoint
         self._ordinals.update({endpoint, without_operation(endpoint)})
-        if not self._endpoints.admits(endpoint):
-            if trace.writes or _is_meant_to_write(request):
-                self.results.excluded.add(endpoint)
+        if not self._is_wanted(request, trace):
             return False
         if not trace.writes and not isinstance(trace.obstacle, InternalFailure):
             if _is_meant_to_write(request):
@@ -169,6 +173,28 @@ class Recorder:
             return False
         self._candidates.append(candidate)
         return True
+
+    def _is_wanted(self, request: IncomingRequest, trace: RequestTrace) -> bool:
+        """Return whether the user's options select a request. If they do not, the results say so."""
+        is_listed = bool(trace.writes) or _is_meant_to_write(request)
+        if not self._endpoints.admits(request.endpoint):
+            if is_listed:
+                self.results.excluded.add(request.endpoint)
+            return False
+        watch, edits = self._watch, self.results.edits
+        if watch is None:
+            return True
+        called = watch.calls - trace.earlier_calls
+        edits.functions.update(watch.calls)
+        if trace.writes:
+            edits.reached.update(called)
+        if watch.reason_for_all:
+            edits.reasons_for_all.add(watch.reason_for_all)
+        if called or watch.selects_any_request:
+            return True
+        if trace.writes:
+            edits.unaffected.add(request.endpoint)
+        return False
 
     def _candidate(self, request: IncomingRequest, trace: RequestTrace, checkpoint: Checkpoint | None) -> Candidate:
         if trace.obstacle is not None:

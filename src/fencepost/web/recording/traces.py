@@ -1,5 +1,6 @@
 """What one request of a test has read and written, and the state of the database before its first write."""
 
+from collections import Counter
 from collections.abc import Hashable
 from typing import NamedTuple
 
@@ -28,6 +29,8 @@ class RequestTrace:
         self.orm: OrmName | None = None
         self.snapshot: Snapshot | None = None
         self.obstacle: NotExamined | None = None
+        self.earlier_calls: Counter[str] = Counter()
+        """What ``Watch.calls`` was when the request began."""
         self._uses: set[Use] = set()
         self._databases: set[tuple[OrmName, Hashable]] = set()
         self._dialect = POSTGRES

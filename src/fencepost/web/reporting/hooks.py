@@ -107,6 +107,7 @@ class ReportingHooks:
             results.failures.append(SERVICE_DIED)
         if results.has_deselected_tests:
             self._scope.has_whole_files = False
+        self._scope.has_all_requests = not results.edits.unaffected
         results.caveats.update(self._options.endpoints.unmatched({*results.endpoints, *results.excluded}))
         report = self._report_on(results)
         if not self._scope.outcomes:

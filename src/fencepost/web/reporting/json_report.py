@@ -42,6 +42,7 @@ def render(report: Report) -> str:
         "not_examined": _reasons(report.coverage.not_examined),
         "partly_examined": _reasons(report.coverage.partly_examined),
         "excluded": sorted(map(one_line, results.excluded)),
+        "changed": _edits(report),
         "unfinished": results.unfinished,
         "skipped": {each.value: _reasons(report.coverage.skipped.get(each, {})) for each in Competition},
         "caveats": sorted(map(one_line, results.caveats)),
@@ -97,6 +98,18 @@ def _location(location: Location | None) -> dict[str, Any] | None:
     if location is None:
         return None
     return {"file": relative_path(location.path), "line": location.line, "function": location.function}
+
+
+def _edits(report: Report) -> dict[str, Any] | None:
+    if report.options.revision is None:
+        return None
+    edits = report.results.edits
+    return {
+        "revision": report.options.revision,
+        "reasons_for_all": sorted(edits.reasons_for_all),
+        "unaffected": sorted(map(one_line, edits.unaffected - report.results.endpoints.keys())),
+        "unreached": sorted(edits.functions - edits.reached),
+    }
 
 
 def _key(key: Key) -> dict[str, str]:

@@ -9,9 +9,24 @@ from fencepost.web.reporting.report import Report, abridged
 def limits_of(report: Report) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each row of the summary."""
     results = report.results
+    if report.options.revision is not None:
+        yield "changed", _describe_edits(report)
     if results.excluded:
         names = abridged(sorted(results.excluded), verbose=report.options.verbose)
         yield "excluded", f"{counted(len(results.excluded), 'endpoint')}: {names}"
     if results.is_out_of_time:
         requests = counted(results.unfinished, "request")
         yield "left", f"--fencepost-max-time has run out before the examination of {requests} had ended"
+
+
+def _describe_edits(report: Report) -> str:
+    edits, verbose = report.results.edits, report.options.verbose
+    if edits.reasons_for_all:
+        later = " from then on" if edits.unaffected else ""
+        return f"since {report.options.revision}, {min(edits.reasons_for_all)}, so any request was examined{later}"
+    text = f"only the requests were examined that run code which differs from {report.options.revision}"
+    if unaffected := edits.unaffected - report.results.endpoints.keys():
+        text += f", which leaves out {counted(len(unaffected), 'endpoint')}"
+    if unreached := edits.functions - edits.reached:
+        text += f"; no writing request runs {abridged(sorted(unreached), verbose=verbose)}"
+    return text

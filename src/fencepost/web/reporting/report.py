@@ -51,6 +51,8 @@ class ReportOptions:
     arguments: Sequence[str] = ()
     """Those on the command line that a rerun needs, too."""
     endpoints: EndpointFilter = field(default_factory=EndpointFilter)
+    revision: str | None = None
+    """That of ``--fencepost-changed``."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -131,7 +133,7 @@ class Report:
             problems.append(f"{_subject(names)} {obstacle}; {InternalFailure.remedy}")
         problems += self._unaccepted(UnsupportedStack, "to let the run pass without it, use --fencepost-accept")
         problems += self._unaccepted(Aborted, _ADVICE_AFTER_ABORT)
-        if not self.coverage.examined and not problems:
+        if not self.coverage.examined and not problems and not self._is_unaffected:
             problems.append(f"nothing was examined: {self._why_nothing()}")
         return problems
 
@@ -142,6 +144,12 @@ class Report:
         if not finding.is_harmful:
             command.append("--fencepost-strict" if self.options.strict else "-v")
         return shlex.join([*command, test])
+
+    @property
+    def _is_unaffected(self) -> bool:
+        """Whether there were requests that write, but none of them ran changed code."""
+        endpoints = self.results.endpoints.values()
+        return bool(self.results.edits.unaffected) and not any(each.writing_requests for each in endpoints)
 
     @property
     def _was_interrupted(self) -> bool:

@@ -13,11 +13,15 @@ class Scope:
     has_all_files: bool = False
     has_whole_files: bool = False
     """Whether each file that was collected has contributed all of its tests."""
+    has_all_requests: bool = True
+    """False if ``--fencepost-changed`` has left some out."""
     is_finished: bool = True
     """False after Ctrl-C, ``-x`` or an error during collection."""
 
     def covers(self, test: str) -> bool:
         """Return whether the test has passed, or else is gone, and the tests that may have replaced it have run."""
+        if not self.has_all_requests:
+            return False
         if test in self.outcomes:
             return self.outcomes[test]
         file, _, _ = test.partition("::")
