@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import importlib
 import smtplib
+import socket
 import sys
 import types
 from email.message import EmailMessage
@@ -92,6 +93,36 @@ def test_smtplib_needs_no_server(listener):
 
     assert calls(replayed(send)) == [(MAIL, "send mail(to=['b@x'])", ""), (MAIL, "send mail(to=['c@x'])", "")]
     assert is_untouched(listener)
+
+
+@pytest.mark.parametrize("name", ["SMTP", "SMTP_SSL", "LMTP"])
+def test_a_mail_is_seen_whichever_commands_send_it(name, listener):
+    def send():
+        client = type("Client", (getattr(smtplib, name),), {})()
+        assert client.connect(*listener.getsockname())[0] == 220
+        client.ehlo()
+        assert client.has_extn("starttls")
+        assert [client.docmd(line)[0] for line in ("AUTH LOGIN", "YQ==", "Yg==")] == [334, 334, 235]
+        client.mail("a@x")
+        client.rcpt("withdrawn@x")
+        client.rset()
+        client.mail("a@x")
+        client.rcpt("Bea <b@x>")
+        client.docmd("rcpt", "to: c@x")
+        assert client.data("a line\n.\nRCPT TO:<d@x>")[0] == 250
+        assert client.quit()[0] == 221
+
+    assert calls(replayed(send)) == [(MAIL, "send mail(to=['b@x', 'c@x'])", "")]
+    assert is_untouched(listener)
+
+
+def test_a_connection_to_a_mail_server_that_is_open_already_is_not_used():
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        client = smtplib.SMTP(local_hostname="localhost")
+        client.sock = ours
+        assert calls(replayed(lambda: client.sendmail("a@x", "b@x", ""))) == [(MAIL, "send mail(to=['b@x'])", "")]
+        assert is_untouched(theirs)
 
 
 def test_celery_tasks_are_neither_run_nor_published():

@@ -2,20 +2,15 @@
 
 import functools
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 from fencepost.web.replay.effects.reporter import Reporter, on_import, replace_method
+from fencepost.web.replay.effects.smtp import Send, stub_smtplib
 from fencepost.web.replay.messages import EffectKind
 
 DATABASE_QUEUES = frozenset({"django_mail_admin", "django_yubin", "mailer", "mailqueue", "post_office"})
 """These packages store mail in the database of the application, so a rollback takes it back."""
-
-_SMTP_REPLIES = {"connect": 220, "helo": 250, "ehlo": 250, "starttls": 220, "login": 235, "noop": 250, "rset": 250}
-_SMTP_GOODBYE = 221
-
-Send = Callable[[Iterable[object]], None]
-"""Reports one mail to these recipients."""
 
 
 def stub(reporter: Reporter) -> None:
@@ -26,7 +21,7 @@ def stub(reporter: Reporter) -> None:
     on_import("flask_mailman.backends.base", functools.partial(_stub_backends, send))  # a port of Django's
     on_import("flask_mail", functools.partial(_stub_flask_mail, send))
     on_import("fastapi_mail.fastmail", functools.partial(_stub_fastapi_mail, send))
-    on_import("smtplib", functools.partial(_stub_smtplib, send))
+    on_import("smtplib", functools.partial(stub_smtplib, send))
 
 
 def _stub_backends(send: Send, module: Any) -> None:
@@ -67,17 +62,3 @@ def _stub_fastapi_mail(send: Send, module: Any) -> None:
             send([*each.recipients, *each.cc, *each.bcc])
 
     replace_method(module.FastMail, "send_message", send_message)
-
-
-def _stub_smtplib(send: Send, smtplib: Any) -> None:
-    def replying(code: int) -> Callable[..., tuple[int, bytes]]:
-        return lambda *_, **__: (code, b"")
-
-    def sendmail(_client: object, from_addr: str, to_addrs: Any, *_: object, **__: object) -> dict[str, object]:  # noqa: ARG001 - it may be passed by name
-        send([to_addrs] if isinstance(to_addrs, str) else to_addrs)
-        return {}
-
-    for name, code in _SMTP_REPLIES.items():
-        replace_method(smtplib.SMTP, name, replying(code))
-    replace_method(smtplib.SMTP, "docmd", replying(_SMTP_GOODBYE))  # only QUIT is left to use it
-    replace_method(smtplib.SMTP, "sendmail", sendmail)
