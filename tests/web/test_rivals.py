@@ -102,6 +102,20 @@ def test_a_twin_gets_what_is_personal_but_not_what_is_for_sale_or_exclusive():
     assert make_twin(SHOP, usage, ADA, evidently_owns(SHOP, usage)).originals == {ADA, SESSION, TOKEN}
 
 
+def test_names_are_swapped_before_ids_and_neither_if_a_plain_column_has_them():
+    tables = TABLES | {"notes": table("notes", "id email writer_id")}
+
+    def swapped(*inserted):
+        rows = rows_of(tables, [ADA, CART])
+        usage = usage_of("SELECT * FROM carts WHERE owner_id = 1", tables=tables, inserted=inserted)
+        swaps = make_twin(rows, usage, ADA, presumably_owns(usage)).swaps
+        return [swap.columns & {"logins.email", "logins.id", "carts.owner_id"} for swap in swaps]
+
+    assert swapped(row("notes", 1, None, 7)) == [{"logins.email"}, {"logins.email", "logins.id", "carts.owner_id"}]
+    assert swapped(row("notes", 1, "ada@example.com", 7)) == [{"logins.id", "carts.owner_id"}]
+    assert swapped(row("notes", 1, None, 1)) == [{"logins.email"}]
+
+
 def test_a_twin_that_saves_a_shared_row_does_not_become_its_seller():
     def translates_seller(**changes):
         usage = usage_of(READ_PRODUCT, **changes)

@@ -6,7 +6,8 @@ from uuid import UUID
 import pytest
 
 from fencepost.storage.sql.queries.parameters import parameter_columns
-from fencepost.web.translation import Translator
+from fencepost.web.orms.result_columns import result_columns
+from fencepost.web.translation import Swap, Translator
 
 pytestmark = pytest.mark.unit
 
@@ -61,6 +62,26 @@ def translated(sql, parameters):
 )
 def test_a_value_is_translated_by_its_column(sql, parameters, expected):
     assert repr(translated(sql, parameters)) == repr(expected)  # also compares the types
+
+
+@pytest.mark.parametrize(
+    ("sql", "names", "row", "expected"),
+    [
+        ("SELECT c.id, c.user_id, users.id FROM carts c, users WHERE a = %s", "id user_id id", (2, 2, 1), (2, 1, 2)),
+        ("SELECT x.a AS b, x.n FROM (SELECT id AS a, 2 AS n FROM users LIMIT %(n)s) x", "b n", (2, 2), (1, 2)),
+        ("SELECT * FROM carts WHERE size = $1", "size user_id", (2, 2), (2, 1)),
+        ("(SELECT id FROM users) UNION (SELECT id FROM users)", "id", (2,), (1,)),
+        ("UPDATE carts SET size = 2 RETURNING carts.size, carts.user_id", "size user_id", (2, 2), (2, 1)),
+        ("INSERT INTO carts (size) VALUES (2) RETURNING user_id", "user_id", (2,), (1,)),
+        ("SELECT count(id), email FROM users", "count email", (2, "ada@example.com"), (2, "ada@example.com")),
+        ("SELECT FROM WHERE )", "id", (2,), (2,)),
+    ],
+)
+def test_a_swap_exchanges_the_two_users_in_results(sql, names, row, expected):
+    swap = Swap(TRANSLATION, {column: TRANSLATION[column] for column in ("users.id", "carts.user_id")})
+    translator = Translator(swap, parameter_columns)
+    assert translator.row(row, lambda: result_columns(sql, names.split())) == expected
+    assert translator.parameters("SELECT 1 FROM users WHERE id IN (%s, %s)", (1, 2)) == (2, 1)
 
 
 def test_a_statement_without_any_value_of_the_user_is_not_parsed():

@@ -60,9 +60,9 @@ def test_sqlalchemy_users_compete_or_the_report_says_why_not(project):
         ("POST /wrong/buy", "accepted-twice", "shows", "two users with shows.capacity set to 1"),
         ("POST /wrong/rush", "lost-update", "shows", None),
     ]
-    for endpoint in ("POST /right/book", "POST /right/buy/<uuid:user_id>"):
+    for endpoint in ("POST /right/book", "POST /right/buy/<uuid:user_id>", "POST /right/host/<uuid:user_id>"):
         assert "two_users" in scenarios(outcome, endpoint)
-    assert outcome.obstacles("POST /right/host/<uuid:user_id>") == [
+    assert outcome.obstacles("POST /right/adopt") == [
         "was not tried with two users, because a copy of the test's user gets the response 403 instead of 200"
     ]
-    assert "6 passed" in outcome.output
+    assert "7 passed" in outcome.output

@@ -2,9 +2,14 @@
 
 The twin sends the very same request, so no cookie or token has to be forged. Where a statement looks for the session,
 the token or the id of the test's user, it is given that of the twin. The application then loads the twin by itself.
+
+That fails if the application compares what it has loaded with what the request carries, such as a stamp in a signed
+token or an id in a form. A ``Swap`` therefore exchanges the values of the two users, in parameters and in results
+alike. The twin then takes itself for the test's user, and that user for someone else, so it gains no rights. But a key
+outside of the database, as for a lock in a cache, is then the same for both, which is why a swap is the second choice.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 from uuid import UUID
 
@@ -15,10 +20,21 @@ ParameterColumns = Mapping[int | str, Sequence[str]]
 """For the position or the name of a parameter, the ``table.column`` that it may belong to."""
 
 
+class Swap(dict[str, Mapping[str, str]]):
+    """A ``Translation`` that works both ways for some of its columns."""
+
+    def __init__(self, translation: Translation, swapped: Translation) -> None:
+        super().__init__(translation)
+        self.columns = frozenset(swapped)
+        for column, values in swapped.items():
+            self[column] = {**values, **{twin: original for original, twin in values.items()}}
+
+
 class Translator:
     def __init__(self, translation: Translation, describe: Callable[[str], ParameterColumns]) -> None:
         self._translation = translation
         self._describe = describe
+        self.swapped_columns: Collection[str] = translation.columns if isinstance(translation, Swap) else ()
         self._originals = {original for values in translation.values() for original in values}
 
     def parameters(self, sql: str, parameters: Any) -> Any:
@@ -39,6 +55,13 @@ class Translator:
             if text is not None and (twin := self._translation.get(column, {}).get(text)):
                 return twin if isinstance(value, str) else _like(value, twin)
         return value
+
+    def row(self, row: Sequence[object], describe: Callable[[], Sequence[Sequence[str]]]) -> Sequence[object]:
+        """Return a row of a result as the twin sees it. ``describe`` returns the columns behind each value."""
+        if not any(map(self._may_change, row)):
+            return row
+        swapped = [[column for column in columns if column in self.swapped_columns] for columns in describe()]
+        return tuple(map(self.value, swapped, row))
 
     def _translated(self, sql: str, parameters: dict[Any, object]) -> dict[Any, object]:
         if not any(map(self._may_change, parameters.values())):

@@ -90,10 +90,23 @@ def wrong_rush():
 
 @flask_app.post("/right/host/<uuid:user_id>")
 def right_host(user_id):
-    """It compares the id in the URL with that of the user whom it has loaded, so no twin can call it."""
+    """It compares the id in the URL with that of the user whom it has loaded, so the twin needs a swap."""
     with Session() as session:
         user = session.scalars(select(User).filter_by(email=flask.request.authorization.token)).one()
         if user.id != user_id:
+            return "", 403
+        session.get_one(Show, 1).host_id = user.id
+        session.commit()
+    return ""
+
+
+@flask_app.post("/right/adopt")
+def right_adopt():
+    """It compares a value that the database derives from the user, so no twin can call it."""
+    with Session() as session:
+        token = flask.request.authorization.token
+        user, shouted = session.execute(select(User, func.upper(User.email)).filter_by(email=token)).one()
+        if shouted != token.upper():
             return "", 403
         session.get_one(Show, 1).host_id = user.id
         session.commit()

@@ -10,10 +10,10 @@ from typing import TypeVar
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
 from fencepost.storage.database import GENERATED_IDS
-from fencepost.storage.sql.catalog import Comparison, UniqueKey
+from fencepost.storage.sql.catalog import Comparison, ForeignKey, UniqueKey
 from fencepost.web.examination.rivals.rows import RowGraph, Usage, is_spelled
 from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
-from fencepost.web.translation import Translation
+from fencepost.web.translation import Swap, Translation
 
 NodeT = TypeVar("NodeT")
 
@@ -29,6 +29,8 @@ class Twin:
     """The rows of the test's user. All others are shared."""
     copies: Sequence[TableRow]
     translation: Translation
+    swaps: Sequence[Swap] = ()
+    """To try in this order, if the application refuses the twin."""
 
     def contended_tables(self, rows: RowGraph, usage: Usage) -> set[str]:
         """Return the tables in which one of the two users would read what the other one writes."""
@@ -78,11 +80,83 @@ def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) ->
                 continue
             if renewable := _renewable_column(rows, row.table, unique):
                 keys.renew(row, renewable)
-    keys.spread()
-    copies = [TableRow(row.table, keys.translated(row)) for row in originals]
+    complete = _spread(rows, keys.translation)
+    copies = [_translated(rows, row, complete) for row in originals]
     kept = set(_kept_references(rows, usage, user, follows))
-    translation = {column: values for column, values in keys.translation.items() if column not in kept}
-    return Twin(user, frozenset(originals), copies, translation)
+    translation = {column: values for column, values in complete.items() if column not in kept}
+    swaps = [Swap(translation, swapped) for swapped in _swappable(rows, usage, complete)]
+    return Twin(user, frozenset(originals), copies, translation, swaps)
+
+
+def _translated(rows: RowGraph, row: TableRow, translation: Translation) -> TableRow:
+    values = (
+        None if value is None else translation.get(f"{row.table}.{column}", {}).get(value, value)
+        for column, value in rows.cells(row).items()
+    )
+    return TableRow(row.table, tuple(values))
+
+
+def _swappable(rows: RowGraph, usage: Usage, translation: Translation) -> Iterator[Translation]:
+    """Yield the columns that can be swapped: first the stamps and the names, and then the ids, too."""
+    cells = _untranslated_cells(rows, usage, translation)
+    references = {f"{table}.{column}" for table in rows.tables for column in rows.references(table)}
+    own = {
+        column: values
+        for column, values in translation.items()
+        if column not in references and not any(_is_among(value, cells) for value in values)
+    }
+    with_references = _spread(rows, own)
+    ids = {f"{key.parent}.{column}" for _, key in _foreign_keys(rows) for column in key.parent_columns}
+    names = {column: values for column, values in own.items() if column not in ids}
+    if names:
+        yield names
+    if with_references != names:
+        yield with_references
+
+
+def _untranslated_cells(rows: RowGraph, usage: Usage, translation: Translation) -> set[tuple[str, str]]:
+    """Return each column and value that the request may read, write or look for without a translation.
+
+    If one of them stands for the user, a swap would give it to the twin, too.
+    """
+    regions = [region for region in usage.regions if region.name in rows.tables]
+    seen = [*usage.written, *(row for region in set(regions) for row in rows.within(region))]
+    cells = {(row.table, column, value) for row in seen for column, value in rows.cells(row).items()}
+    cells |= {(region.name, column, text.strip("'")) for region in regions for column, text in region.where}
+    references = {table: rows.references(table) for table in rows.tables}
+    return {
+        (column, value)
+        for table, column, value in cells
+        if value and f"{table}.{column}" not in translation and column not in references[table]
+    }
+
+
+def _is_among(value: str, cells: Iterable[tuple[str, str]]) -> bool:
+    """A number occurs anywhere by chance, so it counts only in a column that is named like a reference."""
+    return any(is_spelled(value, text) and (column.endswith("_id") or not value.isdecimal()) for column, text in cells)
+
+
+def _foreign_keys(rows: RowGraph) -> list[tuple[str, ForeignKey]]:
+    return [(name, key) for name, table in rows.tables.items() for key in table.foreign_keys]
+
+
+def _spread(rows: RowGraph, translation: Translation) -> Translation:
+    """Translate each foreign key like the column that it refers to, which may itself be a foreign key."""
+    links = [
+        (f"{table}.{column}", f"{key.parent}.{parent_column}")
+        for table, key in _foreign_keys(rows)
+        for column, parent_column in zip(key.columns, key.parent_columns, strict=True)
+    ]
+    result = dict(translation)
+    is_growing = True
+    while is_growing:
+        is_growing = False
+        for child, parent in links:
+            inherited, own = result.get(parent, {}), result.get(child, {})
+            if inherited.keys() - own.keys():
+                result[child] = {**inherited, **own}
+                is_growing = True
+    return result
 
 
 def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Iterator[str]:
@@ -196,29 +270,6 @@ class _Keys:
     def differs(self, row: TableRow, columns: Collection[str]) -> bool:
         cells = self._rows.cells(row)
         return any(cells.get(column) in self.translation.get(f"{row.table}.{column}", {}) for column in columns)
-
-    def spread(self) -> None:
-        """Translate each foreign key like the column that it refers to, which may itself be a foreign key."""
-        links = [
-            (f"{name}.{column}", f"{key.parent}.{parent_column}")
-            for name, table in self._rows.tables.items()
-            for key in table.foreign_keys
-            for column, parent_column in zip(key.columns, key.parent_columns, strict=True)
-        ]
-        is_growing = True
-        while is_growing:
-            is_growing = False
-            for child, parent in links:
-                inherited, own = self.translation.get(parent, {}), self.translation.get(child, {})
-                if inherited.keys() - own.keys():
-                    self.translation[child] = inherited | own
-                    is_growing = True
-
-    def translated(self, row: TableRow) -> tuple[str | None, ...]:
-        return tuple(
-            None if value is None else self.translation.get(f"{row.table}.{column}", {}).get(value, value)
-            for column, value in self._rows.cells(row).items()
-        )
 
     def _candidates(self, table: str, name: str, value: str) -> Iterator[str]:
         column = self._rows.tables[table].column(name)
