@@ -25,7 +25,7 @@ from fencepost.web.options import Options
 from fencepost.web.orms.alembic import NOT_MIGRATED, alembic_caveats
 from fencepost.web.orms.sqlalchemy_tables import declarations_for
 from fencepost.web.recording.snapshots import take_snapshot
-from fencepost.web.schemas.base import THE_COPY, Declarations, TableName
+from fencepost.web.schemas.base import THE_COPY, Declarations, TableName, missing_extension
 
 
 @pytest.fixture(scope="module")
@@ -365,6 +365,23 @@ def test_a_type_of_the_test_database_is_created_or_else_reported(server, source,
         copy = copy_of(take_snapshot(connection.connection, "postgresql"))
     assert copy.query("INSERT INTO offer VALUES ((3, 'paid')) RETURNING (price).amount") == [(3,)]
     assert copy.wrong_types == {"shift": "shift.hours (span)"}
+
+
+def test_the_extensions_of_the_test_database_are_created_or_else_reported(server, source, copy_of):
+    with engine_for(server, source).connect() as connection:
+        connection.exec_driver_sql("""
+            CREATE EXTENSION "uuid-ossp"; CREATE TABLE badge (id uuid DEFAULT uuid_generate_v4());
+            CREATE EXTENSION isn; UPDATE pg_extension SET extname = 'no_such_one' WHERE extname = 'isn'""")
+        copy = copy_of(take_snapshot(connection.connection, "postgresql"))
+    assert copy.query("INSERT INTO badge DEFAULT VALUES RETURNING uuid_extract_version(id)") == [(4,)]
+    assert [caveat for caveat in copy.caveats if "extension" in caveat] == [missing_extension("no_such_one")]
+
+
+def test_a_default_of_the_models_may_need_an_extension(copy_of):
+    column = TableName("public", "visitor"), "code"
+    declarations = Declarations(column_types={column: "UUID"}, column_defaults={column: "uuid_generate_v4()"})
+    copy = copy_of(sqlite_snapshot("CREATE TABLE visitor (code CHAR(32))"), lambda _address: declarations)
+    assert copy.query("INSERT INTO visitor DEFAULT VALUES RETURNING uuid_extract_version(code)") == [(4,)]
 
 
 def test_the_types_of_sqlite_never_stand_in_for_those_of_the_models(copy_of):

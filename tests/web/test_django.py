@@ -33,6 +33,16 @@ def test_the_index_of_a_migration_is_carried_over_if_that_fails_on_postgres(proj
     assert "because the migrations fail on PostgreSQL" in caveat
 
 
+def test_the_migrations_continue_without_an_extension_and_what_needs_it(project, monkeypatch):
+    monkeypatch.setenv("EXTENSIONS", "1")
+    outcome = project("django_migrations").run("-k", "join")
+    assert outcome.examined == {"POST /join"}
+    assert outcome.symptoms() == {}
+    extension, statement = sorted(outcome.report["caveats"])
+    assert "lacks the extension no_such_one; set FENCEPOST_DATABASE" in extension
+    assert "function partition_by_time() does not exist" in statement
+
+
 def test_without_migrations_the_index_is_missing_and_the_output_says_so(project):
     outcome = project("django_migrations").run("-k", "join", "--no-migrations")
     assert outcome.symptoms() == {"POST /join": {"broken-from-then-on"}}

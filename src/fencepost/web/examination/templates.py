@@ -10,13 +10,25 @@ from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.connection import Client, literal
 from fencepost.storage.sql.quoting import identifier
 from fencepost.web.obstacles import Mismatch
-from fencepost.web.schemas.base import THE_COPY, Declarations, Definition, Schema, SqliteSchema, TableName, table_keys
+from fencepost.web.schemas.base import (
+    THE_COPY,
+    Declarations,
+    Definition,
+    Schema,
+    SqliteSchema,
+    TableName,
+    missing_extension,
+    table_keys,
+)
 from fencepost.web.schemas.sqlite_to_postgres import special_types, translate
 
 # ruff: noqa: S608 - all names and values are quoted
 
 _DEFINITIONS_PER_TRANSACTION = 100
 """The server has room for only so many locks."""
+
+_FUNCTION_EXTENSIONS = ("pgcrypto", "uuid-ossp")
+"""A default or a query may call their functions, which a test on SQLite defines for itself."""
 
 # Returns why the statements have failed, or null. Only the last one counts as done if its object exists already.
 _DEFINE = """
@@ -64,20 +76,25 @@ def complete_schema(client: Client, schema: Schema, declarations: Declarations) 
     client.query(_DEFINE)
     if isinstance(schema, SqliteSchema):
         types = special_types(schema, declarations)
-        _create_extensions(client, types.values())
+        _create_extensions(client, types.values(), () if declarations.has_migrated else _FUNCTION_EXTENSIONS)
         failures = list(_define(client, translate(schema, declarations, _columns(client))))
         _lift_length_limits(client)
     else:
         types = dict(schema.special_types)
         failures = list(_define(client, schema.definitions))
     _require_columns(client, schema)
-    caveats = [*declarations.caveats, *(f"{THE_COPY} lacks {failure}" for failure in failures)]
-    return Shortcomings(caveats, _wrong_types(client, schema, types))
+    caveats = dict.fromkeys([*declarations.caveats, *map(_caveat_for, failures)])
+    return Shortcomings(list(caveats), _wrong_types(client, schema, types))
 
 
-def _create_extensions(client: Client, types: Iterable[str]) -> None:
+def _caveat_for(failure: str) -> str:
+    extension = re.match(r"the extension (\S+)", failure)
+    return missing_extension(extension[1]) if extension else f"{THE_COPY} lacks {failure}"
+
+
+def _create_extensions(client: Client, types: Iterable[str], others: Iterable[str]) -> None:
     """Only a migration would do so. Most extensions have the name of their type, as citext, hstore and vector do."""
-    names = {word for each in types for word in re.findall(r"\w+", each.lower())}
+    names = {word for each in types for word in re.findall(r"\w+", each.lower())}.union(others)
     available = {name for (name,) in client.query("SELECT name::text FROM pg_available_extensions")}
     statements = [f"CREATE EXTENSION {identifier(name)} CASCADE" for name in sorted(names & available)]
     list(_define(client, [Definition("", (statement,)) for statement in statements]))

@@ -9,6 +9,7 @@ import pytest
 from fencepost.races.values import error_text
 from fencepost.web.instances import active_patchers
 from fencepost.web.orms import django_private
+from fencepost.web.orms.django_extensions import Extensions
 from fencepost.web.orms.django_modules import django_module
 from fencepost.web.records import Snapshot
 from fencepost.web.schemas.base import THE_COPY, Declarations, Schema, TableName, table_keys
@@ -22,7 +23,9 @@ def create_tables(connection: Any, snapshot: Snapshot, migration_failure: str) -
     models = django_module("apps").apps.get_models(include_auto_created=True, include_swapped=True)
     _undo_overrides()
     _undo_mocks()
-    declarations = _start_over(connection, migration_failure) if migration_failure else _migrate(connection)
+    declarations = (
+        _start_over(connection, migration_failure) if migration_failure else _migrate(connection, snapshot.schema)
+    )
     missing = snapshot.tables.keys() - set(connection.introspection.table_names())
     if missing:
         by_table = _models_by_table(models, missing)
@@ -52,7 +55,16 @@ def _undo_mocks() -> None:
                 patcher.__exit__(None, None, None)
 
 
-def _migrate(connection: Any) -> Declarations:
+def _migrate(connection: Any, schema: Schema) -> Declarations:
+    extensions = Extensions(connection)
+    with connection.execute_wrapper(extensions):
+        extensions.create_those_of(schema)
+        declarations = _run_migrations(connection)
+    declarations.caveats += extensions.caveats
+    return declarations
+
+
+def _run_migrations(connection: Any) -> Declarations:
     command = django_module("core.management.commands.migrate").Command()  # pytest-django and projects replace it
     try:
         django_module("core.management").call_command(

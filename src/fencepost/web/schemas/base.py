@@ -11,6 +11,11 @@ THE_COPY = "the PostgreSQL copy of the database"
 """What a caveat calls it."""
 
 
+def missing_extension(name: str) -> str:
+    """Return the caveat for an extension that the server does not have."""
+    return f"{THE_COPY} lacks the extension {name}; set FENCEPOST_DATABASE to a server that has it"
+
+
 class TableName(NamedTuple):
     schema: str
     name: str
