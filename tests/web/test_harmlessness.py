@@ -25,11 +25,17 @@ from tests.web.replays import in_replay
 def test_sensitive_tests_pass_and_harmful_views_are_not_examined(project):
     outcome = project("django_hazards").run("test_visits.py")
     assert "9 passed" in outcome.output
-    assert outcome.examined == {"POST /visit", "POST /upload", "POST /claim_with_add", "POST /claim_with_get_and_set"}
+    assert outcome.examined == {
+        "POST /visit",
+        "POST /upload",
+        "POST /export",
+        "POST /claim_with_add",
+        "POST /claim_with_get_and_set",
+    }
     assert outcome.symptoms() == {"POST /claim_with_get_and_set": {"accepted-twice"}}
     export = outcome.directory / "visits" / "export.csv"
-    assert export.read_text() == "once\n"
-    assert outcome.obstacles("POST /export")[0].startswith(f"writes the file {export} (visits/views.py:")
+    assert export.read_text() == "once\nunbuffered\n"
+    assert outcome.obstacles("POST /export_unbuffered")[0].startswith(f"writes the file {export} (visits/views.py:")
     assert "help: a replay is stopped before it writes a file" in outcome.output
     assert outcome.obstacles("POST /announce")[0].startswith("uses a connection to 127.0.0.1:")
 

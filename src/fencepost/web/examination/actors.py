@@ -71,6 +71,8 @@ class SharedState:
     started: float = field(default_factory=time.monotonic)
     cache: dict[CacheKey, CacheEntry] = field(default_factory=dict)
     """The entries that have changed."""
+    has_replays: bool = False
+    """Until it has, the files are those that an earlier execution has left."""
 
 
 class Relay:
@@ -98,6 +100,9 @@ class Relay:
 
     def _relay(self) -> HttpResponse | None:
         part = self._part
+        if not self._shared.has_replays:
+            self._shared.has_replays = True
+            part.replayer.discard_written_files()
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
         with part.replayer.replay(elapsed_s, part.translation) as channel:
             while True:

@@ -2,11 +2,14 @@
 
 import contextlib
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Any, cast
 
+from fencepost.storage.files.directory import remove_tree
 from fencepost.web.channel import Channel
 from fencepost.web.obstacles import Aborted, Blocked, NotExamined
 from fencepost.web.records import RecordedRequest
+from fencepost.web.replay.files.overlay import execution_directory
 from fencepost.web.replay.messages import CreateTables, Executing, Prepare, ReplaySetup, StartReplay
 from fencepost.web.replay.warmup import Loadable
 from fencepost.web.schemas.base import Declarations
@@ -62,6 +65,11 @@ class Replayer:
             self._setup = setup
         elif setup != self._setup:
             raise NotExamined("has a test that changes the database schema between its requests")
+
+    def discard_written_files(self) -> None:
+        """Undo what replays have written, including those of other requests in the same workspace."""
+        assert self._setup is not None  # only a prepared checkpoint has replays
+        remove_tree(Path(execution_directory(self._setup.scratch)))
 
     def replay(self, elapsed_s: float, translation: Translation) -> contextlib.AbstractContextManager[Channel]:
         """Start a replay, and return the channel to it."""

@@ -1,12 +1,12 @@
 """Stops a replay before it writes a file, starts or signals a process, or connects to anything but the copy.
 
 This guards against mistakes, not against malice. An audit hook sees what Python code is about to do, and can say
-exactly what that is. Behind it, ``kernel`` stops what a C extension does by itself.
+exactly what that is. Behind it, ``kernel`` stops what a C extension does by itself. In front of it, ``files`` redirects
+most writes to a private copy.
 """
 
 import _posixsubprocess
 import contextlib
-import functools
 import os
 import posix
 import sys
@@ -14,6 +14,7 @@ import tempfile
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
 
+from fencepost.program.file_patch import ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.program.postgres_connect import Destination, intercept_connects
 from fencepost.web.instances import instances_of
@@ -21,7 +22,7 @@ from fencepost.web.orms.base import Address
 from fencepost.web.replay import kernel
 from fencepost.web.replay.descriptors import address_text
 
-_WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
+WRITING_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
 # For each event, the position of each path among its arguments, and that of the path's `dir_fd`.
 _CONTENT_EVENTS: dict[str, Sequence[tuple[int, int | None]]] = {
@@ -39,7 +40,6 @@ _ENTRY_EVENTS: dict[str, Sequence[tuple[int, int | None]]] = {  # these change a
     "os.rename": [(0, 2), (1, 3)],
     "os.rmdir": [(0, 1)],
     "os.symlink": [(1, 2)],
-    "shutil.rmtree": [(0, 1)],
 }
 _PROGRAM_EVENTS = frozenset({"subprocess.Popen", "os.system", "os.exec", "os.posix_spawn"})
 _LOOKUP_EVENTS = frozenset({"socket.gethostbyname", "socket.gethostbyaddr", "socket.getnameinfo"})
@@ -80,13 +80,7 @@ class Sandbox:
 
     def _complete_audit_events(self) -> None:
         """The event of ``os.open`` lacks its ``dir_fd``, and ``multiprocessing`` starts a process without any."""
-        open_descriptor = os.open
-
-        @functools.wraps(open_descriptor)
-        def open_by_full_path(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
-            return open_descriptor(_joined(dir_fd, path), flags, mode)
-
-        if open_descriptor is posix.open:
+        if os.open is posix.open:
             os.open = open_by_full_path
         _posixsubprocess.fork_exec = lambda *_: self._block("starts a process")
 
@@ -101,8 +95,8 @@ class Sandbox:
 
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event == "open":
-            if arguments[2] & _WRITING_FLAGS and not isinstance(arguments[0], int):
-                self._check_file(os.path.realpath(os.fsdecode(arguments[0])))
+            if arguments[2] & WRITING_FLAGS and not isinstance(arguments[0], int):
+                self._check_file(_real_path(os.fsdecode(arguments[0])))
         elif event in _CONTENT_EVENTS or event in _ENTRY_EVENTS:
             self._check_file_event(event, arguments)
         elif event in ("fcntl.flock", "fcntl.lockf"):
@@ -117,18 +111,18 @@ class Sandbox:
     def _check_file_event(self, event: str, arguments: Sequence[Any]) -> None:
         for path_index, directory_index in _CONTENT_EVENTS.get(event) or _ENTRY_EVENTS[event]:
             path = _joined(None if directory_index is None else arguments[directory_index], arguments[path_index])
-            if event == "os.mkdir" and os.path.isdir(path):  # as in `makedirs(exist_ok=True)`
+            if event == "os.mkdir" and _is_real_directory(path):  # as in `makedirs(exist_ok=True)`
                 continue
             if event in _ENTRY_EVENTS:
                 parent, name = os.path.split(path.rstrip("/"))
-                self._check_file(os.path.normpath(os.path.join(os.path.realpath(parent), name)))
+                self._check_file(os.path.normpath(os.path.join(_real_path(parent), name)))
             else:
-                self._check_file(os.path.realpath(path))
+                self._check_file(_real_path(path))
 
     def _check_sqlite(self, database: str) -> None:
         path, _, options = database.removeprefix("file:").partition("?")
         if path not in ("", ":memory:") and "mode=memory" not in options:
-            self._check_file(os.path.realpath(path), "opens the SQLite database in")
+            self._check_file(_real_path(path), "opens the SQLite database in")
 
     def _check_file(self, real_path: str, verb: str = "writes") -> None:
         if real_path != os.devnull and not f"{real_path}/".startswith((f"{self._scratch}/", "/memfd:")):
@@ -142,7 +136,7 @@ class Sandbox:
         elif event in _SENDING_EVENTS and arguments[1] not in (None, self._address.socket_path):
             self._block(f"connects to {address_text(arguments[1])}")
         elif event == "socket.bind" and isinstance(arguments[1], str):
-            self._check_file(os.path.realpath(arguments[1].replace("\0", "@")))
+            self._check_file(_real_path(arguments[1].replace("\0", "@")))
 
     def _check_process_event(self, event: str, arguments: Sequence[Any]) -> None:
         if event in _PROGRAM_EVENTS:
@@ -152,6 +146,21 @@ class Sandbox:
             self._block("starts a process")
         elif event == "os.killpg" or (event == "os.kill" and arguments[1] and arguments[0] != posix.getpid()):
             self._block("sends a signal to another process")
+
+
+def open_by_full_path(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
+    return posix.open(_joined(dir_fd, path), flags, mode)
+
+
+def _real_path(path: str) -> str:
+    """What counts is where the kernel would go, and not what the private copy of the files has there."""
+    with ignoring_files():
+        return os.path.realpath(path)
+
+
+def _is_real_directory(path: str) -> bool:
+    with ignoring_files():
+        return os.path.isdir(path)
 
 
 def _joined(directory: int | None, path: Any) -> str:

@@ -32,6 +32,8 @@ from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.clock import real_date_classes, start_clock
 from fencepost.web.replay.descriptors import Inherited, detach_descriptors, file_positions
 from fencepost.web.replay.effects import report_effects
+from fencepost.web.replay.files.overlay import Overlay
+from fencepost.web.replay.files.patches import FilePatches
 from fencepost.web.replay.hashes import remember_hashes
 from fencepost.web.replay.limits import tether
 from fencepost.web.replay.link import Link
@@ -61,6 +63,8 @@ class ForkServer:
     _orm: Redirection
     _orm_name: OrmName
     _production: Production
+    _overlay: Overlay
+    _file_patches: FilePatches
 
     def __init__(
         self, request: IncomingRequest, request_time: float, channel: Channel, inherited: Sequence[Inherited]
@@ -138,13 +142,20 @@ class ForkServer:
         self._redirect(setup, lambda stack: link.ask(Executing(stack)))
         report_effects(link, setup.effects)
         share_caches(link, self._request_time)
-        time.sleep = like_builtin(lambda _seconds: link.ask(Sleeping()))
+        self._overlay = Overlay(setup.scratch)
+        self._file_patches = FilePatches(self._overlay, link)
+        time.sleep = like_builtin(self._sleep)
         remember_hashes()
         warmup.load_django_routes()
+
+    def _sleep(self, _seconds: float) -> None:
+        self._file_patches.note_sleep()
+        self._link.ask(Sleeping())
 
     def _replay(self, message: StartReplay) -> Responded | NotExamined:
         watch = warmup.Watch()
         start_clock(self._request_time, message.elapsed_s)
+        self._overlay.begin()
         try:
             with self._as_user(message.translation):
                 response = self._serve_request()
@@ -152,6 +163,8 @@ class ForkServer:
             return obstacle
         except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
             response = server_error(error)
+        if lost := self._file_patches.file_lost_by(response.error):
+            return NotExamined(f"needs the file {lost}, which its test has removed or replaced since the request")
         return Responded(response, watch.loaded())
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:

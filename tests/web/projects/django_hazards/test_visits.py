@@ -57,6 +57,7 @@ def test_with_overlapping_requests() -> None:
 def test_that_writes_a_file(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir("visits")
     client.post("/export")
+    client.post("/export_unbuffered")
 
 
 def test_with_an_open_connection(client: Client) -> None:

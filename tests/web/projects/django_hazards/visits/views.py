@@ -1,4 +1,5 @@
 import contextlib
+import io
 import socket
 import tempfile
 import threading
@@ -37,6 +38,12 @@ def export(request: HttpRequest) -> HttpResponse:
     return visit(request)
 
 
+def export_unbuffered(request: HttpRequest) -> HttpResponse:
+    with contextlib.suppress(Exception), io.FileIO("export.csv", "a") as file:
+        file.write(b"unbuffered\n")
+    return visit(request)
+
+
 def announce(request: HttpRequest) -> HttpResponse:
     with contextlib.suppress(Exception):
         peers[0].sendall(b"once")
@@ -67,5 +74,5 @@ def hang(request: HttpRequest) -> HttpResponse:
 
 urlpatterns = [
     path(view.__name__, view)
-    for view in (visit, upload, meet, export, announce, claim_with_get_and_set, claim_with_add, hang)
+    for view in (visit, upload, meet, export, export_unbuffered, announce, claim_with_get_and_set, claim_with_add, hang)
 ]
