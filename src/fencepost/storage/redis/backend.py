@@ -3,13 +3,13 @@
 import os
 import socket
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Protocol
 
 from fencepost.program.resp import RedisCommand, data_commands, encode_commands, split_commands
 from fencepost.schedules.actor import Actor, Backend, current_actor
 from fencepost.schedules.executions import Response
-from fencepost.schedules.footprints import OPAQUE
+from fencepost.schedules.footprints import OPAQUE, Access
 from fencepost.storage.guard.addresses import ServerURL
 from fencepost.storage.redis.blocking import BlockingCommand, blocking_command, may_block
 from fencepost.storage.redis.connection import AdminConnection
@@ -38,7 +38,7 @@ class RedisBackend(Backend):
     def __init__(self, url: ServerURL, server_time: ServerTime) -> None:
         self._url = url
         self._server_time = server_time
-        self._table = CommandTable(self._admin)
+        self.table = CommandTable(self._admin)
         self._sessions: weakref.WeakKeyDictionary[socket.socket, RedisSession] = weakref.WeakKeyDictionary()
         self._admin_by_process: dict[int, AdminConnection] = {}
         self._was_listening = False
@@ -58,10 +58,10 @@ class RedisBackend(Backend):
             return False
 
         if not commands:  # inline commands, which are not parsed
-            actor.touch([OPAQUE])
+            self.touch(actor, [OPAQUE])
             execute_packet(connection, packet, None, self._admin())
         elif visible := data_commands(packet):
-            with actor.step(describe_commands(visible)):
+            with actor.step(self.describe(visible)):
                 announce()
                 self._execute_with_waits(actor, connection, commands)
                 actor.respond(Response())
@@ -69,10 +69,18 @@ class RedisBackend(Backend):
             self._execute(actor, connection, commands)
         return True
 
+    def describe(self, commands: list[RedisCommand]) -> str:
+        """Return the text of a step. A subclass may show less."""
+        return describe_commands(commands)
+
+    def touch(self, actor: Actor, accesses: Iterable[Access]) -> None:
+        """Add to the footprint of a step. A subclass may keep it apart from those of another storage."""
+        actor.touch(accesses)
+
     def catch_up(self, actor: Actor, *, finished: bool) -> None:  # noqa: ARG002 - part of the protocol
         """Assume that an actor with a subscription has looked for messages, which can be about any key."""
         if self._was_listening or self._is_listening():
-            actor.touch([OPAQUE])
+            self.touch(actor, [OPAQUE])
 
     def resume(self, actor: Actor) -> None:  # noqa: ARG002 - part of the protocol
         self._was_listening = self._is_listening()
@@ -88,7 +96,7 @@ class RedisBackend(Backend):
             if may_block(command):
                 self._execute(actor, connection, batch)
                 batch = []
-                if not session.in_transaction and (blocking := blocking_command(command, self._table.keys(command))):
+                if not session.in_transaction and (blocking := blocking_command(command, self.table.keys(command))):
                     batch.append(self._wait(actor, session, blocking))
                     continue
             batch.append(command)
@@ -100,7 +108,7 @@ class RedisBackend(Backend):
         while True:
             self._server_time.freeze()
             admin.execute("SELECT", session.database)
-            actor.touch(key_accesses(blocking.keys, writes=False))
+            self.touch(actor, key_accesses(blocking.keys, writes=False))
             if blocking.is_ready(admin):
                 return blocking.when_ready()
             if not actor.wait_for_lock(can_time_out=blocking.can_time_out):
@@ -122,9 +130,9 @@ class RedisBackend(Backend):
         count = len(commands) if is_countable else None
         responses = execute_packet(connection, encode_commands(*commands), count, self._admin())
         for index, effect in enumerate(effects):
-            accesses = {access for command in effect for access in self._table.accesses(command)}
+            accesses = {access for command in effect for access in self.table.accesses(command)}
             has_failed = bool(responses) and has_changed_nothing(commands[index], responses[index])
-            actor.touch(as_reads(accesses) if has_failed else accesses)
+            self.touch(actor, as_reads(accesses) if has_failed else accesses)
 
     def _admin(self) -> AdminConnection:
         """Return a connection of this process. A fork cannot share its parent's."""

@@ -50,6 +50,10 @@ class AdminConnection:
         self._reader.close()
         self._socket.close()
 
+    def duplicate_socket(self) -> socket.socket:
+        """Return a socket that keeps this connection and its state after ``close``."""
+        return self._socket.dup()
+
     def execute(self, *words: object) -> Any:
         """Send one command, and return its result."""
         (result,) = self.pipeline(words)

@@ -1,8 +1,10 @@
 """Lets a replay take part in a schedule. Its statements become steps in the proxy, and everything else does here."""
 
+import contextlib
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from http import HTTPStatus
 from typing import assert_never
 
 from fencepost.program.call_sites import CallStack
@@ -10,6 +12,7 @@ from fencepost.schedules.actor import Actor, current_actor
 from fencepost.schedules.executions import Response
 from fencepost.schedules.footprints import Access, Region, Space
 from fencepost.storage.sql.queries.parameters import parameter_columns
+from fencepost.web.examination.redis_relay import RedisRelay, SharedKeys, is_timeout_set_by_library
 from fencepost.web.examination.replayer import Replayer, receive
 from fencepost.web.records import HttpResponse
 from fencepost.web.replay.messages import (
@@ -21,6 +24,7 @@ from fencepost.web.replay.messages import (
     Effect,
     EffectKind,
     Executing,
+    RedisPacket,
     Responded,
     Sleeping,
     Translating,
@@ -29,9 +33,15 @@ from fencepost.web.translation import Translation
 
 CRASHED = "crashed"
 CACHED_FOR_GOOD = "cached for good"
-"""Marks a step that has added an entry to the cache which never expires, as a lock without a timeout is."""
+"""Marks a step that has set a cache entry or a Redis key which never expires, as a lock without a timeout is."""
+MAX_POLLS = 600
+"""A replay that sleeps this often while it waits for a lock in a cache or in Redis is ended, as a gateway would do.
+
+The scheduler lets it get this far only if no other replay can release the lock. For redis-py's lock, it is a minute.
+"""
 
 _CACHE = "(cache)"
+_TIMED_OUT = HttpResponse(HTTPStatus.GATEWAY_TIMEOUT.value, error="waits for a lock that is never released")
 
 
 @dataclass(frozen=True)
@@ -71,6 +81,7 @@ class SharedState:
     started: float = field(default_factory=time.monotonic)
     cache: dict[CacheKey, CacheEntry] = field(default_factory=dict)
     """The entries that have changed."""
+    redis: SharedKeys = field(default_factory=SharedKeys)
     has_replays: bool = False
     """Until it has, the files are those that an earlier execution has left."""
 
@@ -86,9 +97,14 @@ class Relay:
         self._shared = shared
         self._effects: list[Effect] = []
         self._cache_keys: set[CacheKey] = set()
+        self._redis = RedisRelay(actor, shared.redis)
+        self._has_tried_in_vain = False
+        """Whether the last message has used a cache or Redis, and has changed nothing."""
+        self._polls = 0
 
     def run(self) -> Served:
-        response = self._relay()
+        with contextlib.closing(self._redis):
+            response = self._relay()
         effects = tuple(effect for effect in self._effects if effect.kind is not EffectKind.LOGIN)
         return Served(
             outline=response.outline if response else CRASHED,
@@ -112,16 +128,25 @@ class Relay:
                     return message.response
                 if isinstance(message, Crash):
                     self._expire_cache_entries()
-                    return None
+                    self._redis.expire_keys()
+                    return _TIMED_OUT if self._polls > MAX_POLLS else None
                 channel.send(Crash() if self._is_time_to_crash(message) else self._handle(message))
 
     def _is_time_to_crash(self, message: object) -> bool:
+        if self._polls > MAX_POLLS:
+            return True
         limit = self._part.crashes_after
-        return limit is not None and self._actor.step_count >= limit and not isinstance(message, CacheChange)
+        if limit is None or self._actor.step_count < limit or isinstance(message, CacheChange):
+            return False
+        return not (isinstance(message, RedisPacket) and is_timeout_set_by_library(message))
 
-    def _handle(self, message: Executing | Effect | CacheAccess | CacheChange | Sleeping | Translating) -> object:
+    def _handle(
+        self, message: Executing | Effect | CacheAccess | CacheChange | RedisPacket | Sleeping | Translating
+    ) -> object:
         """Return the reply."""
         actor = self._actor
+        had_tried_in_vain = self._has_tried_in_vain
+        self._has_tried_in_vain = isinstance(message, CacheAccess)  # unless a change follows
         match message:
             case Executing():
                 actor.remote_stack = message.stack
@@ -131,15 +156,20 @@ class Relay:
                 self._take_step(str(message.call), message.stack, details=message)
                 self._effects.append(message)
             case CacheAccess():
-                self._take_step(f"cache.{message.operation}({', '.join(map(repr, message.keys))})", message.stack)
+                # The first word must be the same in all executions, and a key may be random.
+                self._take_step(" ".join([f"cache.{message.operation}", *map(repr, message.keys)]), message.stack)
                 regions = [Region.of(_CACHE, location=message.location, key=key) for key in message.keys]
                 regions = regions or [Region.of(_CACHE, location=message.location)]
                 actor.touch(_cache_access(region, writes=not message.keys) for region in regions)
                 return self._shared.cache
             case CacheChange():
                 self._change_cache(message.entries)
+            case RedisPacket():
+                return self._use_redis(message)
             case Sleeping():
                 actor.note_sleep()
+                self._polls += had_tried_in_vain
+                return had_tried_in_vain
             case _:
                 assert_never(message)
         return None
@@ -148,6 +178,13 @@ class Relay:
         self._actor.remote_stack = stack
         with self._actor.step(text):
             self._actor.respond(Response(details=details))
+
+    def _use_redis(self, packet: RedisPacket) -> bytes:
+        result = self._redis.execute(packet)
+        self._has_tried_in_vain = not result.has_changed
+        if result.has_written_for_good:
+            self._actor.mark(CACHED_FOR_GOOD)
+        return result.responses
 
     def _change_cache(self, entries: Mapping[CacheKey, CacheEntry]) -> None:
         regions = [Region.of(_CACHE, location=key.location, key=key.name) for key in entries]

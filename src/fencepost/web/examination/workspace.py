@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from fencepost.storage.redis.own_server import is_server_installed
 from fencepost.storage.sql.effects import Isolation
 from fencepost.web.examination.copies import Copies, Copy
 from fencepost.web.examination.replayer import Replayer
@@ -30,4 +31,6 @@ class Workspace:
         replayer.prepare(self._setup(replayer, copy.address))
 
     def _setup(self, replayer: Replayer, address: Address) -> ReplaySetup:
-        return ReplaySetup(replayer.recording.orm, address, self.options.settings, self.scratch, self.options.effects)
+        options = self.options
+        orm = replayer.recording.orm
+        return ReplaySetup(orm, address, options.settings, self.scratch, options.effects, is_server_installed())

@@ -1,6 +1,6 @@
 """The messages between an examiner and a checkpoint, or one of its forks."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import NamedTuple
@@ -27,6 +27,8 @@ class ReplaySetup:
     """A directory for temporary files."""
     effects: Mapping[str, object] = field(default_factory=dict)
     """As in ``Options``."""
+    has_redis: bool = False
+    """Whether the examiner can start a Redis server."""
 
 
 @dataclass(frozen=True)
@@ -119,9 +121,29 @@ class CacheChange:
     entries: Mapping[CacheKey, CacheEntry]
 
 
+class RedisKey(NamedTuple):
+    database: int
+    name: bytes
+
+
+InitialKeys = Mapping[RedisKey, Sequence[Sequence[object]]]
+"""The keys that a request has found in its test, each with the commands that create it."""
+
+
+@dataclass(frozen=True)
+class RedisPacket:
+    """Commands in the protocol of Redis. The reply has their responses."""
+
+    connection: Hashable
+    data: bytes
+    stack: CallStack
+    initial_keys: InitialKeys = field(default_factory=dict)
+    """In addition to those of the replay's earlier packets."""
+
+
 @dataclass(frozen=True)
 class Sleeping:
-    """The application would sleep now."""
+    """The application would sleep now. The reply tells whether it seems to wait for a lock in a cache or in Redis."""
 
 
 @dataclass(frozen=True)

@@ -9,14 +9,12 @@ import os
 import signal
 import sys
 import threading
-import time
 import warnings
 from collections.abc import Callable, Sequence
 from posix import _exit, fork, getpid, waitpid  # tests may replace those of `os`
 from typing import NoReturn
 
 from fencepost.base.host import fork_safe_environment
-from fencepost.base.patching import like_builtin
 from fencepost.base.private import UnsupportedRelease
 from fencepost.races.values import error_text
 from fencepost.web.channel import Channel
@@ -43,11 +41,12 @@ from fencepost.web.replay.messages import (
     Prepare,
     ReplaySetup,
     Responded,
-    Sleeping,
     StartReplay,
     Translating,
 )
+from fencepost.web.replay.redis_clients import relay_redis
 from fencepost.web.replay.sandbox import Sandbox
+from fencepost.web.replay.sleeps import report_sleeps
 from fencepost.web.replay.sockets import exempt_from_patches
 from fencepost.web.replay.tripwires import set_tripwires
 from fencepost.web.schemas.base import Declarations
@@ -141,16 +140,13 @@ class ForkServer:
         link = self._link
         self._redirect(setup, lambda stack: link.ask(Executing(stack)))
         report_effects(link, setup.effects)
-        share_caches(link, self._request_time)
+        share_caches(link, self._request_time, has_redis=setup.has_redis)
+        relay_redis(link, self._request_time)
         self._overlay = Overlay(setup.scratch)
         self._file_patches = FilePatches(self._overlay, link)
-        time.sleep = like_builtin(self._sleep)
+        report_sleeps(link, self._file_patches.note_sleep)
         remember_hashes()
         warmup.load_django_routes()
-
-    def _sleep(self, _seconds: float) -> None:
-        self._file_patches.note_sleep()
-        self._link.ask(Sleeping())
 
     def _replay(self, message: StartReplay) -> Responded | NotExamined:
         watch = warmup.Watch()

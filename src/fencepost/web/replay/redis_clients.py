@@ -1,0 +1,180 @@
+"""Sends the commands of redis-py and valkey-py to the examiner, which executes them on a server of its own.
+
+Only the transport of a connection is replaced. So the client's own code runs for its locks, scripts and pipelines, and
+no socket is opened, whichever server it is configured for. The sandbox stops any client that is not covered here.
+"""
+
+import functools
+import itertools
+import posix
+import sys
+from collections.abc import Iterable
+from typing import Any
+
+from fencepost.base.private import Library
+from fencepost.web.instances import instances_of
+from fencepost.web.replay.effects.reporter import on_import
+from fencepost.web.replay.fake_redis import FakeServers
+from fencepost.web.replay.link import Link
+from fencepost.web.replay.messages import RedisPacket
+from fencepost.web.stacks import request_stack
+
+# ruff: noqa: SLF001 - the clients have no public way to replace the transport of an existing connection
+
+CLIENT_PACKAGES = ("redis", "valkey")
+
+_CONNECTION_CLASSES = ("Connection", "SSLConnection", "UnixDomainSocketConnection")
+_ADDRESS = ("127.0.0.1", 0)  # what a client is told about both ends
+
+_numbers = itertools.count()
+_detached: list[object] = []  # a finalizer would close what a tripwire watches
+
+
+def relay_redis(link: Link, request_time: float) -> None:
+    """Install the hooks for the rest of this process."""
+    fake_servers = FakeServers(request_time)
+    on_import("fakeredis", fake_servers.bypass)
+
+    def connect(connection: Any) -> _Socket:
+        return _Socket(link, fake_servers, connection)
+
+    async def connect_streams(connection: Any) -> None:
+        connection._reader = sys.modules["asyncio"].StreamReader()
+        connection._writer = _Writer(connect(connection), connection._reader)
+        connection.socket_timeout = None  # the replay may be paused for any time
+
+    for package in CLIENT_PACKAGES:
+        on_import(f"{package}.connection", functools.partial(_replace_transport, connect, ("_sock",)))
+        on_import(
+            f"{package}.asyncio.connection",
+            functools.partial(_replace_transport, connect_streams, ("_reader", "_writer")),
+        )
+        on_import(f"{package}.lock", _count_only_sleeps)
+
+
+def is_client(value: object) -> bool:
+    return any(base.__module__ == f"{package}.client" for base in type(value).__mro__ for package in CLIENT_PACKAGES)
+
+
+def _replace_transport(connect: object, attributes: Iterable[str], module: Any) -> None:
+    package = module.__name__.partition(".")[0]
+    library = Library(f"{package}-py", package)
+    classes = [library.get(module, name) for name in _CONNECTION_CLASSES]
+    for each in classes:
+        library.require(each, "_connect")
+        each._connect = connect
+    for connection in instances_of(*classes):  # those that the test has opened now connect again
+        for name in attributes:
+            _detached.append(getattr(connection, name, None))
+            setattr(connection, name, None)
+
+
+class _SleptTime:
+    """Stands for the module ``time``. Its clock advances only with sleeps."""
+
+    def __init__(self) -> None:
+        self._slept_s = 0.0
+
+    def monotonic(self) -> float:
+        return self._slept_s
+
+    def sleep(self, seconds: float) -> None:
+        self._slept_s += seconds
+        sys.modules["time"].sleep(seconds)
+
+
+def _count_only_sleeps(lock_module: Any) -> None:
+    """Whether a lock's ``blocking_timeout`` expires must depend on the schedule, and not on the machine's load."""
+    lock_module.mod_time = _SleptTime()
+
+
+class _Socket:
+    """It sends what it has collected once the client wants a response. A pipeline is thus one packet."""
+
+    def __init__(self, link: Link, fake_servers: FakeServers, connection: Any) -> None:
+        self._link = link
+        self._number = (posix.getpid(), next(_numbers))
+        self._initial_keys = fake_servers.new_keys_of(connection)
+        self._unsent = bytearray()
+        self._unread = bytearray()
+        self._pipe: tuple[int, ...] = ()
+
+    def sendall(self, data: bytes) -> None:
+        self._unsent += data
+
+    def exchange(self) -> bytes:
+        """Send the collected commands, and return their responses."""
+        if not self._unsent:
+            return b""
+        packet = RedisPacket(self._number, bytes(self._unsent), request_stack(), self._initial_keys)
+        self._unsent.clear()
+        self._initial_keys = {}
+        responses: bytes | None = self._link.ask(packet)
+        if responses is None:  # this is a checkpoint, which leaves the import of that module to its replays
+            self._link.give_up("uses Redis while a module is imported")
+        return responses
+
+    def recv(self, size: int) -> bytes:
+        self._unread += self.exchange()
+        if not self._unread:
+            raise TimeoutError  # the client only checks that nothing is left over
+        data = bytes(self._unread[:size])
+        del self._unread[:size]
+        return data
+
+    def recv_into(self, buffer: Any) -> int:
+        data = self.recv(len(buffer))
+        buffer[: len(data)] = data
+        return len(data)
+
+    def fileno(self) -> int:
+        """Return a descriptor that is never readable. The parser for hiredis polls it."""
+        self._pipe = self._pipe or posix.pipe()
+        return self._pipe[0]
+
+    def getpeername(self) -> tuple[str, int]:
+        return _ADDRESS
+
+    getsockname = getpeername
+
+    def gettimeout(self) -> None:
+        return None
+
+    def settimeout(self, _timeout: float | None) -> None:
+        pass
+
+    def shutdown(self, _how: int) -> None:
+        pass
+
+    def close(self) -> None:
+        for descriptor in self._pipe:
+            posix.close(descriptor)
+        self._pipe = ()
+
+
+class _Writer:
+    """Stands for an ``asyncio.StreamWriter`` and its transport."""
+
+    def __init__(self, socket: _Socket, reader: Any) -> None:
+        self.transport = self
+        self._socket = socket
+        self._reader = reader
+
+    def writelines(self, chunks: Iterable[bytes]) -> None:
+        for chunk in chunks:
+            self._socket.sendall(chunk)
+
+    async def drain(self) -> None:
+        self._reader.feed_data(self._socket.exchange())
+
+    def get_extra_info(self, name: str, default: object = None) -> object:
+        return _ADDRESS if name in ("peername", "sockname") else default
+
+    def is_closing(self) -> bool:
+        return False
+
+    def close(self) -> None:
+        pass
+
+    async def wait_closed(self) -> None:
+        pass

@@ -1,0 +1,42 @@
+import io
+import tempfile
+
+import pytest
+from fastapi.testclient import TestClient
+from library import Base, Book, api, app, engine, fake
+from sqlalchemy.orm import Session
+
+
+@pytest.fixture(autouse=True)
+def book():
+    Base.metadata.create_all(engine)
+    with Session(engine) as session, session.begin():
+        session.add(Book(id=1))
+    yield
+    Base.metadata.drop_all(engine)
+
+
+def test_upload():
+    with tempfile.TemporaryDirectory() as app.config["SCANS"]:
+        assert app.test_client().post("/upload", data={"page": (io.BytesIO(b"text"), "page.txt")}).text == "stored"
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        "/cache/add",
+        *(f"/redis/{name}" for name in ("cache", "lock", "get-then-set", "no-timeout", "short-lock", "configure")),
+    ],
+)
+def test_lending(path):
+    assert app.test_client().post(path).text == "lent"
+
+
+def test_the_last_ticket():
+    fake.hset("tickets", "left", 1)
+    assert app.test_client().post("/redis/watch").text == "lent"
+
+
+@pytest.mark.parametrize("path", ["/async/lock", "/async/counter"])
+def test_asynchronous_lending(path):
+    assert TestClient(api).post(path).status_code == 200
