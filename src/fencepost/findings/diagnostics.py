@@ -28,6 +28,21 @@ class Location:
     def printable(self) -> Self:
         return type(self)(one_line(self.path), self.line, one_line(self.function), one_line(self.source))
 
+    def is_in_function_of(self, other: "Location") -> bool:
+        return (self.path, self.function) == (other.path, other.function)
+
+
+@dataclass(frozen=True)
+class Excerpt:
+    """A line, with the part that it plays in a bug."""
+
+    location: Location
+    label: str = ""
+    """Such as ``reads shop_wallet``."""
+
+    def printable(self) -> Self:
+        return type(self)(self.location.printable(), one_line(self.label))
+
 
 class Role(Enum):
     """What an entry of a timeline stands for."""
@@ -88,6 +103,8 @@ class Diagnostic:
     """One sentence in lower case, without a period. It names the trigger, if there is one."""
     location: Location | None = None
     """The line to look at first. None if the history does not point to one."""
+    excerpts: tuple[Excerpt, ...] = ()
+    """If the bug lies between two lines, both of them, in the order in which they run. One is at ``location``."""
     actors: Sequence[str] = ()
     """The headings of the timeline's columns, such as ``process A``."""
     timeline: Sequence[Entry] = ()
@@ -97,12 +114,19 @@ class Diagnostic:
     help: str = ""
     """The usual fix, in one line."""
 
+    @property
+    def listing(self) -> list[Excerpt]:
+        """The lines of source to show."""
+        excerpts = self.excerpts or ([Excerpt(self.location)] if self.location else [])
+        return [excerpt for excerpt in excerpts if excerpt.location.source]
+
     def printable(self) -> Self:
         """Return a copy without passwords, and without anything that a terminal or a CI runner would obey."""
         return replace(
             self,
             message=one_line(self.message),
             location=self.location and self.location.printable(),
+            excerpts=tuple(excerpt.printable() for excerpt in self.excerpts),
             timeline=[entry.printable() for entry in self.timeline],
             difference=self.difference and self.difference.printable(),
             notes=[one_line(note) for note in self.notes],
@@ -119,6 +143,7 @@ class Diagnostic:
             "kind": Kind(data["kind"]),
             "trigger": Trigger[data["trigger"]],
             "location": _decode_location(data["location"]),
+            "excerpts": tuple(Excerpt(Location(**each["location"]), each["label"]) for each in data["excerpts"]),
             "timeline": [_decode_entry(entry) for entry in data["timeline"]],
             "difference": _decode_difference(data["difference"]),
         }

@@ -64,8 +64,7 @@ def diagnostic_lines(
     """Lay out the heading, the source line, the timeline and the difference, followed by these remarks."""
     diagnostic = diagnostic.printable()
     lines = heading_lines(diagnostic, level, width, code=code)
-    if diagnostic.location and diagnostic.location.source:
-        lines += _source_lines(diagnostic.location)
+    lines += _source_lines(diagnostic)
     if diagnostic.timeline:
         lines += [Text(), *timeline_lines(diagnostic, width or styles.PLAIN_WIDTH)]
     closing = _difference_lines(diagnostic.difference, width or styles.PLAIN_WIDTH) if diagnostic.difference else []
@@ -81,7 +80,7 @@ def heading_lines(diagnostic: Diagnostic, level: Level, width: int | None = None
     label = Text(f"{level}[{code or diagnostic.kind}]: ", level.style)
     lines = styles.hanging(label, one_line(diagnostic.message), width, styles.STRONG)
     if location := diagnostic.location:
-        arrow = f"{_gutter(location)}--> "
+        arrow = f"{_gutter(diagnostic)}--> "
         lines.append(Text.assemble((arrow, styles.MARGIN), describe_location(location)))
     return lines
 
@@ -95,18 +94,25 @@ def describe_location(location: Location) -> str:
     return one_line(f"{short_path(location.path)}:{location.line} in {location.function}")
 
 
-def _gutter(location: Location) -> str:
-    """Return as many spaces as the line number takes up."""
-    return " " * max(len(INDENT), len(str(location.line)))
+def _gutter(diagnostic: Diagnostic) -> str:
+    """Return as many spaces as the longest line number takes up."""
+    locations = [diagnostic.location, *(excerpt.location for excerpt in diagnostic.excerpts)]
+    return " " * max(len(INDENT), *(len(str(each.line)) if each else 0 for each in locations))
 
 
-def _source_lines(location: Location) -> list[Text]:
-    gutter = _gutter(location)
-    return [
-        Text(f"{gutter} |", styles.MARGIN),
-        Text.assemble((f"{location.line:>{len(gutter)}} | ", styles.MARGIN), location.source),
-        Text(f"{gutter} |", styles.MARGIN),
-    ]
+def _source_lines(diagnostic: Diagnostic) -> list[Text]:
+    """A line of another function than the one in the heading says where it is."""
+    gutter = _gutter(diagnostic)
+    margin = Text(f"{gutter} |", styles.MARGIN)
+    lines = []
+    for excerpt in diagnostic.listing:
+        location = excerpt.location
+        lines.append(Text.assemble((f"{location.line:>{len(gutter)}} | ", styles.MARGIN), location.source))
+        if excerpt.label:
+            is_near = diagnostic.location is not None and location.is_in_function_of(diagnostic.location)
+            label = excerpt.label if is_near else f"{excerpt.label} ({describe_location(location)})"
+            lines.append(Text(f"{gutter} | ^ {label}", styles.MARGIN))
+    return [margin, *lines, margin.copy()] if lines else []
 
 
 def _difference_lines(difference: Difference, width: int) -> list[Text]:

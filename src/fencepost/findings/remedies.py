@@ -1,7 +1,7 @@
 """The usual fix for each kind of bug, in one line, for all three ways in. ``fencepost explain`` has the long form."""
 
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
 from fencepost.findings.data_layers import DataLayer
 from fencepost.findings.kinds import Anomaly, Kind, Trigger
@@ -14,6 +14,8 @@ class _Terms:
     """The words that fill in a text for PostgreSQL. Each ORM has its own."""
 
     lock: str
+    lock_in_transaction: str
+    """For code that has a transaction already."""
     relative_update: str
     transaction: str
     after_commit: str
@@ -22,18 +24,21 @@ class _Terms:
 _TERMS = {
     POSTGRESQL: _Terms(
         lock="SELECT ... FOR UPDATE",
+        lock_in_transaction="SELECT ... FOR UPDATE",
         relative_update="an expression such as SET n = n + 1",
         transaction="one transaction, and roll it back on any exception",
         after_commit="after the commit and outside of any retry loop, or pass it an idempotency_key",
     ),
     DataLayer.DJANGO: _Terms(
         lock="select_for_update() inside transaction.atomic()",
+        lock_in_transaction="select_for_update()",
         relative_update="an F() expression, and save(update_fields=...) for the other columns",
         transaction="transaction.atomic(), or set ATOMIC_REQUESTS",
         after_commit="from transaction.on_commit(); a TestCase then needs captureOnCommitCallbacks(execute=True)",
     ),
     DataLayer.SQLALCHEMY: _Terms(
         lock="select(...).with_for_update()",
+        lock_in_transaction="select(...).with_for_update()",
         relative_update="a SQL expression such as Model.column + 1",
         transaction="one transaction, with flush() in place of all but the last commit()",
         after_commit="after session.commit()",
@@ -154,11 +159,14 @@ def remedy_for(
     anomaly: Anomaly | None = None,
     trigger: Trigger = Trigger.NONE,
     effect: str = "the effect",
+    has_transaction: bool = False,
 ) -> str:
     """Return the most specific text. There is none for the kinds of whole workers and of contracts."""
     in_a_race = _IN_A_RACE if trigger is Trigger.CONCURRENCY else {}
     storage = POSTGRESQL if layer in _TERMS else layer
     terms = _TERMS.get(layer or POSTGRESQL, _TERMS[POSTGRESQL])
+    if has_transaction:
+        terms = replace(terms, lock=terms.lock_in_transaction)
     for texts in (_BY_ANOMALY.get((kind, anomaly), {}), in_a_race.get(kind, {}), _BY_KIND.get(kind, {})):
         if text := texts.get(layer) or texts.get(storage) or texts.get(None):
             return text.format(effect=effect, **asdict(terms))

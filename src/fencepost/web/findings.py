@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fencepost.findings.diagnostics import Diagnostic
+from fencepost.findings.diagnostics import Diagnostic, Location
 from fencepost.findings.kinds import Symptom
 from fencepost.schedules.executions import Schedule
 from fencepost.web.rules import Rank, Rule
@@ -23,6 +23,15 @@ class Scenario(Enum):
     """The server process dies in the middle of it, and the client tries again."""
 
 
+@dataclass(frozen=True)
+class FormerIdentity:
+    """What release 0.6 made the key of a finding from. Its accepted entries still apply."""
+
+    location: Location | None
+    """The request's first write of the subject."""
+    subject: str
+
+
 @dataclass(frozen=True, kw_only=True)
 class Finding:
     symptom: Symptom
@@ -34,8 +43,9 @@ class Finding:
     """That of the request, and for ``Scenario.PAIR`` also that of the other one."""
     test: str
     diagnostic: Diagnostic
-    """Its location is the request's first write of the subject, so it does not depend on the schedule."""
+    """Its location is in the function to fix, and does not depend on the schedule."""
     schedule: Schedule
+    former: FormerIdentity | None = None
     contention: str = ""
     """If the rows of the test were changed so that the requests compete, how: ``two users with t.stock set to 1``."""
     regression_test: str = ""

@@ -9,9 +9,10 @@ import pytest
 
 from fencepost.base.errors import ConfigError
 from fencepost.findings.accepted import AcceptedEndpoint, parse, read_accepted, render, write_accepted
+from fencepost.findings.diagnostics import Location
 from fencepost.findings.kinds import Symptom
 from fencepost.findings.paths import portable_path
-from fencepost.web.findings import Scenario
+from fencepost.web.findings import FormerIdentity, Scenario
 from fencepost.web.obstacles import Blocked, NotExamined, UnsupportedStack
 from fencepost.web.reporting.files import accept_findings
 from fencepost.web.reporting.keys import key_of
@@ -115,6 +116,40 @@ def test_a_worse_symptom_is_explained_and_keeps_the_reason():
     assert "note: only lost-update is accepted here, and accepted-twice is worse" in text
     accept(results)
     assert [(each.symptom, each.reason) for each in read_accepted(FILE)] == [("accepted-twice", "only a statistic")]
+
+
+def through_helper(name):
+    """Return a finding that release 0.6 has placed in ``save``."""
+    return race(name, former=FormerIdentity(Location("shop/views.py", 3, "save"), "product"))
+
+
+def test_an_entry_at_a_former_place_accepts_what_it_did_until_it_is_split():
+    with_reason(race("save", endpoints=["POST /buy"]))
+    results = results_of(through_helper("buy"), through_helper("sell"))
+    report = report_of(results, read_accepted(FILE))
+    assert (report.failing, report.acceptance.stale_entries()) == ([], [])
+    assert "2 accepted (1 only through a helper shared with another endpoint;" in text_of(report)
+
+    accept(results)
+    entries = read_accepted(FILE)
+    assert {each.key.place: each.reason for each in entries} == {
+        "shop/views.py::buy": "only a statistic",
+        "shop/views.py::sell": "only a statistic",
+    }
+    assert len(report_of(results_of(*results.findings, through_helper("new")), entries).failing) == 1
+
+
+def test_an_entry_at_a_former_place_applies_if_its_own_test_has_not_run():
+    entries = accepting(race("save", endpoints=["POST /buy"]))
+    scope = whole_suite(outcomes={OTHER_TEST: True}, has_whole_files=False)
+    assert report_of(results_of(through_helper("sell")), entries, scope).failing == []
+
+
+@pytest.mark.parametrize("findings", [[], [race("save", endpoints=["POST /buy"])]], ids=["fixed", "in the helper"])
+def test_an_entry_hides_no_other_function_unless_its_own_finding_has_moved(findings):
+    entries = accepting(race("save", endpoints=["POST /buy"]))
+    report = report_of(results_of(*findings, through_helper("sell")), entries)
+    assert [cause.endpoints for cause in report.failing] == [["POST /sell"]]
 
 
 def test_the_reason_follows_a_renamed_function():

@@ -80,16 +80,17 @@ def test_crashes_with_one_remedy_are_folded():
     assert "4 new findings (grouped into 2 errors)" in text
 
 
-def test_all_the_harm_of_one_race_is_one_entry():
+def test_all_the_harm_of_one_race_in_one_function_is_one_entry():
     findings = [
         race("buy", Symptom.BROKEN),
-        race("save", Symptom.HALF_DONE, subject="basket", endpoints=["POST /buy"]),
+        race("buy", Symptom.HALF_DONE, subject="basket"),
+        race("track", subject="visit", endpoints=["POST /buy"]),
         race("take", scenario=Scenario.TWO_USERS, endpoints=["POST /buy"]),
     ]
     text = text_of(report_of(results_of(*findings)))
     assert text.startswith("error[broken-from-then-on]: POST /buy shows broken")
-    assert "the same race also causes (-v shows their tests):\n    half-done  basket  shop/views.py:17 in save" in text
-    assert text.count("error[") == 2
+    assert "the same race also causes (-v shows their tests):\n    half-done  basket  shop/views.py:17 in buy" in text
+    assert text.count("error[") == 3
 
 
 def test_the_races_of_different_requests_to_one_endpoint_are_separate_entries():

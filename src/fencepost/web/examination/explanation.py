@@ -1,29 +1,36 @@
 """Puts a harmful race or crash into words."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from fencepost.base.text import counted
-from fencepost.findings.data_layers import DataLayer
-from fencepost.findings.diagnostics import Diagnostic, Difference, Location
+from fencepost.findings.diagnostics import Diagnostic, Difference
 from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
-from fencepost.findings.remedies import remedy_for
-from fencepost.program.call_sites import INSTALLED_PACKAGES, CallStack
+from fencepost.program.call_sites import INSTALLED_PACKAGES
 from fencepost.races.anomalies import Conclusion, conclude
 from fencepost.races.oracle import Problem, Verdict
 from fencepost.races.secrets import Secrets
 from fencepost.races.statements import Statement
-from fencepost.races.timelines import Timeline
 from fencepost.schedules.executions import ACTOR_NAMES
-from fencepost.web.examination.actors import CACHED_FOR_GOOD
+from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.advice import advice_for_crash, advice_for_race
 from fencepost.web.examination.changes import ChangeType, inserted_tables
 from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.places import (
+    Place,
+    Window,
+    find_window,
+    first_write,
+    place_of_crash,
+    place_of_race,
+    steps_around,
+)
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.timelines import RequestTimeline, crash_evidence, race_evidence
-from fencepost.web.examination.triage.harm import THE_CACHE, Harm
-from fencepost.web.findings import Finding, Scenario
-from fencepost.web.records import SESSION_TABLES, OrmName, RecordedRequest
-from fencepost.web.replay.messages import EffectKind
+from fencepost.web.examination.triage.harm import Harm
+from fencepost.web.findings import Finding, FormerIdentity, Scenario
+from fencepost.web.records import SESSION_TABLES, RecordedRequest
 
 _RACES = {
     Scenario.DOUBLE_SUBMIT: "if {0} is sent twice at once",
@@ -56,6 +63,7 @@ _CRASH_SYMPTOMS = {
 }
 # A request that fails has told its client, so it has not swallowed the error.
 _UNHELPFUL = frozenset({Anomaly.UNKNOWN, Anomaly.SWALLOWED_ERROR})
+_AFTER_STALE_CHECK = (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE, Symptom.DUPLICATE_ROWS)
 _EFFECT_KINDS = {
     Symptom.EFFECT_TWICE: Kind.DUPLICATE_EFFECT,
     Symptom.MAIL_TWICE: Kind.DUPLICATE_EFFECT,
@@ -64,16 +72,19 @@ _EFFECT_KINDS = {
 }
 
 
-_LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
-
-
-def conclude_race(run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None) -> Conclusion:
-    """A request may race on many tables. For a lost update, explain only what has happened to its table."""
-    table = harm.subject if harm and harm.symptom is Symptom.LOST_UPDATE else None
+def conclude_race(
+    run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm | None = None, window: Window | None = None
+) -> Conclusion:
+    """A request may race on many tables. Explain only what has happened to those that bear on the harm."""
+    relevant: set[str] = set()
+    if harm and harm.symptom is Symptom.LOST_UPDATE:
+        relevant = {harm.subject}
+    elif harm and window and harm.symptom in _AFTER_STALE_CHECK:
+        relevant = {harm.subject, *window.read.effects.tables}
 
     def matters(statement: Statement) -> bool:
         tables = statement.effects.tables
-        return table in tables if table else tables.isdisjoint(SESSION_TABLES)
+        return bool(tables & relevant) if relevant else tables.isdisjoint(SESSION_TABLES)
 
     verdict = Verdict(Problem.NOT_SERIALIZABLE)
     refused = [each for each in run.statements if each.response.refusal and matters(each)]
@@ -83,10 +94,15 @@ def conclude_race(run: RequestRun, serial: Sequence[RequestRun] = (), harm: Harm
     return conclude(run.observation, verdict, run.testbed.seed.catalog, orders, matters)
 
 
-def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[RecordedRequest]) -> Finding:
+def explain_race(
+    race: HarmfulRace, scenario: Scenario, recordings: Sequence[RecordedRequest], parts: Sequence[ActorPart] = ()
+) -> Finding:
+    """Call it while the testbed is still set. With the ``parts`` of the race, a few runs find the stale read."""
     harm, run = race.harm, race.run
     endpoints = list(dict.fromkeys(recording.endpoint for recording in recordings))
-    conclusion = conclude_race(run, race.baseline.serial, harm)
+    window = find_window(race, scenario, parts)
+    place = place_of_race(race, window)
+    conclusion = conclude_race(run, race.baseline.serial, harm, window)
     kind = _kind_of_race(race, conclusion)
     evidence = set() if conclusion.anomaly is Anomaly.UNKNOWN else race_evidence(conclusion)
     if scenario is Scenario.PAIR:
@@ -98,33 +114,51 @@ def explain_race(race: HarmfulRace, scenario: Scenario, recordings: Sequence[Rec
         kind=kind,
         trigger=Trigger.CONCURRENCY,
         message=f"{_RACES[scenario].format(*endpoints)}, {symptom}",
-        location=_locate(harm, [*race.baseline.alone, run, *race.baseline.serial]),
+        location=place.location,
+        excerpts=place.excerpts,
         actors=actors,
         timeline=RequestTimeline(run).entries(evidence | _about(harm, run)),
         difference=_difference_of_race(race),
-        notes=_notes_on_cause(kind, conclusion),
-        help=_remedy(harm, kind, Trigger.CONCURRENCY, recordings[0].orm, conclusion.anomaly),
+        notes=_notes_on_cause(kind, conclusion) + _notes_on_place(place),
+        help=advice_for_race(race, kind, conclusion.anomaly, window, recordings[0].orm),
     )
-    return _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
+    finding = _finding(harm, scenario, recordings, diagnostic, [run, *race.baseline.serial])
+    return replace(finding, former=_former_identity(harm, [*race.baseline.alone, run, *race.baseline.serial]))
 
 
 def explain_crash(crash: HarmfulCrash, recording: RecordedRequest) -> Finding:
     harm, run = crash.harm, crash.run
     symptom = _CRASH_SYMPTOMS[harm.symptom].format(subject=harm.subject)
     kind = _EFFECT_KINDS.get(harm.symptom, Kind.PARTIAL_WRITE)
+    steps = steps_around(crash)
+    place = place_of_crash(crash, steps)
     diagnostic = Diagnostic(
         kind=kind,
         trigger=Trigger.KILL,
         message=f"if the server crashes during {recording.endpoint}, {symptom}",
-        location=_locate(harm, [crash.once, run]),
+        location=place.location,
+        excerpts=place.excerpts,
         actors=["request", "retry"],
         timeline=RequestTimeline(run).entries(crash_evidence(run) | _about(harm, run)),
         difference=_difference(
             harm, run, crash.twice if harm.symptom is Symptom.BROKEN else crash.once, "a run without a crash"
         ),
-        help=_remedy(harm, kind, Trigger.KILL, recording.orm),
+        notes=_notes_on_place(place),
+        help=advice_for_crash(crash, kind, steps, recording.orm),
     )
-    return _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
+    finding = _finding(harm, Scenario.CRASH, [recording], diagnostic, [run, crash.once, crash.twice])
+    return replace(finding, former=_former_identity(harm, [crash.once, run]))
+
+
+def _former_identity(harm: Harm, runs: Sequence[RequestRun]) -> FormerIdentity:
+    subject = harm.former_subject or harm.subject
+    return FormerIdentity(first_write(replace(harm, subject=subject), runs), subject)
+
+
+def _notes_on_place(place: Place) -> list[str]:
+    if place.location is None or INSTALLED_PACKAGES not in place.location.path:
+        return []
+    return ["this code is in a library; override it, or wrap it, in the view of the endpoint"]
 
 
 def _finding(
@@ -155,7 +189,7 @@ def _kind_of_race(race: HarmfulRace, conclusion: Conclusion) -> Kind:
     if symptom is Symptom.LOST_UPDATE:
         return Kind.LOST_UPDATE
     # As in the gate, an effect is the cause only if the responses are correct.
-    if symptom in (Symptom.ACCEPTED_TWICE, Symptom.APPLIED_TWICE) or race.baseline.accepts_too_many(race.run):
+    if symptom in _AFTER_STALE_CHECK or race.baseline.accepts_too_many(race.run):
         return Kind.CHECK_THEN_ACT
     if symptom in (Symptom.HALF_DONE, Symptom.LEFTOVERS):
         return Kind.PARTIAL_WRITE
@@ -170,17 +204,6 @@ def _notes_on_cause(kind: Kind, conclusion: Conclusion) -> list[str]:
     return [conclusion.sentence]
 
 
-def _remedy(harm: Harm, kind: Kind, trigger: Trigger, orm: OrmName, anomaly: Anomaly | None = None) -> str:
-    layer = _LAYERS[orm]
-    if harm.subject == THE_CACHE:
-        return "give the entry in the cache a timeout"
-    if harm.is_stuck:
-        return f"store a time with the flag, and let it expire; or {remedy_for(Kind.PARTIAL_WRITE, layer)}"
-    if harm.symptom is Symptom.MAIL_TWICE and trigger is Trigger.KILL:
-        kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
-    return remedy_for(kind, layer, anomaly=anomaly, trigger=trigger, effect=f"`{harm.subject}`")
-
-
 def _about(harm: Harm, run: RequestRun) -> set[int]:
     """Return the indexes of the actions that make the effect, or else of each actor's first write of the table."""
     if harm.effect is not None:
@@ -188,27 +211,6 @@ def _about(harm: Harm, run: RequestRun) -> set[int]:
         return {index for index, action in actions if action.request and action.request.stack == harm.effect.stack}
     writes = [each for each in run.statements if harm.subject in each.effects.written_tables]
     return set({statement.actor: statement.began for statement in reversed(writes)}.values())
-
-
-def _locate(harm: Harm, runs: Sequence[RequestRun]) -> Location | None:
-    for run in runs:
-        if indexes := _about(harm, run):
-            request = run.execution.actions[min(indexes)].request
-            if request is None:
-                return None
-            is_call = harm.effect is not None and harm.effect.kind is EffectKind.CALL
-            return Timeline(run.observation).locate(_without_client(request.stack, run) if is_call else request.stack)
-    requests = [action.request for action in runs[0].execution.actions if CACHED_FOR_GOOD in action.marks]
-    return Timeline(runs[0].observation).locate(requests[0].stack) if requests and requests[0] else None
-
-
-def _without_client(stack: CallStack, run: RequestRun) -> CallStack:
-    """Skip the application's client for an API. Many endpoints share it, and the fix belongs where it is called."""
-    with_statements = {site.path for statement in run.statements for site in statement.request.stack}
-    for index, site in enumerate(stack):
-        if site.path in with_statements and INSTALLED_PACKAGES not in site.path:
-            return stack[index:]
-    return stack
 
 
 def _difference_of_race(race: HarmfulRace) -> Difference | None:

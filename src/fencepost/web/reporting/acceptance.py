@@ -1,4 +1,10 @@
-"""Compares the findings of a run with the accepted ones."""
+"""Compares the findings of a run with the accepted ones.
+
+An entry of release 0.6 has the function that first writes the subject as its place, which is often a shared helper. It
+names the endpoints of only one of the findings that it has accepted there. So it must go on accepting all findings with
+that *former key*, or an upgrade would fail the run. It stops doing so once its own endpoints no longer show such a
+finding, and ``--fencepost-accept`` replaces it with one entry for each function.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
@@ -17,7 +23,7 @@ from fencepost.findings.accepted import (
 from fencepost.web.findings import Finding
 from fencepost.web.reporting.breakdown import find_breakdown
 from fencepost.web.reporting.causes import find_causes
-from fencepost.web.reporting.keys import key_of
+from fencepost.web.reporting.keys import former_key_of, key_of
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.results import Results
 
@@ -35,17 +41,29 @@ class Acceptance:
         self._worst: dict[Key, Finding] = {}
         for cause in find_causes(results.findings):
             self._worst.setdefault(key_of(cause.worst, scope.root), cause.worst)
+        self._by_former_key: dict[Key, AcceptedFinding] = {
+            entry.key: entry
+            for entry in self._entries.values()
+            if isinstance(entry, AcceptedFinding) and self._may_have_former_key(entry)
+        }
 
     def entry_at(self, finding: Finding) -> AcceptedFinding | None:
         """Return the entry with the key of this finding, even if it accepts only a milder symptom."""
-        entry = self._entries.get(key_of(finding, self._scope.root))
-        return entry if isinstance(entry, AcceptedFinding) else None
+        own = self._entries.get(key_of(finding, self._scope.root))
+        former = self._by_former_key.get(former_key_of(finding, self._scope.root))
+        entries = [entry for entry in (own, former) if isinstance(entry, AcceptedFinding)]
+        return min(entries, key=lambda entry: not _covers(entry, finding), default=None)
 
     def accepts(self, finding: Finding) -> bool:
         entry = self.entry_at(finding)
-        if entry is None:
+        return entry is not None and _covers(entry, finding)
+
+    def is_accepted_for_another(self, finding: Finding) -> bool:
+        """Return whether only an entry of release 0.6 for another endpoint accepts a finding, which may be new."""
+        entry = self.entry_at(finding)
+        if entry is None or entry.key == key_of(finding, self._scope.root):
             return False
-        return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
+        return self.accepts(finding) and not _names_endpoint_of(entry, finding)
 
     def accepts_endpoint(self, endpoint: str) -> bool:
         return one_line(endpoint) in self._entries
@@ -59,8 +77,13 @@ class Acceptance:
         """Return the entries that accept everything in this run, and keep whatever it has not examined."""
         stale = self.stale_entries()
         entries = {key: entry for key, entry in self._entries.items() if entry not in stale}
+        for key, entry in self._by_former_key.items():
+            if key not in self._worst and self._own_findings(entry):
+                entries.pop(key, None)
         for key, finding in self._worst.items():
-            if (finding.is_harmful or with_notes) and not self._is_up_to_date(finding, stale):
+            earlier = self.entry_at(finding)
+            is_moving_note = earlier is not None and earlier.is_note and earlier.key != key
+            if (finding.is_harmful or with_notes or is_moving_note) and not self._is_up_to_date(finding, stale):
                 entries[key] = self._entry_for(finding, stale)
         for name in self._endpoints_to_accept():
             test = self._results.endpoints[name].test_to_accept
@@ -75,11 +98,28 @@ class Acceptance:
         breakdown = find_breakdown(endpoints, {*names, *filter(self.accepts_endpoint, endpoints)})
         return names + breakdown.endpoints if breakdown else names
 
+    def _may_have_former_key(self, entry: AcceptedFinding) -> bool:
+        """The file does not say which release has written an entry, but the findings at its endpoints do."""
+        if findings := self._own_findings(entry):
+            return any(key_of(finding, self._scope.root) != entry.key for finding in findings)
+        return entry.key not in self._worst and not self._has_looked_for(entry)
+
+    def _own_findings(self, entry: AcceptedFinding) -> list[Finding]:
+        """Return the findings for which release 0.6 would have written this entry."""
+        return [
+            finding
+            for finding in self._results.findings
+            if former_key_of(finding, self._scope.root) == entry.key and _names_endpoint_of(entry, finding)
+        ]
+
     def _is_stale(self, entry: PluginEntry) -> bool:
         if isinstance(entry, AcceptedFinding):
-            finding = self._worst.get(entry.key)
-            if finding is not None and (finding.is_harmful or entry.is_note):
+            findings = [each for key, each in self._worst.items() if key == entry.key or self.entry_at(each) == entry]
+            if any(finding.is_harmful or entry.is_note for finding in findings):
                 return False
+        return self._has_looked_for(entry)
+
+    def _has_looked_for(self, entry: PluginEntry) -> bool:
         # The endpoint is not enough, since another of its tests may take another branch.
         return self._scope.covers(entry.test) and all(map(self._is_fully_examined, entry.endpoints))
 
@@ -91,6 +131,8 @@ class Acceptance:
         """Such an entry stays as it is, so that the file does not change with the order of the tests."""
         entry = self.entry_at(finding)
         if entry is None or entry in stale or not self.accepts(finding):
+            return False
+        if entry.key != key_of(finding, self._scope.root):
             return False
         is_comparable = finding.is_harmful or entry.is_note
         return not (is_comparable and self._scope.is_gone(entry.test))
@@ -105,6 +147,14 @@ class Acceptance:
         )
         earlier = self.entry_at(finding) or next((each for each in stale if _has_moved(each, entry)), None)
         return replace(entry, reason=earlier.reason) if earlier else entry
+
+
+def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
+    return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
+
+
+def _names_endpoint_of(entry: AcceptedFinding, finding: Finding) -> bool:
+    return any(one_line(name) in entry.endpoints for name in finding.endpoints)
 
 
 def _has_moved(old: PluginEntry, new: AcceptedFinding) -> bool:

@@ -8,7 +8,7 @@ from fencepost.web.findings import Finding, Scenario
 
 @dataclass(frozen=True, eq=False)
 class Cause:
-    """The races, or the crashes, in which one function writes one table, from whichever endpoint."""
+    """The races, or the crashes, that harm one table and are fixed in one function, from whichever endpoint."""
 
     findings: Sequence[Finding]
     """The worst comes first."""
@@ -24,7 +24,7 @@ class Cause:
 
 @dataclass(frozen=True, eq=False)
 class Group:
-    """One entry of a report. It has the crashes with one remedy, or all the harm of one race."""
+    """One entry of a report. It has the crashes with one remedy, or all the harm of one race in one function."""
 
     causes: Sequence[Cause]
     """The first one is shown in full."""
@@ -64,18 +64,21 @@ def fold(causes: Iterable[Cause]) -> list[Group]:
 def _group_of(finding: Finding) -> Hashable:
     if finding.scenario is Scenario.CRASH:
         return finding.is_harmful, finding.diagnostic.kind, finding.diagnostic.help
-    return finding.is_harmful, finding.scenario, tuple(finding.endpoints), finding.test
+    return finding.is_harmful, finding.scenario, tuple(finding.endpoints), finding.test, _function_of(finding)
 
 
 def _cause_of(finding: Finding) -> Hashable:
     """Return a key that is equal for findings with the same cause.
 
-    It includes the table, because a helper that commits may write any table. It leaves out the line, because SQLAlchemy
-    may flush the same write at different lines of a function.
+    It includes the table, because a generic function may read and write any table. It leaves out the line, because
+    SQLAlchemy may flush the same write at different lines of a function.
     """
+    return finding.scenario is Scenario.CRASH, _function_of(finding), finding.subject
+
+
+def _function_of(finding: Finding) -> Hashable:
     location = finding.diagnostic.location
-    place = (location.path, location.function) if location else finding.endpoints[0]
-    return finding.scenario is Scenario.CRASH, place, finding.subject
+    return (location.path, location.function) if location else finding.endpoints[0]
 
 
 def _importance(finding: Finding) -> tuple[int | str, ...]:

@@ -94,7 +94,7 @@ def describe_found(report: Report) -> str:
     if len(report.groups) < len(report.failing):
         parts[0] += f" (grouped into {counted(len(report.groups), 'error')})"
     if report.accepted:
-        parts.append(f"{len(report.accepted):,} accepted")
+        parts.append(f"{len(report.accepted):,} accepted{_remark_on_former_entries(report)}")
     if report.notes:
         parts.append(f"{counted(len(report.notes), 'note')} ({_count_symptoms(report.notes)})")
     if dismissed := report.coverage.dismissed_count:
@@ -113,6 +113,13 @@ def describe_entry(entry: PluginEntry) -> str:
         return one_line(f"{entry.endpoint} can now be examined")
     key = entry.key
     return one_line(f"{listed(entry.endpoints)} no longer shows {entry.symptom} of {key.subject} in {key.place}")
+
+
+def _remark_on_former_entries(report: Report) -> str:
+    count = sum(all(map(report.acceptance.is_accepted_for_another, cause.findings)) for cause in report.accepted)
+    if not count:
+        return ""
+    return f" ({count:,} only through a helper shared with another endpoint; --fencepost-accept tells them apart)"
 
 
 def _count_symptoms(causes: Sequence[Cause]) -> str:

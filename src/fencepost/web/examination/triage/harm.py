@@ -29,6 +29,8 @@ class Harm:
     is_stuck: bool = False
     """Whether a crash has left a flag that is meant to be set only while the request runs."""
     rule: Rule = Rule.HARM
+    former_subject: str = ""
+    """The table that release 0.6 has named for this outcome, if that may be another one."""
 
     def __post_init__(self) -> None:
         assert self.rule.rank is not Rank.DISMISSED  # a dismissal is a bare rule

@@ -1,0 +1,108 @@
+"""Chooses the advice for a finding. The usual fix is no help if the request has that lock or transaction already."""
+
+from fencepost.findings.data_layers import DataLayer
+from fencepost.findings.kinds import Anomaly, Kind, Symptom, Trigger
+from fencepost.findings.remedies import remedy_for
+from fencepost.races.statements import Statement
+from fencepost.storage.postgres.backend import AUTOMATIC_COMMIT
+from fencepost.web.examination.changes import ChangeType
+from fencepost.web.examination.crashes import HarmfulCrash
+from fencepost.web.examination.places import Step, Window
+from fencepost.web.examination.races import HarmfulRace
+from fencepost.web.examination.testbed import RequestRun
+from fencepost.web.examination.triage.harm import THE_CACHE, Harm
+from fencepost.web.records import OrmName
+
+_LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
+_FIXED_BY_LOCK = (Kind.LOST_UPDATE, Kind.CHECK_THEN_ACT, Kind.RACE_CONDITION, Kind.LOST_EFFECT)
+
+_RELEASED = "the lock is released before the write; keep the read and the write in one transaction"
+_TOO_LATE = "the lock is taken only after the read; take it first, or read again once you hold it"
+_LOCKS_NOTHING = (
+    "a lock holds only the rows that exist, so it does not keep out a new one; "
+    "add a unique constraint and handle its error, or lock the parent row instead"
+)
+_STALE_DESPITE_LOCK = (
+    "the lock that is held during the read does not keep the other request out; "
+    "have both lock the same row, such as the one that is read, or make the write conditional on what was read"
+)
+_WRITES_BACK = "save only the columns that the request changes; it now also writes back those that it has merely read"
+_TWO_TRANSACTIONS = "the two writes are committed separately; extend the transaction so that it has both"
+
+
+def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Window | None, orm: OrmName) -> str:
+    harm = race.harm
+    has_transaction = False
+    if harm.symptom is Symptom.DUPLICATE_ROWS and window and harm.subject in window.read.effects.tables:
+        anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
+    if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL:
+        if advice := _advice_on_locks(window):
+            return advice
+        if kind is Kind.LOST_UPDATE and _only_writes_back(harm, window):
+            return _WRITES_BACK + (", so pass update_fields to save()" if orm is OrmName.DJANGO else "")
+        has_transaction = _is_in_transaction(window.read, window.alone) and window.read.committed >= window.act.index
+    return remedy_for(
+        kind,
+        _LAYERS[orm],
+        anomaly=anomaly,
+        trigger=Trigger.CONCURRENCY,
+        effect=f"`{harm.subject}`",
+        has_transaction=has_transaction,
+    )
+
+
+def advice_for_crash(crash: HarmfulCrash, kind: Kind, steps: tuple[Step, Step] | None, orm: OrmName) -> str:
+    harm = crash.harm
+    if harm.subject == THE_CACHE:
+        return "give the entry in the cache a timeout"
+    if harm.symptom is Symptom.MAIL_TWICE:
+        kind = Kind.ORPHANED_EFFECT  # a mail takes no idempotency key, so it must wait for the commit
+    advice = remedy_for(kind, _LAYERS[orm], trigger=Trigger.KILL, effect=f"`{harm.subject}`")
+    # SQLAlchemy has a transaction for each write, and the usual text for it already says to commit only once.
+    has_transactions = steps and all(_is_in_transaction(step.statement, crash.once) for step in steps)
+    if kind is Kind.PARTIAL_WRITE and orm is OrmName.DJANGO and has_transactions:
+        advice = _TWO_TRANSACTIONS
+    return f"store a time with the flag, and let it expire; or {advice}" if harm.is_stuck else advice
+
+
+def _advice_on_locks(window: Window) -> str:
+    """Say why the locks that the request takes up to its write do not protect the read, if it takes any."""
+    read, act = window.read, window.act
+    locks = [each for each in window.alone.statements if each.began < act.index and _is_lock(each)]
+    on_same_tables = [each for each in locks if each.effects.advisory_locks or _locked(each) & read.effects.tables]
+    earlier = [each for each in locks if each.began <= read.began and _is_held(each, read.began)]
+    if any(each.began > read.began for each in on_same_tables) and read not in locks:
+        return _TOO_LATE
+    if not earlier:
+        return _RELEASED if on_same_tables else ""
+    if not any(_is_held(each, act.index) for each in earlier):
+        return _RELEASED
+    if read in locks and act.statement and act.statement.effects.inserts:
+        return _LOCKS_NOTHING
+    return _STALE_DESPITE_LOCK
+
+
+def _is_lock(statement: Statement) -> bool:
+    effects = statement.effects
+    return not effects.writes and bool(effects.locks or effects.advisory_locks)
+
+
+def _locked(statement: Statement) -> set[str]:
+    return {region.name for region in statement.effects.locks}
+
+
+def _is_held(lock: Statement, time: int) -> bool:
+    return lock.effects.keeps_advisory_locks or lock.committed >= time
+
+
+def _only_writes_back(harm: Harm, window: Window) -> bool:
+    """Return whether the request overwrites only cells that it does not change when it runs by itself."""
+    own = {change.cell for change in window.alone.changes}
+    lost = [change for change in harm.missing if change.table == harm.subject and change.verb is ChangeType.UPDATE]
+    return bool(lost) and not any(change.cell in own for change in lost)
+
+
+def _is_in_transaction(statement: Statement | None, run: RequestRun) -> bool:
+    """Return whether the application has begun a transaction around a statement, and commits it."""
+    ends = [each for each in run.statements if statement and each.ended == statement.committed]
+    return any(end is not statement and end.request.text != AUTOMATIC_COMMIT for end in ends)
