@@ -40,6 +40,30 @@ def test_harm_is_told_from_noise(project):
     assert "alert" in outcome.obstacles("POST /harmful/pay_and_alert")[0]
 
 
+def test_the_rank_follows_the_consequence(project):
+    report = project("django_consequences").run().report
+    found = {}
+    for finding in report["findings"]:
+        found.setdefault(finding["endpoints"][0], set()).add((finding["symptom"], finding["rule"]))
+    assert found == {
+        "POST /minor/blank": {("half-done", "blank")},
+        "POST /minor/gap": {("half-done", "gap")},
+        "POST /minor/trail": {("duplicate-rows", "trail"), ("half-done", "trail")},
+        "POST /minor/visit": {("duplicate-rows", "visit")},
+        "POST /serious/count": {("half-done", "harm")},
+        "POST /serious/ignores_loss": {("accepted-twice", "harm")},
+        "POST /serious/ledger": {("duplicate-rows", "checked-duplicate"), ("half-done", "harm")},
+        "POST /serious/number_beside_trail": {("applied-twice", "harm"), ("half-done", "harm")},
+        "POST /serious/text": {("half-done", "harm")},
+        "POST /serious/upsert": {("duplicate-rows", "checked-duplicate")},
+    }
+    errors = {(each["endpoints"][0], each["scenario"]): each for each in report["findings"] if each["harmful"]}
+    assert "add a constraint" in errors["POST /serious/upsert", "double_submit"]["help"]
+    assert errors["POST /serious/ledger", "crash"]["location"]["function"] == "release"
+    assert list(report["dismissed"]["no-gain"]) == ["POST /correct/gives_way"]
+    assert all(finding["regression_test"] for finding in errors.values())
+
+
 def test_a_response_that_the_other_serial_order_gives_is_not_broken(project):
     findings = project("django_triage").run("test_tab.py::test_settling").report["findings"]
     (pair,) = [each for each in findings if len(each["endpoints"]) == 2]

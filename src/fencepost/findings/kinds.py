@@ -133,7 +133,7 @@ class Symptom(StrEnum):
     NOT_SERIALIZABLE = "not-serializable"
     """The rows differ from those of every serial order in some other way."""
 
-    # These are real, but no lasting harm was demonstrated.
+    # These are real, but do not show lasting harm by themselves.
     EFFECT_LOST = "effect-lost"
     MAIL_TWICE = "mail-twice"
     DUPLICATE_ROWS = "duplicate-rows"

@@ -22,9 +22,17 @@ class Rule(Enum):
     """A rule that guesses from the name of a table or a column must not dismiss: the guess may be wrong."""
 
     HARM = Rank.ERROR, "the symptom does lasting harm, and no other rule applies"
+    CHECKED_DUPLICATE = (
+        Rank.ERROR,
+        "a row is created twice, although the code checks first and a serial run has one",
+    )
 
     NO_LASTING_HARM = Rank.NOTE, "the symptom does no lasting harm"
     LOG = Rank.NOTE, "only new rows of a log are incorrect: of a table that is named like one, and not read beforehand"
+    TRAIL = Rank.NOTE, "only new rows are incorrect that record when and how another row has changed, and are not read"
+    GAP = Rank.NOTE, "a sort order only has a gap, and its rows are still in the correct order"
+    BLANK = Rank.NOTE, "a text is only NULL instead of empty, or the other way round"
+    VISIT = Rank.NOTE, "a row is created twice of which a repeat of the request only moves the time"
     STATISTIC = Rank.NOTE, "only a counter is incorrect that is named like a statistic, and to which a request adds 1"
     POSITION = Rank.NOTE, "two new rows only share a value in a column that is named like a position in a list"
     TIME = Rank.NOTE, "only a time is incorrectly set or empty; if its update is lost, it is named like `last_seen`"
@@ -35,6 +43,7 @@ class Rule(Enum):
 
     DECLARED = Rank.DISMISSED, "only what fencepost_logs or fencepost_statistics declares is incorrect"
     CLEAN_REFUSAL = Rank.DISMISSED, "a request is refused because of the other one, and leaves nothing behind"
+    NO_GAIN = Rank.DISMISSED, "both are answered as a success, but one has noticed the other and skips its writes"
     SECOND_CLICK = Rank.DISMISSED, "the second of two identical requests has no effect, and no number is miscounted"
     REPEATED_DELETE = Rank.DISMISSED, "two DELETE requests both succeed, and leave the rows of a serial run"
     SHARED_SESSION = Rank.DISMISSED, "only the session that two clicks share would have stopped the second one"

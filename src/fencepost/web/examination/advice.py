@@ -11,6 +11,7 @@ from fencepost.web.examination.places import Step, Window
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.harm import THE_CACHE, Harm
+from fencepost.web.examination.triage.minor import looks_up
 from fencepost.web.records import OrmName
 
 _LAYERS = {OrmName.DJANGO: DataLayer.DJANGO, OrmName.SQLALCHEMY: DataLayer.SQLALCHEMY}
@@ -33,7 +34,7 @@ _TWO_TRANSACTIONS = "the two writes are committed separately; extend the transac
 def advice_for_race(race: HarmfulRace, kind: Kind, anomaly: Anomaly, window: Window | None, orm: OrmName) -> str:
     harm = race.harm
     has_transaction = False
-    if harm.symptom is Symptom.DUPLICATE_ROWS and window and harm.subject in window.read.effects.tables:
+    if harm.symptom is Symptom.DUPLICATE_ROWS and looks_up(race.baseline.alone[0], harm.subject):
         anomaly = Anomaly.PREDICATE_WRITE_SKEW  # whatever else the schedule shows
     if window and kind in _FIXED_BY_LOCK and anomaly is not Anomaly.UNHANDLED_REFUSAL:
         if advice := _advice_on_locks(window):

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
@@ -55,7 +55,7 @@ class Change:
     @property
     def is_random(self) -> bool:
         """Whether the new value differs in each run, as a token or a salted hash does."""
-        return not self.is_reference and bool(_RANDOM.search(self.after))
+        return not self.is_reference and is_random(self.after)
 
 
 Changes = Counter[Change]
@@ -65,8 +65,8 @@ def changes_of(state: State, catalog: Catalog) -> Changes:
     """A time counts only by whether it is set."""
     changes: Changes = Counter()
     for name in {row.table for row in state.added + state.removed} - SESSION_TABLES:
-        added = [_cells(row) for row in state.added.elements() if row.table == name]
-        removed = [_cells(row) for row in state.removed.elements() if row.table == name]
+        added = [cells_of(row) for row in state.added.elements() if row.table == name]
+        removed = [cells_of(row) for row in state.removed.elements() if row.table == name]
         changes.update(_table_changes(name, catalog.tables[name], added, removed))
     return changes
 
@@ -87,7 +87,16 @@ def distance(one: Changes, other: Changes) -> int:
     return ((one - other) + (other - one)).total()
 
 
-def _cells(row: MaskedRow) -> dict[str, str]:
+def is_random(text: str) -> bool:
+    return bool(_RANDOM.search(text))
+
+
+def name_of_row(cells: Mapping[str, str], key: Iterable[str]) -> str:
+    """Return it as in ``Change.row``."""
+    return _describe((column, cells.get(column, "")) for column in key)
+
+
+def cells_of(row: MaskedRow) -> dict[str, str]:
     return {path: _TIME.sub(TIME, text) for path, text in row.cells}
 
 
@@ -104,7 +113,7 @@ def _table_changes(
     key = row_key(table)
     references = {column for each in table.foreign_keys for column in each.columns}
     for old in removed:
-        row = _describe((column, old.get(column, "")) for column in key)
+        row = name_of_row(old, key)
         new = next((cells for cells in added if all(cells.get(column) == old.get(column) for column in key)), None)
         if new is None:
             yield Change(ChangeType.DELETE, name, row)

@@ -2,8 +2,8 @@
 
 That is the innermost function of the project which is on both stacks. There are three exceptions:
 
-- It only *hands on* the request to the second step, as a decorator does after it has loaded a row. Many views share
-  it, so the function that it calls is responsible.
+- It only reads, and then *hands on* the request, as a decorator does that loads a row. Many views share it, so the
+  function that it calls is responsible.
 - No function of the project joins the steps, because a library calls the one and then the other: a dependency and a
   view, or two hooks of a generic view. Then the outermost function that leads to the second step is responsible, or
   else the one that leads to the first.
@@ -34,11 +34,11 @@ class Lines(NamedTuple):
     """One of the two. It is ``second`` if the function has both."""
 
 
-def responsible_lines(first: CallStack, second: CallStack) -> Lines | None:
+def responsible_lines(first: CallStack, second: CallStack, *, first_is_read: bool) -> Lines | None:
     """Return None if the stacks have no line that is specific to the steps."""
     for in_libraries in (False, True):
         ours, theirs = (_outermost_first(stack, in_libraries=in_libraries) for stack in (first, second))
-        if lines := _choose(ours, theirs, second):
+        if lines := _choose(ours, theirs, second, first_is_read=first_is_read):
             return lines
     return None
 
@@ -59,7 +59,9 @@ def _outermost_first(stack: CallStack, *, in_libraries: bool) -> list[CallSite]:
     return [site for site in reversed(stack) if is_in_library(site) == in_libraries]
 
 
-def _choose(ours: Sequence[CallSite], theirs: Sequence[CallSite], second: CallStack) -> Lines | None:
+def _choose(
+    ours: Sequence[CallSite], theirs: Sequence[CallSite], second: CallStack, *, first_is_read: bool
+) -> Lines | None:
     depth = _count_common_frames(ours, theirs)
     specific = without_overrides(second)
     to_first = _first_at_work([site for site in ours[depth:] if not _is_model_override(site)])
@@ -74,7 +76,7 @@ def _choose(ours: Sequence[CallSite], theirs: Sequence[CallSite], second: CallSt
     if one == other and _name_of(to_second) not in _names_called(other):
         return Lines(to_first or one, to_second, to_second)
     callee = second[second.index(other) - 1]
-    if _hands_on(other) and is_in_library(callee) == is_in_library(other):
+    if first_is_read and _hands_on(other) and is_in_library(callee) == is_in_library(other):
         return Lines(one, to_second, to_second)
     return Lines(one, other, other)
 

@@ -24,7 +24,7 @@ from fencepost.races.statements import Statement
 from fencepost.races.timelines import Timeline
 from fencepost.web.examination.actors import CACHED_FOR_GOOD, ActorPart
 from fencepost.web.examination.crashes import HarmfulCrash
-from fencepost.web.examination.frames import is_in_library, responsible_lines, without_overrides
+from fencepost.web.examination.frames import Lines, is_in_library, responsible_lines, without_overrides
 from fencepost.web.examination.races import HarmfulRace
 from fencepost.web.examination.testbed import RequestRun, queried_by
 from fencepost.web.examination.triage.harm import Harm
@@ -126,7 +126,8 @@ def place_of_crash(crash: HarmfulCrash, steps: tuple[Step, Step] | None) -> Plac
     surviving, lost = steps
     labels = (f"{_deed(surviving, crash.harm)}, which lasts", f"{_deed(lost, crash.harm)}, which the crash loses")
     points_at_first = crash.harm.symptom not in (Symptom.HALF_DONE, Symptom.EFFECT_LOST)
-    return _place(surviving.stack, lost.stack, labels, points_at_first=points_at_first)
+    lines = responsible_lines(surviving.stack, lost.stack, first_is_read=False)
+    return _place(lines, labels, points_at_first=points_at_first)
 
 
 def first_write(harm: Harm, runs: Sequence[RequestRun]) -> Location | None:
@@ -209,7 +210,8 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[Window]:
     for read in alone.statements:
         tables = {ours.name for ours in read.effects.regions if any(map(ours.overlaps, theirs))}
         later = [step for step in of_subject if step.index > read.began]
-        if read.effects.writes or not tables or not later:
+        # An upsert may begin with an UPDATE, which is then as good as a read if it finds no row.
+        if read.has_changed_rows or read.effects.inserts or not tables or not later:
             continue
         if harm.effect is None and harm.subject not in tables:
             # A check is safe once it is atomic with the write that makes it fail for the next request.
@@ -217,7 +219,8 @@ def _windows(race: HarmfulRace, actor: int) -> Iterator[Window]:
             later = [Step.of(each) for each in closing if each.began > read.began] or later
         act = later[0]
         labels = (f"reads {_chief(tables, harm)}", _deed(act, harm))
-        yield Window(actor, alone, read, act, _place(read.request.stack, act.stack, labels))
+        lines = responsible_lines(read.request.stack, act.stack, first_is_read=True)
+        yield Window(actor, alone, read, act, _place(lines, labels))
 
 
 def _deed(step: Step, harm: Harm) -> str:
@@ -230,8 +233,7 @@ def _chief(tables: Collection[str], harm: Harm) -> str:
     return harm.subject if harm.subject in tables else min(tables)
 
 
-def _place(first: CallStack, second: CallStack, labels: tuple[str, str], *, points_at_first: bool = False) -> Place:
-    lines = responsible_lines(first, second)
+def _place(lines: Lines | None, labels: tuple[str, str], *, points_at_first: bool = False) -> Place:
     if lines is None:
         return Place(None)
     locations = [site and location_of(site) for site in (lines.first, lines.second)]

@@ -24,6 +24,7 @@ _PROMISES = {
     Symptom.EFFECT_TWICE: "has_its_effect_once",
     Symptom.LOST_UPDATE: "loses_no_update",
     Symptom.APPLIED_TWICE: "is_applied_once",
+    Symptom.DUPLICATE_ROWS: "creates_no_duplicate",
     Symptom.HALF_DONE: "is_atomic",
     Symptom.EFFECT_BEFORE_COMMIT: "commits_before_its_effect",
 }

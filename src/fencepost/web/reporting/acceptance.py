@@ -26,6 +26,7 @@ from fencepost.web.reporting.causes import find_causes
 from fencepost.web.reporting.keys import former_key_of, key_of
 from fencepost.web.reporting.scope import Scope
 from fencepost.web.results import Results
+from fencepost.web.rules import Rule
 
 
 def read_entries(path: Path) -> list[PluginEntry]:
@@ -150,6 +151,8 @@ class Acceptance:
 
 
 def _covers(entry: AcceptedFinding, finding: Finding) -> bool:
+    if finding.rule is Rule.CHECKED_DUPLICATE and entry.symptom is finding.symptom:
+        return True  # release 0.6 has accepted the same outcome as a note
     return (not finding.is_harmful, finding.symptom.rank) >= (entry.is_note, entry.symptom.rank)
 
 

@@ -28,6 +28,7 @@ from fencepost.web.examination.triage.harm import (
     tables_of,
     worst,
 )
+from fencepost.web.examination.triage.minor import MinorChanges, View
 from fencepost.web.examination.triage.ranking import are_statistics, ranked
 from fencepost.web.replay.messages import EffectKind
 from fencepost.web.rules import Rule
@@ -73,8 +74,8 @@ def judge_crash(runs: CrashRuns) -> Judgment | None:
 
 
 def _judge(runs: CrashRuns) -> Judgment | None:
-    found = [_harm_to_rows(runs), _harm_to_outside(runs)]
-    judgment = worst(ranked(each, [runs.once], runs.method) for each in found if each)
+    outside = _harm_to_outside(runs)
+    judgment = worst([_harm_to_rows(runs), outside and ranked(outside, [runs.once], runs.method)])
     if _may_break(runs) and is_broken(runs.retried, [runs.twice]):
         return _as_broken_by_crash(judgment, runs)
     return judgment
@@ -105,10 +106,18 @@ def _as_broken_by_crash(judgment: Judgment | None, runs: CrashRuns) -> Harm:
 
 
 def _harm_to_rows(runs: CrashRuns) -> Judgment | None:
-    changes, once, twice = runs.retried.changes, runs.once.changes, runs.twice.changes
+    def judge(view: View) -> Judgment | None:
+        judgment = _compare_rows(runs, view)
+        return judgment and ranked(judgment, [runs.once], runs.method)
+
+    return MinorChanges.of([runs.once], runs.retried.changes, runs.once).judge(judge)
+
+
+def _compare_rows(runs: CrashRuns, view: View) -> Judgment | None:
+    changes, once, twice, crashed = (view(run.changes) for run in (runs.retried, runs.once, runs.twice, runs.crashed))
     if changes in (once, twice):
         return None
-    if not runs.crashed.changes or not once - runs.crashed.changes:
+    if not crashed or not once - crashed:
         return Rule.ATOMIC_CRASH
     counts_as_second = are_statistics(without_times((changes - twice) + (twice - changes)), [runs.once])
     expected = twice if counts_as_second else once

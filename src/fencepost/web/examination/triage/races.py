@@ -1,10 +1,12 @@
 """Names the symptom of a race."""
 
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
 
 from fencepost.findings.kinds import Symptom
 from fencepost.model.effects import Attempt
+from fencepost.races.statements import Statement
 from fencepost.web.examination.changes import Change, Changes, ChangeType, distance, inserted_tables, without_times
 from fencepost.web.examination.testbed import RequestRun
 from fencepost.web.examination.triage.answers import words_of
@@ -18,7 +20,8 @@ from fencepost.web.examination.triage.harm import (
     tables_of,
     worst,
 )
-from fencepost.web.examination.triage.ranking import ranked, rule_for_claim
+from fencepost.web.examination.triage.minor import MinorChanges, View
+from fencepost.web.examination.triage.ranking import ranked, rule_for_claim, rule_for_duplicate
 from fencepost.web.findings import Scenario
 from fencepost.web.replay.messages import EffectKind
 from fencepost.web.rules import Rank, Rule
@@ -44,18 +47,17 @@ def judge_race(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judg
 def _judge(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
     changes = race.changes
     accepts_too_many = baseline.accepts_too_many(race)
-    if accepts_too_many and _both_gain(race, baseline, scenario):
+    one_gives_way = accepts_too_many and _one_gives_way(race, baseline)
+    if accepts_too_many and not one_gives_way and _both_gain(race, baseline, scenario):
         expected = baseline.nearest(changes).changes
         subject = first_written(race, tables_of(changes))
         return Harm(Symptom.ACCEPTED_TWICE, subject, changes - expected, expected - changes)
 
-    found = [
-        _surplus_effect(race, baseline),
-        _lost_effect(race, baseline),
-        _server_error(race, baseline),
-        _harm_to_rows(race, baseline, scenario),
-    ]
-    judgment = worst(ranked(each, baseline.alone, baseline.method) for each in found if each)
+    found = [_surplus_effect(race, baseline), _lost_effect(race, baseline), _server_error(race, baseline)]
+    outside = [ranked(each, baseline.alone, baseline.method) for each in found if each]
+    judgment = worst([*outside, _harm_to_rows(race, baseline, scenario)])
+    if one_gives_way:
+        return worst([judgment, Rule.NO_GAIN])
     claim = _claimed_twice(race, baseline) if accepts_too_many else None
     # Other harm of the same rank says more than a claim, which shows only in the responses.
     if isinstance(claim, Harm) and isinstance(judgment, Harm) and judgment.rule.rank <= claim.rule.rank:
@@ -69,6 +71,27 @@ def _allowed_changes(race: RequestRun, baseline: Baseline) -> list[Changes]:
     allowed = [run.changes for run in baseline.serial]
     allowed += [baseline.alone[1 - actor].changes for actor in (0, 1) if not accepted[actor]]
     return allowed if any(accepted) else [*allowed, Counter()]
+
+
+def _one_gives_way(race: RequestRun, baseline: Baseline) -> bool:
+    """Return whether a request that is answered as a success has skipped what a refusal skips, and so gains nothing.
+
+    That is not so if it makes all of its writes, and merely ignores that their conditions match no row.
+    """
+    if sum(each.logins for each in race.results) > sum(each.logins for each in baseline.serial[0].results):
+        return False
+    for actor, serial in enumerate(reversed(baseline.serial)):  # the order in which that actor comes second
+        refused = {table for each in _writes(serial, actor) for table in each.effects.written_tables}
+        gains = baseline.alone[actor].data_tables - refused
+        usual = [each for each in _writes(baseline.alone[actor], 0) if each.effects.written_tables & gains]
+        made = [each for each in _writes(race, actor) if each.effects.written_tables & gains]
+        if len(made) < len(usual) and not any(each.has_changed_rows for each in made):
+            return True
+    return False
+
+
+def _writes(run: RequestRun, actor: int) -> list[Statement]:
+    return [each for each in run.statements if each.actor == actor and each.has_committed_writes]
 
 
 def _both_gain(race: RequestRun, baseline: Baseline, scenario: Scenario) -> bool:
@@ -103,10 +126,20 @@ def _claimed_twice(race: RequestRun, baseline: Baseline) -> Judgment | None:
 
 
 def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> Judgment | None:
+    def judge(view: View) -> Judgment | None:
+        found = _compare_rows(race, baseline, scenario, view)
+        return worst(ranked(each, baseline.alone, baseline.method) for each in found)
+
     changes = race.changes
-    expected = min(_allowed_changes(race, baseline), key=lambda each: distance(each, changes))
+    return MinorChanges.of(baseline.alone, changes, baseline.nearest(changes)).judge(judge)
+
+
+def _compare_rows(race: RequestRun, baseline: Baseline, scenario: Scenario, view: View) -> Sequence[Judgment]:
+    """Return several harms if it takes their ranks to choose between them."""
+    changes = view(race.changes)
+    expected = min(map(view, _allowed_changes(race, baseline)), key=lambda each: distance(each, changes))
     if changes == expected:
-        return None
+        return []
     extra, missing = changes - expected, expected - changes
 
     def harm(symptom: Symptom, about: Changes) -> Harm:
@@ -114,23 +147,24 @@ def _harm_to_rows(race: RequestRun, baseline: Baseline, scenario: Scenario) -> J
 
     if not all(baseline.accepted(race)):
         only_adds_rows = not missing and all(change.verb is ChangeType.INSERT for change in extra)
-        return harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)
+        return [harm(Symptom.LEFTOVERS if only_adds_rows else Symptom.HALF_DONE, extra + missing)]
     if lost := _lost_update(changes, baseline, scenario, without_times(missing)):
-        return harm(Symptom.LOST_UPDATE, Counter([lost]))
-    alone = [run.changes for run in baseline.alone]
-    if inserted_tables(changes) - inserted_tables(expected):
-        uses_something_up = any(change.verb is not ChangeType.INSERT for change in without_times(alone[0]))
-        is_once_only = uses_something_up and not inserted_tables(expected) - inserted_tables(alone[0])
-        return harm(Symptom.ACCEPTED_TWICE if is_once_only else Symptom.DUPLICATE_ROWS, extra)
-    if numbers := Counter(
-        change for change in extra if change.is_numeric and not any(change in each for each in alone)
-    ):
-        return harm(Symptom.APPLIED_TWICE, numbers)
+        return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
+    alone = [view(run.changes) for run in baseline.alone]
+    numbers = Counter(change for change in extra if change.is_numeric and not any(change in each for each in alone))
+    found = [harm(Symptom.APPLIED_TWICE, numbers)] if numbers else []
+    if surplus := inserted_tables(changes) - inserted_tables(expected):
+        rules = {table: rule_for_duplicate(table, surplus, baseline) for table in surplus}
+        table = first_written(race, [table for table, rule in rules.items() if rule.rank is Rank.ERROR] or surplus)
+        found.append(Harm(Symptom.DUPLICATE_ROWS, table, extra, missing, rule=rules[table]))
+        return [replace(each, former_subject=harm(each.symptom, extra).subject) for each in found]
+    if found:
+        return found
     if scenario is Scenario.DOUBLE_SUBMIT and changes == alone[0]:
-        return Rule.SECOND_CLICK
+        return [Rule.SECOND_CLICK]
     if lost := _lost_update(changes, baseline, scenario, missing):  # that of a time, which is the last resort
-        return harm(Symptom.LOST_UPDATE, Counter([lost]))
-    return harm(Symptom.NOT_SERIALIZABLE, extra + missing)
+        return [harm(Symptom.LOST_UPDATE, Counter([lost]))]
+    return [harm(Symptom.NOT_SERIALIZABLE, extra + missing)]
 
 
 def _lost_update(changes: Changes, baseline: Baseline, scenario: Scenario, missing: Changes) -> Change | None:

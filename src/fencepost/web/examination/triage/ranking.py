@@ -1,14 +1,16 @@
 """Chooses the rule that makes an error or a note of a symptom."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from http import HTTPMethod, HTTPStatus
 
 from fencepost.findings.kinds import Symptom
-from fencepost.web.examination.changes import Changes, ChangeType, without_times
+from fencepost.web.examination.changes import Changes, ChangeType, inserted_tables, without_times
 from fencepost.web.examination.names import has_password, is_statistic, is_time_of_last_use, without_positions
 from fencepost.web.examination.testbed import RequestRun
+from fencepost.web.examination.triage.baseline import Baseline
 from fencepost.web.examination.triage.harm import Harm, Judgment, tables_of
+from fencepost.web.examination.triage.minor import is_visit, looks_up
 from fencepost.web.rules import Rule
 
 _CONFLICTS = (HTTPStatus.CONFLICT, HTTPStatus.GONE, HTTPStatus.PRECONDITION_FAILED, HTTPStatus.LOCKED)
@@ -24,6 +26,8 @@ def ranked(judgment: Judgment, alone: Sequence[RequestRun], method: str) -> Judg
 
 
 def _rule_for(harm: Harm, alone: Sequence[RequestRun], method: str) -> Rule:
+    if harm.symptom is Symptom.DUPLICATE_ROWS:  # its rule depends on the statements, and is chosen along with it
+        return Rule.LOOKUP if method == HTTPMethod.GET and harm.is_error else harm.rule
     if not harm.symptom.is_harmful:
         return Rule.NO_LASTING_HARM
     # Any client may repeat a GET, and what else it leaves is mostly a cache.
@@ -45,6 +49,22 @@ def _rule_for(harm: Harm, alone: Sequence[RequestRun], method: str) -> Rule:
 def are_statistics(changes: Changes, alone: Sequence[RequestRun]) -> bool:
     counters = {change.cell for run in alone for change in run.changes if is_statistic(change)}
     return all(change.cell in counters for change in changes)
+
+
+def rule_for_duplicate(table: str, surplus: Collection[str], baseline: Baseline) -> Rule:
+    """Rank the rows of a table that two requests both insert, where the second of a serial run does not.
+
+    ``surplus`` has all such tables. Something has stopped the second request. If that is only its session, as with a
+    cart that is remembered there, the surplus row is an orphan, and so are the rows that refer to it.
+    """
+    alone = baseline.alone[0]
+    parents = {key.parent for key in alone.testbed.seed.catalog.tables[table].foreign_keys} - {table}
+    if is_visit(table, alone, baseline.serial[0]):
+        return Rule.VISIT
+    uses_something_up = any(change.verb is not ChangeType.INSERT for change in without_times(alone.changes))
+    is_once_only = inserted_tables(baseline.serial[0].changes)[table] <= inserted_tables(alone.changes)[table]
+    is_looked_up = parents.isdisjoint(surplus) and any(looks_up(run, table) for run in baseline.alone)
+    return Rule.CHECKED_DUPLICATE if is_looked_up or (uses_something_up and is_once_only) else Rule.NO_LASTING_HARM
 
 
 def rule_for_claim(race: RequestRun, method: str, refusal_status: int) -> Rule:

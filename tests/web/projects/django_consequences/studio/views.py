@@ -1,0 +1,98 @@
+"""Each view under ``minor/`` has a counterpart under ``serious/`` that executes nearly the same statements."""
+
+from django.db import transaction
+from django.db.models import F
+from django.http import HttpResponse
+from django.urls import path
+
+from studio.models import Advance, Album, Listener, Milestone, Review, Track
+
+
+def release(follow_up):
+    album = Album.objects.get()
+    if album.stage == 1:
+        Album.objects.update(stage=2)
+        follow_up(album)
+    return HttpResponse()
+
+
+def note_milestone(album):
+    Milestone.objects.create(album=album, what="released", new_stage=2)
+
+
+def minor_trail(request):
+    return release(note_milestone)
+
+
+def serious_ledger(request):
+    return release(lambda album: Advance.objects.create(album=album, what="released", cents=500))
+
+
+def serious_number_beside_trail(request):
+    def pay(album):
+        note_milestone(album)
+        Album.objects.update(royalties=F("royalties") + 5)
+
+    return release(pay)
+
+
+def minor_blank(request):
+    return release(lambda _: Album.objects.update(blurb=""))
+
+
+def serious_text(request):
+    return release(lambda _: Album.objects.update(blurb="out now"))
+
+
+def drop_first_track(follow_up):
+    deleted, _ = Track.objects.filter(pk=1).delete()
+    if deleted:
+        follow_up()
+    return HttpResponse(status=200 if deleted else 404)
+
+
+def minor_gap(request):
+    return drop_first_track(lambda: Track.objects.update(slot=F("slot") - 1))
+
+
+def serious_count(request):
+    return drop_first_track(lambda: Album.objects.update(track_count=F("track_count") - 1))
+
+
+def minor_visit(request):
+    if listener := Listener.objects.filter(address="here").first():
+        listener.save(update_fields=["at"])
+    else:
+        Listener.objects.create(address="here")
+    return HttpResponse()
+
+
+def serious_upsert(request):
+    if not Review.objects.update(stars=5):
+        Review.objects.create(album=Album.objects.get(), stars=5)
+    return HttpResponse()
+
+
+@transaction.atomic
+def correct_gives_way(request):
+    """The loser is told that the album is released, which is true."""
+    if Album.objects.get().stage != 1:
+        return HttpResponse(status=409)
+    if Album.objects.select_for_update().get().stage == 1:
+        Album.objects.update(stage=2)
+    return HttpResponse()
+
+
+def serious_ignores_loss(request):
+    if Album.objects.get().stage != 1:
+        return HttpResponse(status=409)
+    Album.objects.filter(stage=1).update(stage=2)
+    return HttpResponse()
+
+
+VIEWS = {
+    name.replace("_", "/", 1): view
+    for name, view in dict(globals()).items()
+    if name.startswith(("minor_", "serious_", "correct_"))
+}
+urlpatterns = [path(route, view) for route, view in VIEWS.items()]
