@@ -18,11 +18,12 @@ from fencepost.storage.sql.routines import may_commit
 _FIRST_USER_OID = 16384  # initdb has created everything below it
 USER_SCHEMAS = "SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema'"
 
-# An aggregate is always marked as immutable. The two libraries have volatile functions that only generate values.
+# An aggregate is always marked as immutable. The two extensions have volatile functions that only generate values.
 _IMPURE_FUNCTIONS = f"""
 SELECT oid FROM pg_proc
-WHERE oid >= {_FIRST_USER_OID} AND (provolatile <> 'i' OR prokind = 'a')
-  AND coalesce(probin, '') !~ '(uuid-ossp|pgcrypto)$'"""
+WHERE oid >= {_FIRST_USER_OID} AND (provolatile <> 'i' OR prokind = 'a') AND oid NOT IN (
+  SELECT objid FROM pg_depend JOIN pg_extension e ON refclassid = 'pg_extension'::regclass AND refobjid = e.oid
+  WHERE classid = 'pg_proc'::regclass AND extname IN ('uuid-ossp', 'pgcrypto'))"""
 
 # The defaults, constraints, indexes and types that call such a function, directly or through an operator.
 _CALLERS = f"""

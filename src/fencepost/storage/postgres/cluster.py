@@ -14,6 +14,7 @@ from fencepost.base.errors import ConfigError
 from fencepost.base.text import add_secret
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.storage.guard.addresses import ServerKind, ServerURL
+from fencepost.storage.postgres.extensions import install_emulations
 from fencepost.storage.resources import Resources
 from fencepost.storage.scratch import WORLD_READABLE, scratch_directory
 from fencepost.storage.server_process import (
@@ -97,7 +98,8 @@ class Cluster:
         )
         if initdb.returncode != 0:
             raise ConfigError(f"cannot start a temporary PostgreSQL server: initdb failed: {initdb.stderr.strip()}")
-        (self._directory / "data" / "postgresql.auto.conf").write_bytes(SETTINGS_FILE.read_bytes())
+        settings = SETTINGS_FILE.read_text() + install_emulations(self._directory)
+        (self._directory / "data" / "postgresql.auto.conf").write_text(settings)
 
     def _start(self, port: int) -> tuple[ServerProcess, int]:
         process = ServerProcess(

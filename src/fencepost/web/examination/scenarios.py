@@ -145,7 +145,9 @@ class Examination:
 
     def _report(self, races: Sequence[HarmfulRace], scenario: Scenario, participants: Participants) -> None:
         for race in races:
-            finding = explain_race(race, scenario, [part.replayer.recording for part in participants.parts])
+            finding = explain_race(
+                race, scenario, [part.replayer.recording for part in participants.parts], participants.parts
+            )
             if participants.contention:
                 finding = participants.contention.annotated(finding)
             self._results.findings.append(self._tests.for_race(finding, race, participants))

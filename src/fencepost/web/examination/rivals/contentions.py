@@ -146,11 +146,29 @@ def prepared_contention(copy: Copy, part: ActorPart, contention: Contention) -> 
         if contention.twin is None:
             yield PreparedContention(testbed, [part, part], [first, first])
             return
-        as_twin = replace(part, translation=contention.twin.translation)
-        second = _works_alone(testbed, as_twin, contention)
-        if table := _written_as_original(second, contention.twin):
-            raise UnfitContention(f"a copy of the test's user still writes the original user's rows in {table}")
+        as_twin, second = _working_twin(testbed, part, contention, contention.twin)
         yield PreparedContention(testbed, [part, as_twin], [first, second])
+
+
+def _working_twin(
+    testbed: Testbed, part: ActorPart, contention: Contention, twin: Twin
+) -> tuple[ActorPart, RequestRun]:
+    """Return the request of the twin, with the first translation that works, and a run of it."""
+    reasons = []
+    for translation in (twin.translation, *twin.swaps):
+        as_twin = replace(part, translation=translation)
+        try:
+            return as_twin, _works_as_twin(testbed, as_twin, contention, twin)
+        except UnfitContention as reason:
+            reasons.append(reason)
+    raise reasons[0]
+
+
+def _works_as_twin(testbed: Testbed, part: ActorPart, contention: Contention, twin: Twin) -> RequestRun:
+    run = _works_alone(testbed, part, contention)
+    if table := _written_as_original(run, twin):
+        raise UnfitContention(f"a copy of the test's user still writes the original user's rows in {table}")
+    return run
 
 
 def _works_alone(testbed: Testbed, part: ActorPart, contention: Contention) -> RequestRun:
