@@ -190,19 +190,19 @@ def test_what_the_test_has_created_since_the_request_is_hidden(replays, data):
 def test_a_directory_that_the_test_has_removed_is_restored_but_a_file_is_lost(replays, data):
     shutil.rmtree(data)
 
-    def lost_by(path):
+    def is_lost(path):
         with pytest.raises(FileNotFoundError) as caught:
             path.read_text()
-        return replays.patches.file_lost_by(str(caught.value))
+        return replays.patches.failure_behind(str(caught.value)).is_lost
 
     def use():
         (data / "albums" / "upload").write_text("")
         shutil.rmtree(data / "albums")
         with pytest.raises(FileNotFoundError):
             (data / "albums" / "other").write_text("")
-        return lost_by(data / "albums" / "upload"), lost_by(data / "notes")
+        return is_lost(data / "albums" / "upload"), is_lost(data / "notes")
 
-    assert replays.run(use).value == (None, str(data / "notes"))
+    assert replays.run(use).value == (False, True)
     assert not data.exists()
 
 

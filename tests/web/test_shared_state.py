@@ -22,17 +22,20 @@ def server(tmp_path, monkeypatch):
         yield server
 
 
+@pytest.mark.slow
 def test_only_the_wrong_locks_are_reported(project, server):
     library = project("shared_state")
     outcome = library.run()
-    assert "11 passed" in outcome.output
+    assert "13 passed" in outcome.output
     assert outcome.symptoms() == {
         "POST /redis/get-then-set": {"lost-update"},
         "POST /redis/no-timeout": {"broken-from-then-on"},
     }
     assert outcome.symptoms(harmful=False) == {}
-    assert outcome.report["partly_examined"] == {}
-    assert outcome.report["endpoints"].keys() - outcome.examined == {"POST /redis/configure"}
+    assert list(outcome.report["partly_examined"].values()) == [["POST /upload/staged"]]
+    assert outcome.obstacles("POST /upload/staged")[0].startswith("collides with another request in ")
+    assert outcome.obstacles("POST /upload/attach")[0].endswith("/earlier, which its test has removed or replaced")
+    assert outcome.report["endpoints"].keys() - outcome.examined == {"POST /redis/configure", "POST /upload/attach"}
     assert outcome.obstacles("POST /redis/configure") == ["uses the Redis command CONFIG, which a replay must not"]
     assert server.admin.pipeline(["SELECT", 1], ["GET", "requests"])[-1] == b"1"
 

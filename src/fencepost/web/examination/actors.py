@@ -14,6 +14,7 @@ from fencepost.schedules.footprints import Access, Region, Space
 from fencepost.storage.sql.queries.parameters import parameter_columns
 from fencepost.web.examination.redis_relay import RedisRelay, SharedKeys, is_timeout_set_by_library
 from fencepost.web.examination.replayer import Replayer, receive
+from fencepost.web.obstacles import NotExamined
 from fencepost.web.records import HttpResponse
 from fencepost.web.replay.messages import (
     CacheAccess,
@@ -24,6 +25,7 @@ from fencepost.web.replay.messages import (
     Effect,
     EffectKind,
     Executing,
+    FileFailure,
     RedisPacket,
     Responded,
     Sleeping,
@@ -82,8 +84,9 @@ class SharedState:
     cache: dict[CacheKey, CacheEntry] = field(default_factory=dict)
     """The entries that have changed."""
     redis: SharedKeys = field(default_factory=SharedKeys)
-    has_replays: bool = False
-    """Until it has, the files are those that an earlier execution has left."""
+    begun: int = 0
+    """How many replays have begun."""
+    ended: int = 0
 
 
 class Relay:
@@ -101,10 +104,13 @@ class Relay:
         self._has_tried_in_vain = False
         """Whether the last message has used a cache or Redis, and has changed nothing."""
         self._polls = 0
+        self._ended_before = shared.ended
 
     def run(self) -> Served:
+        self._begin()
         with contextlib.closing(self._redis):
             response = self._relay()
+        self._shared.ended += 1
         effects = tuple(effect for effect in self._effects if effect.kind is not EffectKind.LOGIN)
         return Served(
             outline=response.outline if response else CRASHED,
@@ -114,23 +120,38 @@ class Relay:
             response=response,
         )
 
+    def _begin(self) -> None:
+        if not self._shared.begun:
+            self._part.replayer.discard_written_files()  # those of an earlier execution
+        self._shared.begun += 1
+
     def _relay(self) -> HttpResponse | None:
         part = self._part
-        if not self._shared.has_replays:
-            self._shared.has_replays = True
-            part.replayer.discard_written_files()
         elapsed_s = time.monotonic() - self._shared.started + part.delay_s
         with part.replayer.replay(elapsed_s, part.translation) as channel:
             while True:
                 message = receive(channel)
                 if isinstance(message, Responded):
                     part.replayer.note_loaded(message.loaded)
+                    if message.file_failure is not None:
+                        self._require_own_fault(message.file_failure)
                     return message.response
                 if isinstance(message, Crash):
                     self._expire_cache_entries()
                     self._redis.expire_keys()
                     return _TIMED_OUT if self._polls > MAX_POLLS else None
                 channel.send(Crash() if self._is_time_to_crash(message) else self._handle(message))
+
+    def _require_own_fault(self, failure: FileFailure) -> None:
+        """Give up if a replay may have failed only because of its test, or because of a race in the files.
+
+        Two requests may use one name only because the test has frozen the clock, or has mocked a random value.
+        """
+        if failure.is_lost:
+            raise NotExamined(f"needs the file {failure.path}, which its test has removed or replaced")
+        has_overlapped = self._shared.begun > self._ended_before + 1
+        if has_overlapped:
+            raise NotExamined(f"collides with another request in {failure.path}, and races in files are not explored")
 
     def _is_time_to_crash(self, message: object) -> bool:
         if self._polls > MAX_POLLS:

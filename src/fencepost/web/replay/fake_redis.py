@@ -4,10 +4,11 @@ Each replay would otherwise have a private copy of the fake server, on which a l
 """
 
 import sys
+import time
+from types import BuiltinFunctionType
 from typing import Any
 
-import time_machine
-
+from fencepost.base.patching import patched
 from fencepost.web.replay.messages import InitialKeys, RedisKey
 
 _TRANSPORT_METHODS = ("_connect", "connect", "disconnect", "can_read", "read_response")
@@ -38,12 +39,15 @@ class FakeServers:
             return {}
         self._read.append(server)
         keys: dict[RedisKey, list[list[object]]] = {}
-        with time_machine.travel(self._request_time, tick=False):  # none of them has expired then
+        # None of them has expired at the time of the request, or by a clock that the test has set.
+        is_real_clock = isinstance(time.time, BuiltinFunctionType)
+        with patched(time, "time", (lambda: self._request_time) if is_real_clock else time.time):
             for database in list(server.dbs):
                 client = self._fakeredis.FakeRedis(server=server, db=database)
                 client.connection_pool.connection_class = self._own_connection
                 keys |= {RedisKey(database, name): _commands_for(client, name) for name in client.keys()}  # noqa: SIM118 - not a dict
-        for digest, script in server.script_cache.items():  # the application may have loaded these at its start
+        # The application may have loaded scripts at its start. Older releases keep them in a connection.
+        for digest, script in getattr(server, "script_cache", {}).items():
             keys[RedisKey(0, b"script " + digest)] = [["SCRIPT", "LOAD", script]]
         return keys
 

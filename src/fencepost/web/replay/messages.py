@@ -147,9 +147,19 @@ class Sleeping:
 
 
 @dataclass(frozen=True)
+class FileFailure:
+    """An operation on a file has raised the exception with which a request ends."""
+
+    path: str
+    is_lost: bool
+    """Whether the file is missing, although no replay has removed it."""
+
+
+@dataclass(frozen=True)
 class Responded:
     response: HttpResponse
     loaded: Sequence[Loadable]
+    file_failure: FileFailure | None = None
 
 
 @dataclass(frozen=True)

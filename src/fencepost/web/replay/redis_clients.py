@@ -8,6 +8,7 @@ import functools
 import itertools
 import posix
 import sys
+import uuid
 from collections.abc import Iterable
 from typing import Any
 
@@ -25,6 +26,7 @@ CLIENT_PACKAGES = ("redis", "valkey")
 
 _CONNECTION_CLASSES = ("Connection", "SSLConnection", "UnixDomainSocketConnection")
 _ADDRESS = ("127.0.0.1", 0)  # what a client is told about both ends
+_NODE = 1 << 40  # with the multicast bit, which no hardware address has
 
 _numbers = itertools.count()
 _detached: list[object] = []  # a finalizer would close what a tripwire watches
@@ -32,6 +34,7 @@ _detached: list[object] = []  # a finalizer would close what a tripwire watches
 
 def relay_redis(link: Link, request_time: float) -> None:
     """Install the hooks for the rest of this process."""
+    uuid.getnode = lambda: _NODE  # the locks of older releases use `uuid1`, which may run `ip` to find this
     fake_servers = FakeServers(request_time)
     on_import("fakeredis", fake_servers.bypass)
 
@@ -43,30 +46,36 @@ def relay_redis(link: Link, request_time: float) -> None:
         connection._writer = _Writer(connect(connection), connection._reader)
         connection.socket_timeout = None  # the replay may be paused for any time
 
+    replaced: list[type] = []
     for package in CLIENT_PACKAGES:
-        on_import(f"{package}.connection", functools.partial(_replace_transport, connect, ("_sock",)))
-        on_import(
-            f"{package}.asyncio.connection",
-            functools.partial(_replace_transport, connect_streams, ("_reader", "_writer")),
-        )
+        on_import(f"{package}.connection", functools.partial(_replace_transport, connect, replaced))
+        on_import(f"{package}.asyncio.connection", functools.partial(_replace_transport, connect_streams, replaced))
         on_import(f"{package}.lock", _count_only_sleeps)
+    if replaced:
+        _disconnect(instances_of(*replaced))
 
 
 def is_client(value: object) -> bool:
     return any(base.__module__ == f"{package}.client" for base in type(value).__mro__ for package in CLIENT_PACKAGES)
 
 
-def _replace_transport(connect: object, attributes: Iterable[str], module: Any) -> None:
+def _replace_transport(connect: object, replaced: list[type], module: Any) -> None:
     package = module.__name__.partition(".")[0]
     library = Library(f"{package}-py", package)
-    classes = [library.get(module, name) for name in _CONNECTION_CLASSES]
-    for each in classes:
-        library.require(each, "_connect")
-        each._connect = connect
-    for connection in instances_of(*classes):  # those that the test has opened now connect again
-        for name in attributes:
-            _detached.append(getattr(connection, name, None))
-            setattr(connection, name, None)
+    for name in _CONNECTION_CLASSES:
+        connection_class = library.get(module, name)
+        library.require(connection_class, "_connect")
+        connection_class._connect = connect
+        replaced.append(connection_class)
+
+
+def _disconnect(connections: Iterable[Any]) -> None:
+    """Make the connections that the test has opened connect again."""
+    for connection in connections:
+        for name in ("_sock", "_reader", "_writer"):
+            if (transport := getattr(connection, name, None)) is not None:
+                _detached.append(transport)
+                setattr(connection, name, None)
 
 
 class _SleptTime:

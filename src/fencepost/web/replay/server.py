@@ -159,9 +159,7 @@ class ForkServer:
             return obstacle
         except BaseException as error:  # noqa: BLE001 - a mock may call `pytest.fail`
             response = server_error(error)
-        if lost := self._file_patches.file_lost_by(response.error):
-            return NotExamined(f"needs the file {lost}, which its test has removed or replaced since the request")
-        return Responded(response, watch.loaded())
+        return Responded(response, watch.loaded(), self._file_patches.failure_behind(response.error))
 
     def _as_user(self, translation: Translation) -> contextlib.AbstractContextManager[None]:
         if not translation:

@@ -15,7 +15,7 @@ def report_sleeps(link: Link, note_sleep: Callable[[], None]) -> None:
     """Install the hooks for the rest of this process. ``note_sleep`` is called before each sleep."""
     real_sleep = asyncio.sleep
 
-    def skip_sleep(_seconds: float) -> None:
+    def skip_sleep(_seconds: object) -> None:
         note_sleep()
         link.ask(Sleeping())
 

@@ -58,6 +58,25 @@ def upload():
     return "stored"
 
 
+@app.post("/upload/staged")
+def upload_under_one_name():
+    staged = Path(app.config["SCANS"], "staged")
+    request.files["page"].save(staged)
+    with Session(engine) as session, session.begin():
+        session.get(Book, 1, with_for_update=True)
+        session.add(Scan(size=staged.stat().st_size))
+    staged.unlink()
+    return "stored"
+
+
+@app.post("/upload/attach")
+def attach_upload():
+    size = Path(app.config["SCANS"], "earlier").stat().st_size
+    with Session(engine) as session, session.begin():
+        session.add(Scan(size=size))
+    return "stored"
+
+
 @cache.memoize()
 def opening_hours():
     return "9 to 5"

@@ -1,6 +1,8 @@
 import io
 import tempfile
+from pathlib import Path
 
+import freezegun
 import pytest
 from fastapi.testclient import TestClient
 from library import Base, Book, api, app, engine, fake
@@ -16,9 +18,11 @@ def book():
     Base.metadata.drop_all(engine)
 
 
-def test_upload():
+@pytest.mark.parametrize("path", ["/upload", "/upload/staged", "/upload/attach"])
+def test_upload(path):
     with tempfile.TemporaryDirectory() as app.config["SCANS"]:
-        assert app.test_client().post("/upload", data={"page": (io.BytesIO(b"text"), "page.txt")}).text == "stored"
+        Path(app.config["SCANS"], "earlier").write_text("text")
+        assert app.test_client().post(path, data={"page": (io.BytesIO(b"text"), "page.txt")}).text == "stored"
 
 
 @pytest.mark.parametrize(
@@ -32,8 +36,10 @@ def test_lending(path):
     assert app.test_client().post(path).text == "lent"
 
 
+@freezegun.freeze_time("2020-02-02")
 def test_the_last_ticket():
     fake.hset("tickets", "left", 1)
+    fake.expire("tickets", 10)
     assert app.test_client().post("/redis/watch").text == "lent"
 
 

@@ -21,6 +21,7 @@ from fencepost.program.file_patch import FILE_PATCH_THREAD, ignoring_files
 from fencepost.program.host_files import path_of_descriptor
 from fencepost.web.replay.files.overlay import Overlay, Use
 from fencepost.web.replay.link import Link
+from fencepost.web.replay.messages import FileFailure
 from fencepost.web.replay.sandbox import WRITING_FLAGS, open_by_full_path
 
 MAX_POLLS = 100
@@ -67,7 +68,7 @@ class FilePatches:
         self._link = link
         self._open_in_place = open_by_full_path  # the name in this module is about to be replaced
         self._lock = threading.RLock()
-        self._missing: list[str] = []
+        self._failures: list[FileFailure] = []
         self._last_path: str | None = None
         self._polls: Counter[str] = Counter()
         replacements = self._replacements()
@@ -89,9 +90,9 @@ class FilePatches:
             if self._polls[path] > MAX_POLLS:
                 self._link.give_up(f"waits for the file {path}, {_NOT_EXPLORED}")
 
-    def file_lost_by(self, error: str) -> str | None:
-        """Return the path if an error is about a file that is missing, although no replay has removed it."""
-        return next((path for path in self._missing if repr(path) in error), None)
+    def failure_behind(self, error: str) -> FileFailure | None:
+        """Return the last failed operation on a file that the text of an exception names, if any."""
+        return next((failure for failure in reversed(self._failures) if repr(failure.path) in error), None)
 
     def _replacements(self) -> dict[Any, Any]:
         functions: dict[Any, Callable[..., Any]] = {
@@ -137,8 +138,9 @@ class FilePatches:
             yield
         except OSError as error:
             error.filename = file if isinstance(file, int) else os.fspath(file)
-            if isinstance(error, FileNotFoundError) and not self._overlay.has_existed(path):
-                self._missing.append(error.filename)
+            if isinstance(error.filename, str):
+                is_lost = isinstance(error, FileNotFoundError) and not self._overlay.has_existed(path)
+                self._failures.append(FileFailure(error.filename, is_lost))
             raise
 
     def _call(self, function: Any, parameters: tuple[_Parameter, ...], /, *arguments: Any, **options: Any) -> Any:
