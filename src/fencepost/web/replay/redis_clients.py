@@ -9,11 +9,10 @@ import itertools
 import posix
 import sys
 import uuid
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from fencepost.base.private import Library
-from fencepost.web.instances import instances_of
 from fencepost.web.replay.effects.reporter import on_import
 from fencepost.web.replay.fake_redis import FakeServers
 from fencepost.web.replay.link import Link
@@ -25,11 +24,14 @@ from fencepost.web.stacks import request_stack
 CLIENT_PACKAGES = ("redis", "valkey")
 
 _CONNECTION_CLASSES = ("Connection", "SSLConnection", "UnixDomainSocketConnection")
+_FIRST_USES = frozenset({"connect", "disconnect", "send_packed_command"})
+_TRANSPORTS = ("_sock", "_reader", "_writer")
 _ADDRESS = ("127.0.0.1", 0)  # what a client is told about both ends
 _NODE = 1 << 40  # with the multicast bit, which no hardware address has
 
 _numbers = itertools.count()
-_detached: list[object] = []  # a finalizer would close what a tripwire watches
+_used: dict[int, object] = {}
+"""By its id, each connection that was used, with its old transport. A finalizer would close that."""
 
 
 def relay_redis(link: Link, request_time: float) -> None:
@@ -46,36 +48,42 @@ def relay_redis(link: Link, request_time: float) -> None:
         connection._writer = _Writer(connect(connection), connection._reader)
         connection.socket_timeout = None  # the replay may be paused for any time
 
-    replaced: list[type] = []
     for package in CLIENT_PACKAGES:
-        on_import(f"{package}.connection", functools.partial(_replace_transport, connect, replaced))
-        on_import(f"{package}.asyncio.connection", functools.partial(_replace_transport, connect_streams, replaced))
+        on_import(f"{package}.connection", functools.partial(_replace_transport, connect))
+        on_import(f"{package}.asyncio.connection", functools.partial(_replace_transport, connect_streams))
         on_import(f"{package}.lock", _count_only_sleeps)
-    if replaced:
-        _disconnect(instances_of(*replaced))
 
 
 def is_client(value: object) -> bool:
     return any(base.__module__ == f"{package}.client" for base in type(value).__mro__ for package in CLIENT_PACKAGES)
 
 
-def _replace_transport(connect: object, replaced: list[type], module: Any) -> None:
+def _replace_transport(connect: object, module: Any) -> None:
     package = module.__name__.partition(".")[0]
     library = Library(f"{package}-py", package)
-    for name in _CONNECTION_CLASSES:
-        connection_class = library.get(module, name)
+    classes = [library.get(module, name) for name in _CONNECTION_CLASSES]
+    for connection_class in classes:
         library.require(connection_class, "_connect")
         connection_class._connect = connect
-        replaced.append(connection_class)
+    bases = {base for each in classes for base in each.__mro__ if base.__module__ == module.__name__}
+    for base in bases:
+        for name in vars(base).keys() & _FIRST_USES:
+            setattr(base, name, _disconnecting_first(getattr(base, name)))
 
 
-def _disconnect(connections: Iterable[Any]) -> None:
-    """Make the connections that the test has opened connect again."""
-    for connection in connections:
-        for name in ("_sock", "_reader", "_writer"):
-            if (transport := getattr(connection, name, None)) is not None:
-                _detached.append(transport)
+def _disconnecting_first(method: Callable[..., Any]) -> Callable[..., Any]:
+    """A connection that the test has opened must connect again. To find all of them would mean to read the heap."""
+
+    @functools.wraps(method)
+    def disconnecting_first(connection: Any, /, *arguments: Any, **options: Any) -> Any:
+        if id(connection) not in _used:
+            transports = {name: getattr(connection, name) for name in _TRANSPORTS if hasattr(connection, name)}
+            _used[id(connection)] = (connection, transports)
+            for name in transports:
                 setattr(connection, name, None)
+        return method(connection, *arguments, **options)
+
+    return disconnecting_first
 
 
 class _SleptTime:

@@ -5,7 +5,7 @@ from pathlib import Path
 import freezegun
 import pytest
 from fastapi.testclient import TestClient
-from library import Base, Book, api, app, engine, fake
+from library import Base, Book, api, app, engine, fake, fake_async
 from sqlalchemy.orm import Session
 
 
@@ -45,4 +45,6 @@ def test_the_last_ticket():
 
 @pytest.mark.parametrize("path", ["/async/lock", "/async/counter"])
 def test_asynchronous_lending(path):
-    assert TestClient(api).post(path).status_code == 200
+    with TestClient(api) as client:
+        client.portal.call(fake_async.ping)  # the replays inherit this connection
+        assert client.post(path).status_code == 200
