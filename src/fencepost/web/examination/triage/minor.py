@@ -66,7 +66,8 @@ class MinorChanges:
             return replace(
                 rest, extra=whole.extra, missing=whole.missing, former_subject=whole.former_subject or whole.subject
             )
-        rules = [rule for change in sorted(whole.extra + whole.missing) if (rule := self._rule_for(change))]
+        wrong = sorted(whole.extra + whole.missing, key=lambda change: (change.table != whole.subject, change))
+        rules = [rule for change in wrong if (rule := self._rule_for(change))]
         return replace(whole, rule=rules[0]) if rules else whole
 
     def _rule_for(self, change: Change) -> Rule | None:
