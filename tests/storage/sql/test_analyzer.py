@@ -233,6 +233,19 @@ def test_a_column_that_is_updated_does_not_separate_the_order_of_rows():
     assert show(analyzer.effects(query).order_reads) == "line_seq[sale_id=1]"
 
 
+def test_analyzers_share_their_plans_but_not_what_they_have_learned(monkeypatch):
+    query = "SELECT * FROM line WHERE sale_id = 1 AND amount = 2 ORDER BY id"
+
+    def analyze():
+        analyzer = shop_analyzer()
+        return [analyzer.effects(sql) for sql in (query, "UPDATE line SET amount = 2 WHERE id = 1", query)]
+
+    first = analyze()
+    monkeypatch.setattr("fencepost.storage.sql.queries.planning.plan_query", None)  # a new plan would be opaque
+    assert analyze() == first
+    assert first[0] != first[2]
+
+
 def test_the_next_id_of_a_sequence_that_was_not_moved_may_equal_a_literal():
     effects = understood("INSERT INTO sale (code) VALUES ('a')", Analyzer(CATALOG))
     assert (show(effects.writes), show(effects.order_reads)) == ("sale[code='a']", "sale_seq")

@@ -3,7 +3,7 @@
 This is the first stage of a footprint; see ``schedules.footprints``. It knows the catalog, but no transaction.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from itertools import pairwise
@@ -25,7 +25,10 @@ _BEFORE_INSERT_INTO = frozenset({"insert", "merge", "replace", "ignore", "abort"
 _OPAQUE_QUERY = Effects(is_opaque=True, is_query=True, is_atomic=False)
 _MAY_COMMIT = Effects(is_opaque=True, is_query=True, may_commit=True)
 _CACHED_STATEMENTS = 2_000
-_CACHED_PLANS = 500
+_CACHED_PLANS = 2_000
+_CACHED_SCHEMAS = 2
+
+_Columns = frozenset[tuple[str, str]]
 
 
 def load_parser() -> None:
@@ -47,7 +50,7 @@ class Analyzer:
         self._functions = {catalog.dialect.fold(name) for name in catalog.functions}
         self._is_catalog_current = True
         self._cached_effects = lru_cache(_CACHED_STATEMENTS)(self._analyze)
-        self._cached_plan = lru_cache(_CACHED_PLANS)(self._plan)
+        self._plans = _shared_plans(self._schema.identity)
 
     def effects(self, sql: str) -> Effects:
         """Return the effects of one or more statements. Parameters that are not filled in make them coarser."""
@@ -97,9 +100,11 @@ class Analyzer:
             effects = _OPAQUE_QUERY
         else:
             template = make_template(tokens)
-            effects = self._cached_plan(template.text).bind(template.literals)
+            effects = self._plan(template.text).bind(template.literals)
             if generated_rows := frozenset(filter(None, map(self._schema.as_generated, effects.regions))):
                 effects = replace(effects, generated_rows=generated_rows)
+        if "setseed" in calls:
+            effects = replace(effects, outlasts_discard=True)
         return configuration_effects(tokens, effects) if "set_config" in calls else effects
 
     def _runs_unknown_code(self, tokens: Sequence[Token], calls: set[str]) -> bool:
@@ -126,19 +131,35 @@ class Analyzer:
         return Effects(is_opaque=True)
 
     def _plan(self, template: str) -> Plan:
-        from fencepost.storage.sql.queries.planning import plan_query  # noqa: PLC0415 - sqlglot is slow to import
-
-        try:
-            plan, reassigned = plan_query(template, self._schema)
-        except Exception:  # noqa: BLE001 - sqlglot fails in many ways, and builds trees of many forms
-            return Plan(_OPAQUE_QUERY, Blanks())
+        if len(self._plans) >= _CACHED_PLANS:
+            self._plans.clear()
+        key = (template, self._schema.reassigned)
+        plan, reassigned = self._plans[key] = self._plans.get(key) or _new_plan(template, self._schema)
         if reassigned <= self._schema.reassigned:
             return plan
         # Other statements, and this one, may have relied on a column that turns out to change.
         self._schema.reassigned |= reassigned
         self._cached_effects.cache_clear()
-        self._cached_plan.cache_clear()
         return self._plan(template)
+
+
+@lru_cache(_CACHED_SCHEMAS)
+def _shared_plans(_schema_identity: Hashable) -> dict[tuple[str, _Columns], tuple[Plan, _Columns]]:
+    """Each race has an analyzer of its own, so that what it learns does not depend on the races before it.
+
+    But planning is slow. So they share its results, by the template and the columns that were known to change.
+    """
+    return {}
+
+
+def _new_plan(template: str, schema: Schema) -> tuple[Plan, _Columns]:
+    from fencepost.storage.sql.queries.planning import plan_query  # noqa: PLC0415 - sqlglot is slow to import
+
+    try:
+        plan, reassigned = plan_query(template, schema)
+    except Exception:  # noqa: BLE001 - sqlglot fails in many ways, and builds trees of many forms
+        return Plan(_OPAQUE_QUERY, Blanks()), frozenset()
+    return plan, frozenset(reassigned)
 
 
 def _selects_into(tokens: Sequence[Token]) -> bool:

@@ -11,6 +11,7 @@ from fencepost.storage.sql.tokens import Token, TokenKind
 _LEVEL = re.compile(r"read\s+uncommitted|read\s+committed|repeatable\s+read|serializable")
 _UNLOCK_ALL = Control(ControlVerb.UNLOCK_ALL)
 _RESET_ISOLATION = Control(ControlVerb.SET_DEFAULT_ISOLATION)
+_COMPUTED = Token(TokenKind.UNKNOWN_VALUE, "")
 _CONNECTION_PRAGMAS = frozenset(
     {
         *("automatic_index", "busy_timeout", "cache_size", "cache_spill", "case_sensitive_like", "cell_size_check"),
@@ -31,19 +32,33 @@ def command_effects(tokens: Sequence[Token]) -> Effects | None:
     controls = _transaction_controls(words)
     if controls is None:
         controls = _session_controls(words)
-    return None if controls is None else Effects(controls=tuple(controls))
+    if controls is None:
+        return None
+    is_setting = words[0] in ("set", "reset")
+    return Effects(controls=tuple(controls), outlasts_discard=is_setting and any(map(_outlasts_discard, tokens[1:4])))
 
 
 def configuration_effects(tokens: Sequence[Token], effects: Effects) -> Effects:
     """Add to the effects of a query what its calls of ``set_config`` do."""
-    calls = zip(tokens, tokens[2:], strict=False)
-    settings = [argument for function, argument in calls if function.text == "set_config"]
+    calls = zip(tokens, tokens[2:], tokens[3:], strict=False)
+    settings = [
+        argument if following.text in (",", "::") else _COMPUTED
+        for function, argument, following in calls
+        if function.text == "set_config"
+    ]
+    if any(setting.kind is not TokenKind.STRING or _outlasts_discard(setting) for setting in settings):
+        effects = replace(effects, outlasts_discard=True)
     if any(setting.kind is not TokenKind.STRING or "isolation" in lower(setting.text) for setting in settings):
         verbs = (ControlVerb.SET_ISOLATION, ControlVerb.SET_DEFAULT_ISOLATION)
         return replace(effects, controls=tuple(Control(verb, Isolation.SERIALIZABLE) for verb in verbs))
     if all(setting.text == "jit" for setting in settings):  # asyncpg turns it off while it looks up types
         return replace(effects, is_introspection=effects.is_local)
     return effects
+
+
+def _outlasts_discard(name: Token) -> bool:
+    """Take a part of the name of a setting. A custom one has a dot, and stays defined. The seed cannot be reset."""
+    return "." in name.text or lower(name.text) == "seed"
 
 
 def _transaction_controls(words: list[str]) -> list[Control] | None:

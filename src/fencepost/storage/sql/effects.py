@@ -123,6 +123,8 @@ class Effects:
     """Whether it may do anything: it involves a trigger, a function or a view, or is not understood."""
     changes_schema: bool = False
     """Whether the catalog may be out of date after it. Such a statement is opaque, too."""
+    outlasts_discard: bool = False
+    """Whether it may leave state in its session that ``DISCARD ALL`` does not remove. So may any opaque statement."""
 
     @property
     def regions(self) -> Regions:

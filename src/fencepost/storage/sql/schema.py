@@ -1,7 +1,7 @@
 """Looks things up in a catalog as the server would."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterator, Mapping
 from dataclasses import replace
 
 from fencepost.schedules.footprints import Region
@@ -24,7 +24,9 @@ class Schema:
         self.dialect = catalog.dialect
         self.tables = {key: _fold_table(table, self.dialect) for key, table in catalog.tables.items()}
         self.generated_ids = generated_ids
-        self.reassigned: set[tuple[str, str]] = set()
+        self.identity: Hashable = (catalog.dialect, *catalog.tables.items(), catalog.views, *generated_ids.items())
+        """Two schemas with the same identity and the same ``reassigned`` give the same answers."""
+        self.reassigned: frozenset[tuple[str, str]] = frozenset()
         """The table and the name of each column that a statement has been seen to change."""
         self._views = {self.dialect.fold(view) for view in catalog.views}
         self._keys: dict[str, list[str]] = defaultdict(list)
