@@ -10,13 +10,18 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from types import SimpleNamespace
 
+import psycopg
 import pytest
 import sqlalchemy as sa
 from sqlalchemy.dialects import postgresql
 from sqlalchemy.ext.asyncio import create_async_engine
 
+from fencepost.schedules.scheduler import Scheduler
+from fencepost.schedules.strategies import serial
+from fencepost.schedules.threads import ThreadHost
 from fencepost.storage.postgres.connection import QueryFailed
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, choose_server
+from fencepost.storage.sql.effects import Isolation
 from fencepost.web.examination.copies import Copies
 from fencepost.web.examination.literals import literal_for
 from fencepost.web.examination.workspace import Workspace
@@ -251,6 +256,34 @@ def test_the_copy_gets_the_default_isolation_level_of_the_connection(server, sou
 
     assert level_with() == "REPEATABLE READ"
     assert level_with(isolation_level="READ COMMITTED") == "READ COMMITTED"
+
+
+def test_replays_get_a_new_default_isolation_level(copy_of):
+    copy = copy_of(sqlite_snapshot("CREATE TABLE levels (id INTEGER)"))
+    address = copy.address
+
+    def show_level():
+        options = {"host": address.host, "port": address.port, "user": address.user, "password": address.password}
+        with psycopg.connect(dbname=address.database, autocommit=True, **options) as connection:
+            return connection.execute("SHOW transaction_isolation").fetchone()[0]
+
+    for level in (Isolation.SERIALIZABLE, Isolation.REPEATABLE_READ):
+        copy.set_default_isolation(level)
+        with copy.database.seed() as seed, contextlib.closing(ThreadHost(show_level)) as host:
+            assert Scheduler([seed.backend]).run([host], serial([0])).outcomes[0].value == level.value
+
+
+def test_a_copy_does_not_grow_however_often_it_is_loaded(copy_of):
+    def snapshot(version):
+        return sqlite_snapshot(f"""
+            CREATE TABLE author (id INTEGER PRIMARY KEY, life TEXT);
+            CREATE TABLE book (id INTEGER PRIMARY KEY, author INTEGER REFERENCES author (id));
+            INSERT INTO author VALUES (2, '{version:1500}'), (3, '{version:1500}'); INSERT INTO book VALUES (1, 2)""")
+
+    for version in range(30):
+        copy = copy_of(snapshot(version))
+        assert copy.query("SELECT author.id, life::int FROM book JOIN author ON author = author.id") == [(2, version)]
+        assert copy.query("SELECT pg_relation_size('author') <= 2 * 8192") == [(True,)]
 
 
 # Schemas

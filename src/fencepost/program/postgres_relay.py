@@ -10,6 +10,7 @@ from fencepost.program.host_sockets import peer_user_id
 from fencepost.program.postgres_address import ServerAddress
 from fencepost.program.postgres_channel import SessionEnded, wait_until_readable
 from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
+from fencepost.program.postgres_pool import Login
 from fencepost.program.postgres_requests import PreparedStatement, WireRequest
 from fencepost.program.postgres_session import ProxySession, send_cancel_request
 from fencepost.program.postgres_wire import (
@@ -131,15 +132,24 @@ class ConnectionRelay:
         self._proxy.observer.connecting(session)
         if session.is_closed:
             return False
+        if session.pool and (spare := session.pool.take(session.parameters)):
+            session.adopt(spare)
+        elif not self._log_in(packet):
+            return False
+        self._proxy.observer.connected(session)
+        session.deliver()
+        return True
+
+    def _log_in(self, packet: WireMessage) -> bool:
+        session = self.session
+        generation = session.pool.generation if session.pool else 0
         try:
             session.connect()
         except OSError as error:
             self._fail(CONNECTION_FAILURE, f"cannot connect to {self._proxy.upstream}: {error}")
             return False
         session.server.send([packet])
-        self._authenticate()
-        self._proxy.observer.connected(session)
-        session.deliver()
+        session.login = Login(session.parameters, self._authenticate(), generation)
         return True
 
     def _read_startup_packet(self) -> WireMessage:
@@ -153,15 +163,18 @@ class ConnectionRelay:
             else:
                 return packet
 
-    def _authenticate(self) -> None:
-        """Relay messages up to the first ReadyForQuery, which is held back."""
+    def _authenticate(self) -> list[WireMessage]:
+        """Relay messages up to the first ReadyForQuery, which is held back. Return those from AuthenticationOk on."""
         session = self.session
+        greeting = []
         while True:
             message = session.server.wait_for_message()
             session.track(message)
             session.held.append(without_channel_binding(message))
+            if authentication_code(message) in (None, AUTHENTICATION_OK):
+                greeting.append(message)
             if message.kind == FromServer.READY:
-                return
+                return greeting
             if authentication_code(message) not in (None, AUTHENTICATION_OK, AUTHENTICATION_SASL_FINAL):
                 session.deliver()
                 session.server.send([session.client.wait_for_message()])

@@ -10,8 +10,9 @@ from collections.abc import Callable, Iterator
 
 from fencepost.program.host_sockets import POLL_PEER_CLOSED
 from fencepost.program.postgres_address import ServerAddress
-from fencepost.program.postgres_channel import SessionEnded, WireChannel, poll_socket
+from fencepost.program.postgres_channel import SessionEnded, WireChannel, poll_socket, receive_from_any
 from fencepost.program.postgres_literals import python_encoding
+from fencepost.program.postgres_pool import Login, SessionPool, Spare
 from fencepost.program.postgres_requests import SessionNames
 from fencepost.program.postgres_sockets import connect_to_server
 from fencepost.program.postgres_wire import (
@@ -26,6 +27,7 @@ from fencepost.program.postgres_wire import (
     RowBatch,
     WireMessage,
     parse_error,
+    query_message,
 )
 
 SESSION_END_TIMEOUT_S = 30  # only a server that is frozen or unreachable takes this long
@@ -72,6 +74,10 @@ class ProxySession:
         """Whether a statement has run outside of a transaction block, and the next Sync will commit it."""
         self.has_terminated = False
         """Whether the client has sent Terminate."""
+        self.pool: SessionPool | None = None
+        """Provides the server's side if it can, and gets it afterwards. An observer may set it while ``connecting``."""
+        self.login: Login | None = None
+        """How the server's side began, once it is logged in."""
 
         self._upstream = upstream
         self._on_close = on_close
@@ -79,6 +85,7 @@ class ProxySession:
         self._cancel_key = b""
         self._lock = threading.RLock()
         self._is_relayed = True
+        self._is_reset = False
         self._is_idle = False
         self._server_turn = threading.RLock()  # the relay thread holds it, except while it is idle
 
@@ -131,7 +138,9 @@ class ProxySession:
         with self._lock:
             if not self.is_closed:
                 self.is_closed = True
-                self._end_server_session()
+                self._is_reset = self._try_to_reset()
+                if not self._is_reset:
+                    self._end_server_session()
                 self.client.shut_down(socket.SHUT_RDWR)
             self._release_if_unused()
 
@@ -156,11 +165,15 @@ class ProxySession:
 
     def connect(self) -> None:
         """Open the server's side. Raise ``OSError`` if that fails."""
-        server = WireChannel(connect_to_server(self._upstream), SERVER_LIMITS)
-        with self._lock:
-            self._server = server
-            if self.is_closed:
-                raise SessionEnded
+        self._attach(WireChannel(connect_to_server(self._upstream), SERVER_LIMITS))
+
+    def adopt(self, spare: Spare) -> None:
+        """Take over a server's side that is logged in, and hold its greeting for the client."""
+        self._attach(spare.server)
+        for message in spare.login.greeting:
+            self.track(message)
+            self.held.append(message)
+        self.login = spare.login
 
     def track(self, message: WireMessage) -> None:
         """Update the state from a message of the server."""
@@ -209,6 +222,12 @@ class ProxySession:
             self._is_relayed = False
             self._release_if_unused()
 
+    def _attach(self, server: WireChannel) -> None:
+        with self._lock:
+            self._server = server
+            if self.is_closed:
+                raise SessionEnded
+
     def _send_hidden(self, sql: str) -> list[WireMessage]:
         """Run a statement, and return the response. Keep the messages that are meant for the client."""
         syncs = not self.awaits_sync  # a Sync in the middle of the client's pipeline would commit it
@@ -230,6 +249,28 @@ class ProxySession:
                 break
         return response
 
+    def _try_to_reset(self) -> bool:
+        """Release all that the end of the session would, but keep its process. Return False if that is not possible."""
+        if self.pool is None or self.login is None:
+            return False
+        if not self._server_turn.acquire(blocking=False):  # the relay may be paused in the middle of an exchange
+            return False
+        try:
+            return not self.is_running and not self.awaits_sync and self._reset()
+        finally:
+            self._server_turn.release()
+
+    def _reset(self) -> bool:
+        statements = ["ROLLBACK", "DISCARD ALL"] if self.in_transaction else ["DISCARD ALL"]
+        self.server.send(map(query_message, statements))
+        kinds: list[bytes] = []
+        while kinds.count(FromServer.READY) < len(statements):
+            if message := self.server.next_message():
+                kinds.append(message.kind)
+            elif self.server.has_ended or not receive_from_any([self.server], SESSION_END_TIMEOUT_S):
+                return False
+        return FromServer.ERROR not in kinds
+
     def _end_server_session(self) -> None:
         if self._server is None:
             return
@@ -245,8 +286,15 @@ class ProxySession:
         if self.is_closed and not self._is_relayed:
             self.client.socket.close()
             if self._server is not None:
-                self._server.socket.close()
+                self._give_up(self._server)
             self._on_close()
+
+    def _give_up(self, server: WireChannel) -> None:
+        if self._is_reset and self.pool is not None and self.login is not None:
+            self._server = None  # from now on, it is another session's
+            self.pool.put(Spare(server, self.login))
+        else:
+            server.socket.close()
 
 
 def hidden_request(sql: bytes) -> list[WireMessage]:

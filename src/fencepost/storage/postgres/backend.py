@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 
 from fencepost.program.postgres_exchange import CONNECTION_FAILURE, Exchange
+from fencepost.program.postgres_pool import SessionPool
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_session import ProxySession, TransactionStatus
 from fencepost.schedules.actor import Actor, current_actor
@@ -72,6 +73,9 @@ class PostgresBackend(ProxyObserver):
 
     With ``commits_rows_at_once``, a statement that writes a single row in autocommit mode is one step, not two. That
     saves many schedules, and leaves out those in which another actor waits for that row or overtakes its new id.
+
+    With ``pool``, the server's side of a connection serves further ones, as long as each statement on it is known to
+    leave nothing that a reset would miss.
     """
 
     def __init__(
@@ -81,8 +85,10 @@ class PostgresBackend(ProxyObserver):
         ends_transactions: bool = False,
         generated_ids: Mapping[str, range] | None = None,
         commits_rows_at_once: bool = False,
+        pool: SessionPool | None = None,
     ) -> None:
         self._query = query
+        self._pool = pool
         self._ends_transactions = ends_transactions
         self._commits_rows_at_once = commits_rows_at_once
         self._analyzer_cache = AnalyzerCache(query, generated_ids)
@@ -109,6 +115,7 @@ class PostgresBackend(ProxyObserver):
 
     def connecting(self, session: ProxySession) -> None:
         self._busy.add(session)
+        session.pool = self._pool
 
     def connected(self, session: ProxySession) -> None:
         self._busy.discard(session)
@@ -128,6 +135,7 @@ class PostgresBackend(ProxyObserver):
         around = around or contextlib.nullcontext(lambda: None)
         actor = current_actor()
         if actor is None:
+            exchange.session.pool = None  # the statement is not analyzed
             self._pass(exchange, around)
             self._analyzer_cache.note(exchange.session, exchange.sql, None)
             return
@@ -235,6 +243,8 @@ class PostgresBackend(ProxyObserver):
     def _effects(self, exchange: Exchange) -> Effects:
         with self._working_for(exchange.session):
             effects = self._analyzer_cache.analyzer().effects(exchange.text)
+        if effects.is_opaque or effects.outlasts_discard:
+            exchange.session.pool = None
         if self._commits_rows_at_once and effects.is_single_row and not effects.is_opaque:
             return replace(effects, is_atomic=True)
         return effects

@@ -1,11 +1,12 @@
 """A PostgreSQL database under ``fencepost.race``. Whatever ends a race, its rows and sequences are as before."""
 
 import contextlib
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 
 from fencepost.base.errors import ConfigError
 from fencepost.base.host.signals import uninterrupted
 from fencepost.base.text import listed, shorten
+from fencepost.program.postgres_pool import SessionPool
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.program.postgres_relay import ProxyObserver
 from fencepost.program.postgres_session import ProxySession
@@ -15,8 +16,9 @@ from fencepost.storage.postgres.backend import ROLL_BACK_UNNOTICED, PostgresBack
 from fencepost.storage.postgres.catalog import intact_tables
 from fencepost.storage.postgres.connection import INSUFFICIENT_PRIVILEGE, Client, Connect, QueryFailed
 from fencepost.storage.postgres.other_sessions import other_sessions
-from fencepost.storage.postgres.saved_rows import LOCK_TIMEOUT_S, SETTINGS, restorable_rows
+from fencepost.storage.postgres.saved_rows import LOCK_TIMEOUT_S, SETTINGS, SavedRows, restorable_rows
 from fencepost.storage.postgres.sequences import Sequences
+from fencepost.storage.sql.catalog import Table
 
 # ruff: noqa: S608 - only numbers are inserted
 
@@ -30,37 +32,51 @@ AND pid IN (SELECT pid FROM pg_locks WHERE locktype <> 'virtualxid' AND mode <> 
 
 
 class PostgresDatabase:
-    """Implements ``Database``. The actors reach it through ``proxy``, whereas ``connect`` must bypass that.
+    """Implements ``Database``. The actors reach it through ``proxy``, whereas ``connect`` must bypass that."""
 
-    For ``commits_rows_at_once``, see ``PostgresBackend``.
-    """
-
-    def __init__(self, proxy: PostgresProxy, connect: Connect, *, commits_rows_at_once: bool = False) -> None:
-        self._commits_rows_at_once = commits_rows_at_once
+    def __init__(self, proxy: PostgresProxy, connect: Connect) -> None:
         self._proxy = proxy
         self._connect = connect
 
     @contextlib.contextmanager
     def seed(self) -> Iterator["PostgresSeed"]:
-        with contextlib.closing(Client(self._connect, SETTINGS)) as client:
-            try:
-                seed = PostgresSeed(self._proxy, client, commits_rows_at_once=self._commits_rows_at_once)
-            except QueryFailed as error:
-                advice = "; connect as the owner of all tables, or as a superuser"
-                hint = advice if error.sqlstate == INSUFFICIENT_PRIVILEGE else ""
-                raise ConfigError(f"cannot save and restore the state of the database: {error}{hint}") from None
-            try:
-                seed.begin()
-                yield seed
-            finally:
-                with uninterrupted():
-                    seed.end()
+        client = Client(self._connect, SETTINGS)
+        with contextlib.closing(client), seeding(lambda: PostgresSeed(self._proxy, client, restorable_rows)) as seed:
+            yield seed
+
+
+@contextlib.contextmanager
+def seeding(create: Callable[[], "PostgresSeed"]) -> Iterator["PostgresSeed"]:
+    """Create a seed, and undo all changes to the database at the end of the context."""
+    try:
+        seed = create()
+    except QueryFailed as error:
+        advice = "; connect as the owner of all tables, or as a superuser"
+        hint = advice if error.sqlstate == INSUFFICIENT_PRIVILEGE else ""
+        raise ConfigError(f"cannot save and restore the state of the database: {error}{hint}") from None
+    try:
+        seed.begin()
+        yield seed
+    finally:
+        with uninterrupted():
+            seed.end()
 
 
 class PostgresSeed:
-    """Implements ``Seed``. Creating it changes nothing, and fails if the state could not be restored."""
+    """Implements ``Seed``. Creating it changes nothing, and fails if the state could not be restored.
 
-    def __init__(self, proxy: PostgresProxy, client: Client, *, commits_rows_at_once: bool) -> None:
+    For ``commits_rows_at_once`` and ``pool``, see ``PostgresBackend``.
+    """
+
+    def __init__(
+        self,
+        proxy: PostgresProxy,
+        client: Client,
+        save_rows: Callable[[Client, Mapping[str, Table]], SavedRows],
+        *,
+        commits_rows_at_once: bool = False,
+        pool: SessionPool | None = None,
+    ) -> None:
         self._proxy = proxy
         self._client = client
         self._close_sessions_without_client()
@@ -73,9 +89,10 @@ class PostgresSeed:
             ends_transactions=True,
             generated_ids=self._sequences.generated_ids,
             commits_rows_at_once=commits_rows_at_once,
+            pool=pool,
         )
         self.catalog = self.backend.prepare()
-        self._rows = restorable_rows(client, self.catalog.tables)
+        self._rows = save_rows(client, self.catalog.tables)
         self._sequences.put_back()  # they are there already, so this only checks the privileges
 
     @property
@@ -108,6 +125,8 @@ class PostgresSeed:
     def end(self) -> None:
         """Undo all changes. This compares all tables, since it must not rely on the analysis of any statement."""
         self._proxy.observer = ProxyObserver()
+        for session in self._proxy.sessions:
+            session.pool = None  # nobody analyzes its further statements
         try:
             self._end_leftovers()
             self._rows.restore(self._rows.changed(intact_tables(self._client.query, self.catalog)))

@@ -6,14 +6,14 @@ import functools
 import hashlib
 import os
 import pickle
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
 from fencepost.program.postgres_proxy import PostgresProxy
 from fencepost.storage.postgres.catalog import USER_SCHEMAS
 from fencepost.storage.postgres.connection import Client, QueryFailed, literal
-from fencepost.storage.postgres.database import PostgresDatabase
+from fencepost.storage.postgres.private_database import PrivateDatabase, page_counts
 from fencepost.storage.postgres.row_text import DISABLE_TRIGGERS, insert_statement
 from fencepost.storage.postgres.saved_rows import SETTINGS
 from fencepost.storage.postgres.server import EMPTY_TEMPLATE, Databases, Server
@@ -57,6 +57,22 @@ SELECT nspname::text, relname::text, tgrelid::regclass::text, tgname::text
 FROM pg_trigger JOIN pg_class c ON c.oid = tgconstrrelid JOIN pg_namespace n ON n.oid = relnamespace
 WHERE tgfoid IN ('"RI_FKey_check_ins"'::regproc, '"RI_FKey_check_upd"'::regproc)"""
 
+_DEPENDENTS = """
+WITH RECURSIVE dependents (oid) AS (
+  SELECT unnest(ARRAY[{tables}]::regclass[])::oid
+  UNION
+  SELECT child FROM dependents JOIN (
+    SELECT confrelid, conrelid FROM pg_constraint WHERE contype = 'f'
+    UNION ALL SELECT inhparent, inhrelid FROM pg_inherits
+    UNION ALL SELECT inhrelid, inhparent FROM pg_inherits
+  ) AS links (parent, child) ON parent = oid
+)
+SELECT nspname::text, relname::text
+FROM dependents JOIN pg_class USING (oid) JOIN pg_namespace n ON n.oid = relnamespace"""
+
+MAX_GROWTH = 1.5
+"""By this factor, a table may outgrow the size that it had without dead rows. Nothing vacuums a copy."""
+
 
 class _Column(NamedTuple):
     type: str
@@ -86,6 +102,8 @@ class Copies:
             name = f"{template}_{os.getpid()}"
             self._databases.create(name, template=template)
             self._copies[key] = self._stack.enter_context(self._open(name, schema, shortcomings))
+        for other in self._copies.keys() - {key}:  # the server limits the number of connections
+            self._copies[other].database.disconnect()
         return self._copies[key]
 
     def _provide_template(self, name: str, schema: Schema, create_tables: CreateTables) -> Shortcomings:
@@ -122,11 +140,14 @@ class Copies:
     def _open(self, name: str, schema: Schema, shortcomings: Shortcomings) -> Iterator["Copy"]:
         connect = functools.partial(self._server.connect, name)
         with self._proxy() as proxy, self._client(name, schema) as client:
-            database = PostgresDatabase(proxy, connect, commits_rows_at_once=True)
+            database = PrivateDatabase(proxy, connect)
             copy = Copy(database, self._address(proxy, name), client, shortcomings)
             if isinstance(schema, SqliteSchema) and not schema.enforces_foreign_keys:
                 copy.tolerate_missing_parents()
-            yield copy
+            try:
+                yield copy
+            finally:
+                database.disconnect()
 
     @contextlib.contextmanager
     def _client(self, name: str, schema: Schema) -> Iterator[Client]:
@@ -149,9 +170,7 @@ class Copies:
 
 
 class Copy:
-    def __init__(
-        self, database: PostgresDatabase, address: Address, client: Client, shortcomings: Shortcomings
-    ) -> None:
+    def __init__(self, database: PrivateDatabase, address: Address, client: Client, shortcomings: Shortcomings) -> None:
         self.database = database
         self.address = address
         self.caveats = shortcomings.caveats
@@ -166,6 +185,9 @@ class Copy:
         self._optional_checks: dict[str, list[tuple[str, str]]] = {}
         """The tables and the triggers that check references to a table."""
         self._loaded: dict[str, TableRows] = {}
+        self._compact_pages: dict[str, int] = {}
+        """The sizes of the tables when they were last truncated and filled."""
+        self._isolation: Isolation | None = None
 
     def tolerate_missing_parents(self) -> None:
         """Do not check references to an empty table. A test that has no foreign keys makes up ids for it."""
@@ -174,26 +196,51 @@ class Copy:
 
     def set_default_isolation(self, level: Isolation) -> None:
         """Apply it to later connections. This form takes precedence over what the server has for the role."""
+        if level is self._isolation:
+            return
         database, setting = identifier(self.address.database), f"default_transaction_isolation = '{level.value}'"
         self._client.query(f"ALTER ROLE SESSION_USER IN DATABASE {database} SET {setting}")
+        self._isolation = level
+        self.database.disconnect()
 
     def load(self, tables: Mapping[str, TableRows]) -> None:
         """Replace all rows. Most tables are the same from one test to the next, and are left alone."""
         if unknown := sorted(name for name, table in tables.items() if table.rows and name not in self._columns):
             raise Mismatch(f"is tested with the table {unknown[0]}, which cannot be created in PostgreSQL")
         wanted = {name: tables.get(name, TableRows((), [])) for name in self._columns}
-        changed = {name: table for name, table in wanted.items() if table != self._loaded.get(name)}
+        truncated = self._with_dependents(self._bloated_tables())
+        changed = {name: rows for name, rows in wanted.items() if name in truncated or rows != self._loaded.get(name)}
         statements = [statement for name, table in changed.items() for statement in self._switch_checks(name, table)]
+        if truncated:
+            statements.append(f"TRUNCATE {', '.join(self._names[name] for name in truncated)}")
         statements += [statement for name, table in changed.items() for statement in self._replacement(name, table)]
         try:
             self._client.query("; ".join([DISABLE_TRIGGERS, *statements]))
         except QueryFailed as error:
             raise Mismatch(f"is tested with rows that PostgreSQL does not accept ({error})") from None
         self._loaded |= changed
+        if truncated:
+            self._compact_pages |= {name: pages for name, pages in self._pages().items() if name in truncated}
 
     def query(self, sql: str) -> list[tuple[Any, ...]]:
         """Read what is committed, outside of any schedule."""
         return self._client.query(sql)
+
+    def _pages(self) -> dict[str, int]:
+        counts = page_counts(self._client.query)
+        return {key: counts.get(table, 0) for table, key in self._keys.items()}
+
+    def _bloated_tables(self) -> set[str]:
+        limits = {name: MAX_GROWTH * max(self._compact_pages.get(name, 0), 1) for name in self._names}
+        return {name for name, pages in self._pages().items() if pages > limits[name]}
+
+    def _with_dependents(self, names: Collection[str]) -> set[str]:
+        """Add the tables that refer to these, or share an inheritance tree with them, as TRUNCATE demands."""
+        if not names:
+            return set()
+        tables = ", ".join(literal(self._names[name]) for name in names)
+        found = [TableName(*row) for row in self._client.query(_DEPENDENTS.format(tables=tables))]
+        return {self._keys[table] for table in found if table in self._keys}
 
     def _switch_checks(self, name: str, table: TableRows) -> Iterator[str]:
         are_enabled = name not in self._loaded or bool(self._loaded[name].rows)
