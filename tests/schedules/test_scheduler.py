@@ -137,6 +137,20 @@ class TestPolling:
 
 
 class TestLocksInMemory:
+    def test_an_actor_that_relays_another_process_is_never_looked_at(self, memory, monkeypatch):
+        looks = []
+        monkeypatch.setattr("fencepost.schedules.sleeping.lock_sleep", lambda *arguments: looks.append(arguments))
+
+        def relay():
+            current_actor().remote_stack = ()
+            memory.get("x")
+            looks.clear()
+            time.sleep(10 * participant.FIRST_LOOK_S)  # the other process is at work
+            return len(looks)
+
+        with memory.running(partial(increment, memory), relay) as run:
+            assert run(replay([0, 1])).outcomes[1].value == 0
+
     def test_a_python_lock_is_a_wait(self, memory):
         lock = threading.Lock()
 

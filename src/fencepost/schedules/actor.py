@@ -82,6 +82,11 @@ class Actor:
         return self._is_controlled
 
     @property
+    def is_relay(self) -> bool:
+        """Whether its code runs in a process of its own, and so shares no lock in memory with any other actor."""
+        return self.remote_stack is not None
+
+    @property
     def is_in_backend(self) -> bool:
         """Whether a backend is at work for it. If its thread sleeps then, it does not wait for another actor."""
         return self.is_in_step or self._is_catching_up

@@ -32,7 +32,7 @@ class Host(Protocol):
         """Reply to the actor's latest stop."""
 
     def receive(self, timeout_s: float) -> Stop | None:
-        """Return the actor's next stop, or None if it has not reached one within this time."""
+        """Return the actor's next stop, or None if it has not reached one after at least this time."""
 
     def hidden_sleep(self) -> Sleep | None:
         """Return how the actor sleeps, if it certainly waits for a lock and has no stop to report."""

@@ -22,12 +22,15 @@ class _Rounds:
     def __init__(self) -> None:
         self._sleeps_at: dict[Hashable, int] = {}
         self._counts: Counter[Hashable] = Counter()
+        self._repeated: set[Hashable] = set()  # all whose counts may exceed 1; a long request has thousands of keys
 
     def add(self, key: Hashable, sleeps: int) -> tuple[int, bool]:
         """Return the number of this round, from 1, and whether the actor has slept since the last one."""
-        if key not in self._sleeps_at:
-            for other in self._counts:
-                self._counts[other] = 1
+        if key in self._sleeps_at:
+            self._repeated.add(key)
+        else:
+            while self._repeated:
+                self._counts[self._repeated.pop()] = 1
         has_slept = self._sleeps_at.get(key, sleeps) < sleeps
         self._sleeps_at[key] = sleeps
         self._counts[key] += 1
@@ -35,6 +38,7 @@ class _Rounds:
 
     def restart(self) -> None:
         self._counts.clear()
+        self._repeated.clear()
 
 
 class LoopDetector:

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 THREAD_NAME = "fencepost actor"
 JOIN_TIMEOUT_S = 10.0
 """How long an abandoned actor gets to finish. A thread cannot be killed, so it is left behind after that."""
+RELAY_TIMEOUT_S = 0.5
+"""Only short enough for the scheduler to notice a stall."""
 
 Job = Callable[[], None]
 
@@ -121,9 +123,13 @@ class ThreadHost(Host):
         self._link.commands.put(command)
 
     def receive(self, timeout_s: float) -> Stop | None:
+        if self._actor.is_relay:  # there is no need to wake up early and look at it
+            timeout_s = max(timeout_s, RELAY_TIMEOUT_S)
         return self._link.next_stop(timeout_s)
 
     def hidden_sleep(self) -> Sleep | None:
+        if self._actor.is_relay:
+            return None
         pid = os.getpid()
         if self._is_active() or not sleeping.lock_sleep(pid, self._native_id):
             return None
