@@ -26,6 +26,10 @@ _FRAMEWORKS = frozenset({"fastapi", "flask", "flask_sqlalchemy", "starlette", "w
 _FLUSH_EVENT = (("sqlalchemy.event.attr", "__call__"), ("sqlalchemy.orm.session", sqlalchemy_private.FLUSH))
 """A listener for all flushes, as for an audit log, has the same lines at every endpoint."""
 _THREAD_ENTRY = ("asgiref.sync", "thread_handler")
+_LANDMARK_MODULES = frozenset(module for module, _ in (*_VIEW_CALLERS, *_FLUSH_EVENT, _THREAD_ENTRY))
+
+_irrelevant_paths: set[str] = set()
+"""Most frames are in these. They are skipped early, because in a replay each use of ``f_code`` calls the audit hook."""
 
 _awaiting_stack: ContextVar[CallStack] = ContextVar("awaiting_stack", default=())
 """The lines that wait for ``sync_to_async``, through which Django's asynchronous methods execute their statements."""
@@ -36,8 +40,13 @@ def request_stack() -> CallStack:
     sites: list[CallSite] = []
     callee = None
     for frame in _frames():
+        path = frame.f_globals.get("__file__")
+        if path in _irrelevant_paths:
+            callee = None
+            continue
         module = str(frame.f_globals.get("__name__"))
-        function = (module, frame.f_code.co_name)
+        code = frame.f_code
+        function = (module, code.co_name)
         if function == _THREAD_ENTRY:
             return (*sites, *_awaiting_stack.get())
         if module.startswith(_ENTRY_POINTS) or function in _VIEW_CALLERS:
@@ -46,7 +55,9 @@ def request_stack() -> CallStack:
             sites.clear()
         callee = function
         if is_under_test(frame) and module.partition(".")[0] not in _FRAMEWORKS:
-            sites.append(CallSite(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_qualname))
+            sites.append(CallSite(code.co_filename, frame.f_lineno, code.co_qualname))
+        elif module not in _LANDMARK_MODULES and code.co_filename == path:
+            _irrelevant_paths.add(code.co_filename)
     return tuple(sites)
 
 
