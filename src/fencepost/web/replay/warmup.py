@@ -1,28 +1,41 @@
-"""Spares each replay the work that an earlier one has done: lazy imports, templates and password hashes."""
+"""Spares each replay the work that an earlier one has done.
+
+A replay reports what it has added to some caches, and its checkpoint fills them in the same way before the next fork.
+A cache qualifies if its entries follow from their keys and the code, so that only the time taken tells a hit from a
+miss. No cache of the application does: it may hold rows, and the first use of it may be the very race.
+
+SQLAlchemy's statement cache would qualify, but a statement does not survive pickling with its cache key.
+"""
 
 import contextlib
 import importlib
+import re
 import sys
-from collections.abc import Iterable, Iterator
-from enum import Enum, auto
-from itertools import islice
+from collections.abc import Callable, Iterable
+from functools import partial
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from fencepost.web.orms import django_private
 from fencepost.web.replay import hashes
 
-
-class LoadableKind(Enum):
-    MODULE = auto()
-    DJANGO_TEMPLATE = auto()
-    PASSWORD_HASH = auto()
+_FORMS = "(forms)"
+"""Stands for the template engine of Django's form renderer, which has no alias."""
+_OVERRIDDEN_TEMPLATE = re.compile(r"-[0-9a-f]{40}$")
+"""Ends the key of a template that is extended by one of the same name."""
 
 
 class Loadable(NamedTuple):
-    kind: LoadableKind
-    name: str
+    cache: str
+    key: Any
     value: object = None
-    """Only for a hash. The others are loaded again."""
+
+
+class _Cache(NamedTuple):
+    entries: dict[Any, Any]
+    load: Callable[..., object]
+    """Takes a key, and with ``passes_values`` also its value."""
+    passes_values: bool = False
 
 
 class Watch:
@@ -32,28 +45,22 @@ class Watch:
     """
 
     def __init__(self) -> None:
-        self._sizes = {id(cache): len(cache) for _, cache in _caches()}
+        self._last_keys = {name: next(reversed(cache.entries), None) for name, cache in _caches().items()}
 
     def loaded(self) -> list[Loadable]:
-        found = []
-        for kind, cache in _caches():
-            count = max(len(cache) - self._sizes.get(id(cache), 0), 0)
-            names = list(islice(reversed(cache), count))
-            found += [
-                Loadable(kind, name, cache[name] if cache is hashes.RESULTS else None) for name in reversed(names)
-            ]
-        return found
+        return [loadable for name, cache in _caches().items() for loadable in self._added_to(name, cache)]
+
+    def _added_to(self, name: str, cache: _Cache) -> list[Loadable]:
+        last_key = self._last_keys.get(name)
+        keys = list(takewhile(lambda key: key != last_key, reversed(cache.entries)))
+        return [Loadable(name, key, cache.entries[key] if cache.passes_values else None) for key in reversed(keys)]
 
 
 def load(loadables: Iterable[Loadable]) -> None:
-    for kind, name, value in loadables:
+    for name, key, value in loadables:
         with contextlib.suppress(Exception):  # the next replay then loads it by itself
-            if kind is LoadableKind.MODULE:
-                importlib.import_module(name)
-            elif kind is LoadableKind.PASSWORD_HASH:
-                hashes.RESULTS[name] = value
-            else:
-                importlib.import_module("django.template.loader").get_template(name)
+            cache = _caches()[name]
+            cache.load(*((key, value) if cache.passes_values else (key,)))
 
 
 def load_django_routes() -> None:
@@ -63,10 +70,43 @@ def load_django_routes() -> None:
             _ = urls.get_resolver().reverse_dict
 
 
-def _caches() -> Iterator[tuple[LoadableKind, dict[str, Any]]]:
-    yield LoadableKind.MODULE, sys.modules
-    yield LoadableKind.PASSWORD_HASH, hashes.RESULTS
-    for backend in django_private.template_backends():
-        for loader in getattr(getattr(backend, "engine", None), "template_loaders", ()):
-            if hasattr(loader, "get_template_cache"):
-                yield LoadableKind.DJANGO_TEMPLATE, loader.get_template_cache
+def _caches() -> dict[str, _Cache]:
+    """Return those that exist so far. Loading an entry of one may create a later one."""
+    engines = _django_engines()
+    caches = {
+        "modules": _Cache(sys.modules, importlib.import_module),
+        "patterns": _Cache(getattr(re, "_cache", {}), _compile_pattern),
+        "hashes": _Cache(hashes.RESULTS, hashes.RESULTS.setdefault, passes_values=True),
+        "template engines": _Cache(engines, _start_django_engine),
+    }
+    for alias, engine in engines.items():
+        for number, loader in enumerate(vars(engine).get("template_loaders", ())):  # the attribute would create them
+            templates = getattr(loader, "get_template_cache", {})
+            caches[f"templates {alias} {number}"] = _Cache(templates, partial(_load_django_template, loader))
+    return caches
+
+
+def _compile_pattern(key: tuple[type, str, int]) -> None:
+    _, pattern, flags = key
+    re.compile(pattern, flags)
+
+
+def _django_engines() -> dict[str, Any]:
+    backends = {backend.name: backend for backend in django_private.template_backends()}
+    renderers = sys.modules.get("django.forms.renderers")
+    if renderers and renderers.get_default_renderer.cache_info().currsize:
+        backends[_FORMS] = vars(renderers.get_default_renderer()).get("engine")
+    return {alias: backend.engine for alias, backend in backends.items() if hasattr(backend, "engine")}
+
+
+def _start_django_engine(alias: str) -> None:
+    if alias == _FORMS:
+        backend = importlib.import_module("django.forms.renderers").get_default_renderer().engine
+    else:
+        backend = importlib.import_module("django.template").engines[alias]
+    _ = backend.engine.template_loaders
+
+
+def _load_django_template(loader: Any, key: str) -> None:
+    if not _OVERRIDDEN_TEMPLATE.search(key):  # as a name, it would not be found, and that would be cached
+        loader.get_template(key)
