@@ -92,6 +92,23 @@ def test_a_lock_costs_one_schedule_and_hides_no_window_after_it(memory):
         assert [memory.values["x"] for _ in through_windows(run, windows)] == [2, 1]
 
 
+def test_both_actors_get_past_a_lock_that_is_read_and_then_set(memory):
+    def function():
+        if not memory.get("busy"):
+            memory.put("busy", 1)
+            increment(memory)
+            memory.put("busy", 0)
+            return True
+        return False
+
+    with memory.running(function, function) as run:
+        outcomes = [
+            (sum(outcome.value for outcome in execution.outcomes.values()), memory.values["x"])
+            for execution in through_windows(run, windows_of(run, (0, 1)))
+        ]
+    assert outcomes[:3] == [(2, 2), (1, 1), (2, 1)]
+
+
 def test_a_search_is_the_same_if_it_recalls_what_has_run(memory):
     saved = 0
     for seed in range(60):

@@ -16,6 +16,10 @@ Two sorts of windows are left out:
 - One that a lock is known to protect. If the other actor has had to wait after a switch, it would also have to wait
   after any later switch, until the step that has ended its wait.
 
+One switch cannot get past a homemade lock, which reads a flag, sets it, and clears it afterwards. If the other actor
+runs before the flag is set, it is done before the first one goes on. If it runs later, it is kept out. Such a window
+gets a second schedule, in which both actors have read the flag before either sets it.
+
 Example
 -------
 Both actors do the same. Of nine places for a switch, two are tried::
@@ -34,12 +38,13 @@ Both actors do the same. Of nine places for a switch, two are tried::
 """
 
 from collections.abc import Collection, Hashable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from itertools import takewhile
 
-from fencepost.schedules.executions import Execution, Step
-from fencepost.schedules.footprints import OPAQUE, Footprint, Space
+from fencepost.program.call_sites import CallStack
+from fencepost.schedules.executions import Execution, Step, Wait
+from fencepost.schedules.footprints import OPAQUE, Footprint, Space, conflict
 from fencepost.schedules.independence import Independence
 from fencepost.schedules.strategies import Run, replay
 
@@ -51,6 +56,8 @@ class Promise(IntEnum):
     """The first write or lock after a read."""
     LATER_WRITE = auto()
     """Any other write of a table that the actor has read."""
+    CACHE_WRITE = auto()
+    """One of the above, in a cache. Most only fill an entry that was missing."""
     READ_BACK = auto()
     """The first read of a table that the actor has written, if it then does more than to read."""
 
@@ -63,10 +70,12 @@ class Window:
     """How many steps it takes before that."""
     promise: Promise
     code: Hashable
+    guard: int | None = None
+    """If it lies between two writes of a flag: the number of steps before the first of those, which follows a read."""
 
 
 def find_windows(
-    serial: Sequence[Execution], independence: Independence, ignored: Collection[str] = ()
+    serial: Sequence[Execution], independence: Independence, ignored: Collection[str] = (), caches: Collection[str] = ()
 ) -> list[Window]:
     """Return the most promising ones first.
 
@@ -74,14 +83,16 @@ def find_windows(
         serial: For each actor that is to be interrupted, an execution in which it runs first, and then the other one.
         independence: It must have learned from two runs of each of those.
         ignored: The names of regions in which a race does not matter.
+        caches: The names of regions in which it matters only through the others.
     """
-    footprints = _Footprints(independence, ignored)
+    footprints = _Footprints(independence, ignored, caches)
     found: list[Window] = []
     for execution in serial:
         own = _first_turn(execution)
         # What the other actor does when it comes second may be cut short by a refusal.
         others = [step for each in serial if each is not execution for step in _first_turn(each)] or own
-        found += _windows_in(own, [*others, *execution.steps[len(own) :]], footprints)
+        windows = list(_windows_in(own, [*others, *execution.steps[len(own) :]], footprints))
+        found += _with_guards(windows, own, footprints)
     by_code: dict[Hashable, Window] = {}
     for window in sorted(found, key=lambda each: each.promise):
         by_code.setdefault(window.code, window)
@@ -93,21 +104,28 @@ def through_windows(run: Run, windows: Sequence[Window]) -> Iterator[Execution]:
     protected: set[tuple[int, int]] = set()
     for window in windows:
         if (window.actor, window.steps) not in protected:
-            execution = run(replay((window.actor,) * window.steps + (1 - window.actor,)))
+            own, other = (window.actor,), (1 - window.actor,)
+            execution = run(replay(own * window.steps + other))
             protected.update((window.actor, steps) for steps in _steps_under_lock(window, execution))
             yield execution
+            if window.guard is not None and _was_kept_out(window, execution):
+                yield run(replay(own * window.guard + other * window.steps + own))
 
 
 @dataclass(frozen=True)
 class _Footprints:
     independence: Independence
     ignored: Collection[str]
+    caches: Collection[str]
 
     def of(self, step: Step) -> Footprint:
         """Return what the step reads, writes and locks, in a form that holds in any execution."""
         spaces = (Space.DATA, Space.LOCK, Space.UNKNOWN)
         portable = self.independence.portable(step.footprint)
         return frozenset(each for each in portable if each.space in spaces and each.region.name not in self.ignored)
+
+    def writes_of(self, step: Step) -> Footprint:
+        return frozenset(access for access in self.of(step) if access.writes)
 
 
 def _first_turn(execution: Execution) -> list[Step]:
@@ -118,24 +136,48 @@ def _windows_in(own: Sequence[Step], others: Sequence[Step], footprints: _Footpr
     theirs = frozenset(access for step in others for access in footprints.of(step))
     read: set[str] = set()
     not_read_back: set[str] = set()
-    follows_read = False
+    just_read: set[str] = set()
     for index, step in enumerate(own):
         footprint = footprints.of(step)
         if not footprint or not footprints.independence.are_dependent(footprint, theirs):
             continue
         reads = {access.region.name for access in footprint if not access.writes}
         writes = {access.region.name for access in footprint if access.writes}
-        request = step.action.request
-        code = (request.stack, frozenset(writes)) if request and request.stack else (step.actor, index)
-        if writes and follows_read:
-            yield Window(step.actor, index, Promise.WRITE_AFTER_READ, code)
+        is_cache = all(name in footprints.caches for name in reads | writes)
+        promise = None
+        if writes and is_cache:
+            promise = Promise.CACHE_WRITE if writes & just_read else None
+        elif writes and just_read:
+            promise = Promise.WRITE_AFTER_READ
         elif writes & read:
-            yield Window(step.actor, index, Promise.LATER_WRITE, code)
-        elif not writes and reads & not_read_back and not all(map(_only_reads, own[index:])):
-            yield Window(step.actor, index, Promise.READ_BACK, code)
-        follows_read = not writes or OPAQUE in footprint  # what is not understood may be a mere read
+            promise = Promise.LATER_WRITE
+        elif not writes and not is_cache and reads & not_read_back and not all(map(_only_reads, own[index:])):
+            promise = Promise.READ_BACK
+        if promise is not None:
+            yield Window(step.actor, index, promise, (_stack_of(step) or (step.actor, index), frozenset(writes)))
+        if not writes:
+            just_read |= reads
+        elif OPAQUE in footprint:  # what is not understood may be a mere read
+            just_read |= writes
+        else:
+            just_read = just_read - writes if is_cache else set()
         read |= reads
         not_read_back = (not_read_back - reads) | writes
+
+
+def _with_guards(windows: Sequence[Window], own: Sequence[Step], footprints: _Footprints) -> Iterator[Window]:
+    flags: list[range] = []
+    for window in windows:
+        yield replace(window, guard=max((flag.start for flag in flags if window.steps in flag), default=None))
+        if window.promise in (Promise.WRITE_AFTER_READ, Promise.CACHE_WRITE):
+            written = footprints.writes_of(own[window.steps])
+            later = range(window.steps + 1, len(own))
+            again = [index for index in later if conflict(written, footprints.writes_of(own[index]))]
+            flags.append(range(window.steps, max(again, default=0)))
+
+
+def _stack_of(step: Step) -> CallStack:
+    return step.action.request.stack if step.action.request else ()
 
 
 def _only_reads(step: Step) -> bool:
@@ -143,15 +185,28 @@ def _only_reads(step: Step) -> bool:
     return bool(step.footprint) and not any(access.writes for access in step.footprint)
 
 
+def _turn_after(window: Window, execution: Execution) -> list[Step]:
+    """Return the steps that the other actor takes right after the switch."""
+    return list(takewhile(lambda step: step.actor != window.actor, execution.steps[window.steps :]))
+
+
+def _was_kept_out(window: Window, execution: Execution) -> bool:
+    """Return whether the other actor has not got to the same step, for another reason than a lock of the storage."""
+    turn = _turn_after(window, execution)
+    if not turn or turn[-1].action.wait in (Wait.IN_SERVER, Wait.FOR_LOCK):
+        return False
+    interrupted = [step for step in execution.steps[window.steps :] if step.actor == window.actor]
+    return bool(interrupted) and _stack_of(interrupted[0]) not in map(_stack_of, turn)
+
+
 def _steps_under_lock(window: Window, execution: Execution) -> range:
     """Return the numbers of steps after which the interrupted actor holds a lock for which the other one has waited."""
     other = 1 - window.actor
-    later = execution.steps[window.steps :]
-    turn = list(takewhile(lambda step: step.actor == other, later))
+    turn = _turn_after(window, execution)
     if not turn or turn[-1].action.wait is None:
         return range(0)
     taken = 0
-    for step in later[len(turn) :]:
+    for step in execution.steps[window.steps + len(turn) :]:
         if other in step.enabled:
             break
         taken += 1

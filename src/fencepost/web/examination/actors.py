@@ -42,7 +42,7 @@ MAX_POLLS = 600
 The scheduler lets it get this far only if no other replay can release the lock. For redis-py's lock, it is a minute.
 """
 
-_CACHE = "(cache)"
+CACHE_REGION = "(cache)"
 _TIMED_OUT = HttpResponse(HTTPStatus.GATEWAY_TIMEOUT.value, error="waits for a lock that is never released")
 
 
@@ -179,8 +179,8 @@ class Relay:
             case CacheAccess():
                 # The first word must be the same in all executions, and a key may be random.
                 self._take_step(" ".join([f"cache.{message.operation}", *map(repr, message.keys)]), message.stack)
-                regions = [Region.of(_CACHE, location=message.location, key=key) for key in message.keys]
-                regions = regions or [Region.of(_CACHE, location=message.location)]
+                regions = [Region.of(CACHE_REGION, location=message.location, key=key) for key in message.keys]
+                regions = regions or [Region.of(CACHE_REGION, location=message.location)]
                 actor.touch(_cache_access(region, writes=not message.keys) for region in regions)
                 return self._shared.cache
             case CacheChange():
@@ -208,7 +208,7 @@ class Relay:
         return result.responses
 
     def _change_cache(self, entries: Mapping[CacheKey, CacheEntry]) -> None:
-        regions = [Region.of(_CACHE, location=key.location, key=key.name) for key in entries]
+        regions = [Region.of(CACHE_REGION, location=key.location, key=key.name) for key in entries]
         self._actor.touch(_cache_access(region, writes=True) for region in regions)
         self._shared.cache.update(entries)
         self._cache_keys.update(entries)

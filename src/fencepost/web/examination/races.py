@@ -13,7 +13,8 @@ from fencepost.schedules.recall import Recall
 from fencepost.schedules.search import Coverage, Search, complexity, learning, simplest
 from fencepost.schedules.strategies import Chooser
 from fencepost.schedules.windows import find_windows, through_windows
-from fencepost.web.examination.actors import ActorPart
+from fencepost.web.examination.actors import CACHE_REGION, ActorPart
+from fencepost.web.examination.redis_relay import REDIS_REGION
 from fencepost.web.examination.testbed import RequestRun, Testbed
 from fencepost.web.examination.triage.answers import usual_answer
 from fencepost.web.examination.triage.baseline import Baseline
@@ -144,7 +145,9 @@ class RequestRace:
         """The schedules through the windows go first. Yield each execution right after it has run or was recalled."""
         for execution in self._serial_executions:
             self._recall.add(execution)
-        windows = find_windows(self._serial_executions, self._independence, SESSION_TABLES)
+        windows = find_windows(
+            self._serial_executions, self._independence, SESSION_TABLES, (CACHE_REGION, REDIS_REGION)
+        )
         # Two users are no mirror images, even if they take the same steps: one may own a row that both use.
         each_alone = self.baseline.alone[0].execution if self._is_symmetric else None
         search = Search(self._run, self._independence, budget=self._budget.total, each_alone=each_alone)

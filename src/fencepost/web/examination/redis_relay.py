@@ -24,7 +24,7 @@ from fencepost.web.examination.redis_server import ReplayRedis, replay_redis
 from fencepost.web.obstacles import Aborted, NotExamined
 from fencepost.web.replay.messages import InitialKeys, RedisKey, RedisPacket
 
-_REDIS = "(redis)"
+REDIS_REGION = "(redis)"
 _EXPIRE = (b"EXPIRE", b"PEXPIRE")
 
 
@@ -166,7 +166,7 @@ class _ReplayBackend(RedisBackend):
         """Even a script cannot reach the database. In the space of data, the executor would read all tables."""
         for access in accesses:
             where = access.region.where if access.region.name == KEY else frozenset()
-            actor.touch([Access(Space.LOCK, Region(_REDIS, where), access.writes)])
+            actor.touch([Access(Space.LOCK, Region(REDIS_REGION, where), access.writes)])
 
 
 @functools.cache
