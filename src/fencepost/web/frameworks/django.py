@@ -11,7 +11,7 @@ from typing import Any
 
 from fencepost.base.patching import patched
 from fencepost.web.frameworks.base import NO_ROUTE, Production, Record, endpoint_name, run_in_new_loop, server_error
-from fencepost.web.frameworks.operations import Operation, operation_of, peek, with_error_codes
+from fencepost.web.frameworks.operations import MAX_BODY_BYTES, Operation, operation_of, peek, with_error_codes
 from fencepost.web.records import HttpResponse
 from fencepost.web.stacks import tracking_awaits
 
@@ -64,7 +64,7 @@ def _peek_body(request: Any) -> bytes:
     if limited_read := getattr(stream, "_read", None):  # a LimitedStream
         stream = limited_read.__self__
     if payload := getattr(stream, "_FakePayload__content", None):  # of the test client, which cannot be rewound
-        return bytes(payload.getvalue())
+        return bytes(payload.getvalue()[:MAX_BODY_BYTES])
     return peek(stream, request.META.get("CONTENT_LENGTH"))
 
 

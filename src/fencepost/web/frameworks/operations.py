@@ -59,7 +59,7 @@ def operation_of(
 
 def peek(stream: BinaryIO, content_length: object) -> bytes:
     """Read a body without consuming it. This raises before it reads if the stream cannot be rewound."""
-    start = stream.seek(0, os.SEEK_CUR)
+    start = int(stream.seek(0, os.SEEK_CUR))  # a wrapper may return None
     try:
         return stream.read(min(int(str(content_length or MAX_BODY_BYTES)), MAX_BODY_BYTES))
     finally:
@@ -81,6 +81,8 @@ def _decode(content_type: str, query_string: str, read_body: Callable[[], bytes]
 
 
 def _operation_in(call: object) -> Operation | None:
+    if not isinstance(call, dict):
+        return None
     match call:
         case {"method": str(method)} if "jsonrpc" in call or call.keys() == _JSON_RPC_1_KEYS:
             return Operation(frozenset({method})) if _NAME.fullmatch(method) else None
