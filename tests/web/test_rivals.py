@@ -2,6 +2,7 @@
 
 import random
 import uuid
+from dataclasses import replace
 
 import pytest
 
@@ -102,18 +103,29 @@ def test_a_twin_gets_what_is_personal_but_not_what_is_for_sale_or_exclusive():
     assert make_twin(SHOP, usage, ADA, evidently_owns(SHOP, usage)).originals == {ADA, SESSION, TOKEN}
 
 
-def test_names_are_swapped_before_ids_and_neither_if_a_plain_column_has_them():
-    tables = TABLES | {"notes": table("notes", "id email writer_id")}
+def test_names_are_swapped_before_ids_and_wherever_a_shared_row_has_them():
+    tables = TABLES | {"notes": table("notes", "id email writer_id cart_id", cart_id="carts")}
 
-    def swapped(*inserted):
-        rows = rows_of(tables, [ADA, CART])
-        usage = usage_of("SELECT * FROM carts WHERE owner_id = 1", tables=tables, inserted=inserted)
+    def swapped(*notes):
+        rows = rows_of(tables, [ADA, CART, *notes])
+        usage = usage_of("SELECT * FROM carts WHERE owner_id = 1", "SELECT * FROM notes", tables=tables)
         swaps = make_twin(rows, usage, ADA, presumably_owns(usage)).swaps
-        return [swap.columns & {"logins.email", "logins.id", "carts.owner_id"} for swap in swaps]
+        found = [swap.columns & {"logins.email", "notes.email", "carts.owner_id"} for swap in swaps]
+        return list(filter(None, found))
 
-    assert swapped(row("notes", 1, None, 7)) == [{"logins.email"}, {"logins.email", "logins.id", "carts.owner_id"}]
-    assert swapped(row("notes", 1, "ada@example.com", 7)) == [{"logins.id", "carts.owner_id"}]
-    assert swapped(row("notes", 1, None, 1)) == [{"logins.email"}]
+    shared, own = row("notes", 1, "ada@example.com", 7, None), row("notes", 2, "ada@example.com", 7, 1)
+    assert swapped() == swapped(own) == [{"logins.email"}, {"logins.email", "carts.owner_id"}]
+    assert swapped(shared)[0] == {"logins.email", "notes.email"}
+    assert swapped(shared, own)[-1] == {"carts.owner_id"}
+    assert swapped(row("notes", 1, None, 1, None)) == [{"logins.email"}]
+
+
+def test_a_copy_gets_an_id_of_its_own_even_if_that_is_only_a_part_of_its_key():
+    ratings = replace(table("ratings", "id user_id", user_id="logins"), unique_keys=(UniqueKey(("id", "user_id")),))
+    tables = TABLES | {"ratings": ratings}
+    usage = usage_of("SELECT * FROM ratings WHERE id = 5", tables=tables)
+    twin = make_twin(rows_of(tables, [ADA, row("ratings", 5, 1)]), usage, ADA, presumably_owns(usage))
+    assert row("ratings", 6, 2) in twin.copies
 
 
 def test_a_twin_that_saves_a_shared_row_does_not_become_its_seller():

@@ -64,6 +64,16 @@ class RowGraph:
         """Return the columns that are part of a foreign key."""
         return {column for key in self.tables[table].foreign_keys for column in key.columns}
 
+    @cached_property
+    def links(self) -> list[tuple[str, str]]:
+        """Each ``table.column`` of a foreign key, and the one that it refers to."""
+        return [
+            (f"{name}.{column}", f"{key.parent}.{parent_column}")
+            for name, table in self.tables.items()
+            for key in table.foreign_keys
+            for column, parent_column in zip(key.columns, key.parent_columns, strict=True)
+        ]
+
     def parents(self, row: TableRow) -> Iterator[tuple[ForeignKey, TableRow]]:
         """Yield the rows of the seed that a row refers to. It may be a new one."""
         for key in self.tables[row.table].foreign_keys:
@@ -94,8 +104,13 @@ class RowGraph:
 
 
 def is_spelled(value: str | None, text: str) -> bool:
-    """Return whether a region has this text for a value. It quotes a string, and writes a UUID without hyphens."""
-    return text == NULL if value is None else text in (value, f"'{value}'", value.replace("-", ""))
+    """Return whether a region has this text for a value."""
+    return text == NULL if value is None else text in spellings_of(value)
+
+
+def spellings_of(value: str) -> tuple[str, ...]:
+    """A region quotes a string, and writes a UUID without hyphens."""
+    return value, f"'{value}'", value.replace("-", "")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -10,8 +10,9 @@ from typing import TypeVar
 from fencepost.races.observations import TableRow
 from fencepost.schedules.footprints import Region
 from fencepost.storage.database import GENERATED_IDS
-from fencepost.storage.sql.catalog import Comparison, ForeignKey, UniqueKey
+from fencepost.storage.sql.catalog import Comparison, UniqueKey
 from fencepost.web.examination.rivals.rows import RowGraph, Usage, is_spelled
+from fencepost.web.examination.rivals.swaps import plan_swaps, with_references
 from fencepost.web.examination.rivals.users import Follows, is_credential, sessions
 from fencepost.web.translation import Swap, Translation
 
@@ -75,16 +76,18 @@ def make_twin(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) ->
     for row in originals:
         for column in _identifying_columns(rows, usage, row, user):
             keys.renew(row, column)
+        if "id" not in rows.references(row.table):  # it names one row, even if it is only a part of the primary key
+            keys.renew(row, "id")
         for unique in rows.tables[row.table].unique_keys:
             if _is_bound_to(rows, row, unique, originals) or keys.differs(row, unique.columns):
                 continue
             if renewable := _renewable_column(rows, row.table, unique):
                 keys.renew(row, renewable)
-    complete = _spread(rows, keys.translation)
+    complete = with_references(rows, keys.translation)
     copies = [_translated(rows, row, complete) for row in originals]
     kept = set(_kept_references(rows, usage, user, follows))
     translation = {column: values for column, values in complete.items() if column not in kept}
-    swaps = [Swap(translation, swapped) for swapped in _swappable(rows, usage, complete)]
+    swaps = [Swap(translation, swapped) for swapped in plan_swaps(rows, usage, originals, keys.translation)]
     return Twin(user, frozenset(originals), copies, translation, swaps)
 
 
@@ -94,69 +97,6 @@ def _translated(rows: RowGraph, row: TableRow, translation: Translation) -> Tabl
         for column, value in rows.cells(row).items()
     )
     return TableRow(row.table, tuple(values))
-
-
-def _swappable(rows: RowGraph, usage: Usage, translation: Translation) -> Iterator[Translation]:
-    """Yield the columns that can be swapped: first the stamps and the names, and then the ids, too."""
-    cells = _untranslated_cells(rows, usage, translation)
-    references = {f"{table}.{column}" for table in rows.tables for column in rows.references(table)}
-    own = {
-        column: values
-        for column, values in translation.items()
-        if column not in references and not any(_is_among(value, cells) for value in values)
-    }
-    with_references = _spread(rows, own)
-    ids = {f"{key.parent}.{column}" for _, key in _foreign_keys(rows) for column in key.parent_columns}
-    names = {column: values for column, values in own.items() if column not in ids}
-    if names:
-        yield names
-    if with_references != names:
-        yield with_references
-
-
-def _untranslated_cells(rows: RowGraph, usage: Usage, translation: Translation) -> set[tuple[str, str]]:
-    """Return each column and value that the request may read, write or look for without a translation.
-
-    If one of them stands for the user, a swap would give it to the twin, too.
-    """
-    regions = [region for region in usage.regions if region.name in rows.tables]
-    seen = [*usage.written, *(row for region in set(regions) for row in rows.within(region))]
-    cells = {(row.table, column, value) for row in seen for column, value in rows.cells(row).items()}
-    cells |= {(region.name, column, text.strip("'")) for region in regions for column, text in region.where}
-    references = {table: rows.references(table) for table in rows.tables}
-    return {
-        (column, value)
-        for table, column, value in cells
-        if value and f"{table}.{column}" not in translation and column not in references[table]
-    }
-
-
-def _is_among(value: str, cells: Iterable[tuple[str, str]]) -> bool:
-    """A number occurs anywhere by chance, so it counts only in a column that is named like a reference."""
-    return any(is_spelled(value, text) and (column.endswith("_id") or not value.isdecimal()) for column, text in cells)
-
-
-def _foreign_keys(rows: RowGraph) -> list[tuple[str, ForeignKey]]:
-    return [(name, key) for name, table in rows.tables.items() for key in table.foreign_keys]
-
-
-def _spread(rows: RowGraph, translation: Translation) -> Translation:
-    """Translate each foreign key like the column that it refers to, which may itself be a foreign key."""
-    links = [
-        (f"{table}.{column}", f"{key.parent}.{parent_column}")
-        for table, key in _foreign_keys(rows)
-        for column, parent_column in zip(key.columns, key.parent_columns, strict=True)
-    ]
-    result = dict(translation)
-    is_growing = True
-    while is_growing:
-        is_growing = False
-        for child, parent in links:
-            inherited, own = result.get(parent, {}), result.get(child, {})
-            if inherited.keys() - own.keys():
-                result[child] = {**inherited, **own}
-                is_growing = True
-    return result
 
 
 def _kept_references(rows: RowGraph, usage: Usage, user: TableRow, follows: Follows) -> Iterator[str]:
