@@ -1,13 +1,17 @@
 """The caches of Django and of cachelib in replays."""
 
 import importlib
+from itertools import pairwise
 from unittest import mock
 
 import cachelib
+import flask
+import flask_caching
 import freezegun
 import pytest
 import redis
 
+from fencepost.web.examination.actors import continues_memoization
 from fencepost.web.replay.caches import share_caches
 from fencepost.web.replay.messages import CacheAccess, CacheChange, RedisPacket
 from fencepost.web.replay.redis_clients import relay_redis
@@ -158,6 +162,28 @@ def test_each_operation_of_cachelib_is_one_step(replay_with_cachelib):
         "a": 0,
         "b": None,
     }
+
+
+def test_the_versions_of_memoized_functions_take_no_steps_of_their_own(replay_with_cachelib):
+    app = flask.Flask(__name__)
+    cache = flask_caching.Cache(app, config={"CACHE_TYPE": "SimpleCache"})
+
+    @cache.memoize()
+    def price():
+        return 5
+
+    def use():
+        with app.app_context():
+            price()
+            cache.delete_memoized(price)
+            cache.delete_memoized(price)
+            cache.get("lock")
+
+    with app.app_context():
+        price()
+    accesses = [message for message in replay_with_cachelib(use).messages if isinstance(message, CacheAccess)]
+    steps = [access for previous, access in pairwise([None, *accesses]) if not continues_memoization(access, previous)]
+    assert [step.operation for step in steps] == ["get_many", "get_many", "get"]
 
 
 @pytest.mark.parametrize(

@@ -104,6 +104,7 @@ class Relay:
         self._has_tried_in_vain = False
         """Whether the last message has used a cache or Redis, and has changed nothing."""
         self._polls = 0
+        self._previous: object = None
         self._ended_before = shared.ended
 
     def run(self) -> Served:
@@ -166,6 +167,9 @@ class Relay:
     ) -> object:
         """Return the reply."""
         actor = self._actor
+        previous = self._previous
+        if not isinstance(message, CacheChange):
+            self._previous = message
         had_tried_in_vain = self._has_tried_in_vain
         self._has_tried_in_vain = isinstance(message, CacheAccess)  # unless a change follows
         match message:
@@ -177,11 +181,7 @@ class Relay:
                 self._take_step(str(message.call), message.stack, details=message)
                 self._effects.append(message)
             case CacheAccess():
-                # The first word must be the same in all executions, and a key may be random.
-                self._take_step(" ".join([f"cache.{message.operation}", *map(repr, message.keys)]), message.stack)
-                regions = [Region.of(CACHE_REGION, location=message.location, key=key) for key in message.keys]
-                regions = regions or [Region.of(CACHE_REGION, location=message.location)]
-                actor.touch(_cache_access(region, writes=not message.keys) for region in regions)
+                self._access_cache(message, previous)
                 return self._shared.cache
             case CacheChange():
                 self._change_cache(message.entries)
@@ -199,6 +199,14 @@ class Relay:
         self._actor.remote_stack = stack
         with self._actor.step(text):
             self._actor.respond(Response(details=details))
+
+    def _access_cache(self, access: CacheAccess, previous: object) -> None:
+        if not continues_memoization(access, previous):
+            # The first word must be the same in all executions, and a key may be random.
+            self._take_step(" ".join([f"cache.{access.operation}", *map(repr, access.keys)]), access.stack)
+        regions = [Region.of(CACHE_REGION, location=access.location, key=key) for key in access.keys]
+        regions = regions or [Region.of(CACHE_REGION, location=access.location)]
+        self._actor.touch(_cache_access(region, writes=not access.keys) for region in regions)
 
     def _use_redis(self, packet: RedisPacket) -> bytes:
         result = self._redis.execute(packet)
@@ -220,6 +228,21 @@ class Relay:
         for key in self._cache_keys:
             if self._shared.cache[key].expires_at is not None:
                 self._shared.cache[key] = CacheEntry(None)
+
+
+def continues_memoization(access: CacheAccess, previous: object) -> bool:
+    """Return whether an access belongs to the step of the previous message.
+
+    Flask-Caching keeps a version for each memoized function, which it reads before a result, and replaces in order to
+    forget all results. A request may forget dozens in a row, and a switch between those would only cost schedules.
+    """
+    if not isinstance(previous, CacheAccess) or not _is_about_versions(previous):
+        return False
+    return _is_about_versions(access) or (previous.operation, access.operation) == ("get_many", "get")
+
+
+def _is_about_versions(access: CacheAccess) -> bool:
+    return bool(access.keys) and all(key.endswith("_memver") for key in access.keys)
 
 
 def _cache_access(region: Region, *, writes: bool) -> Access:
